@@ -9,6 +9,8 @@ const root = fileURLToPath(new URL('..', import.meta.url))
 const LONG = {
   LONG: '1',
   DIFF_COUNT: '500000', // per protocol, of which there are two
+  REDIS8_COUNT: '250000', // in each of four settings
+  STREAM_SIZE: '100000',
   CRASH_ROUNDS: '50',
   AUDIT_STEPS: '5000',
   AUDIT_KILLS: '20',

@@ -70,11 +70,11 @@ export const streamErrors = {
   nackRetryCount: 'ERR Invalid RETRYCOUNT value, must be >= 0',
   nackUnknown: (option: string) => quoting`ERR Unrecognized XNACK option '${option}'`,
 
-  idempotenceNeedsStar: 'ERR IDMP/IDMPAUTO can be used only with auto-generated IDs',
-  idempotenceTwice: 'ERR IDMP/IDMPAUTO specified multiple times',
+  idempotenceNeedsStar: 'ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs',
+  idempotenceTwice: 'ERR syntax error, IDMP/IDMPAUTO specified multiple times',
   /** @param option IDMP or IDMPAUTO */
-  producerEmpty: (option: string) => `ERR ${option} requires a non-empty producer ID`,
-  idempotentIdEmpty: 'ERR IDMP requires a non-empty idempotent ID',
+  producerEmpty: (option: string) => `ERR syntax error, ${option} requires a non-empty producer ID`,
+  idempotentIdEmpty: 'ERR syntax error, IDMP requires a non-empty idempotent ID',
   windowParameterMissing: 'ERR At least one parameter must be specified',
   windowDuration: 'ERR IDMP-DURATION must be between 1 and 86400 seconds',
   windowSize: 'ERR IDMP-MAXSIZE must be between 1 and 10000 entries',

@@ -10,7 +10,7 @@ import type { ReferencePolicy, Stream } from '../types/stream/stream-api.js'
 import type { Args } from './args.js'
 import type { CommandContext } from './context.js'
 import { defineCommand, Flag, keysAt } from './spec.js'
-import { streamToWrite } from './stream-arguments.js'
+import { attempt, granted, streamToWrite } from './stream-arguments.js'
 import { idsOfBlock, takeIdBlock, takePolicy } from './stream-reference-policy.js'
 import type { IdBlock } from './stream-reference-policy.js'
 
@@ -20,7 +20,9 @@ const ANSWER = { absent: -1, deleted: 1, referenced: 2 } as const
 
 interface Deletion {
   readonly policy: ReferencePolicy
-  readonly ids: readonly StreamId[]
+  readonly count: number
+  /** Without stream or group Redis does not look at them. */
+  readonly ids: readonly StreamId[] | ReplyError
 }
 
 /** The rest of the arguments: a policy and a block of IDs, in either order. @throws ReplyError */
@@ -31,14 +33,14 @@ function parseDeletion(a: Args): Deletion {
     const word = policy === undefined ? takePolicy(a) : undefined
     if (word !== undefined) {
       policy = word
-    } else if (block === undefined && a.remaining > 1 && a.take('IDS')) {
+    } else if (a.remaining > 1 && a.take('IDS')) {
       block = takeIdBlock(a, { notPositive: streamErrors.idsNotPositive, mismatch: streamErrors.idsMismatch })
     } else {
       throw new ReplyError(replyErrors.syntax)
     }
   }
   if (block === undefined) throw new ReplyError(replyErrors.syntax)
-  return { policy: policy ?? 'keep', ids: idsOfBlock(a, block) }
+  return { policy: policy ?? 'keep', count: block.count, ids: attempt(a, () => idsOfBlock(a, block)) }
 }
 
 /** What a command did, for the journal and for who listens. */
@@ -80,8 +82,12 @@ function writeAnswers(ctx: CommandContext, answers: readonly number[]): void {
   for (const answer of answers) ctx.reply.integer(answer)
 }
 
-interface DeleteOptions extends Deletion {
+const allAbsent = (count: number): number[] => Array<number>(count).fill(ANSWER.absent)
+
+interface DeleteOptions {
   readonly key: string
+  /** Redis looks at the key's type before it complains about what follows. */
+  readonly deletion: Deletion | ReplyError
 }
 
 export const xdelex = defineCommand<DeleteOptions>({
@@ -94,11 +100,12 @@ export const xdelex = defineCommand<DeleteOptions>({
   since: '8.2.0',
   summary: 'Deletes entries by ID with what refers to them, or only those that no group needs any more.',
   complexity: 'O(log N) per ID and group',
-  parse: a => ({ key: a.key(), ...parseDeletion(a) }),
-  run(ctx, { key, policy, ids }) {
+  parse: a => ({ key: a.key(), deletion: attempt(a, parseDeletion) }),
+  run(ctx, { key, deletion }) {
     const stream = streamToWrite(ctx, key)
+    const { policy, count, ids } = granted(deletion)
     const changes = new Changes()
-    writeAnswers(ctx, stream === undefined ? ids.map(() => ANSWER.absent) : changes.deleteAll(stream, ids, policy))
+    writeAnswers(ctx, stream === undefined ? allAbsent(count) : changes.deleteAll(stream, granted(ids), policy))
     changes.settle(ctx, key)
   },
 })
@@ -117,13 +124,15 @@ export const xackdel = defineCommand<AckDeleteOptions>({
   since: '8.2.0',
   summary: 'Acknowledges entries for a group and deletes them, or only those that no other group needs any more.',
   complexity: 'O(log N) per ID and group',
-  parse: a => ({ key: a.key(), group: a.text(), ...parseDeletion(a) }),
-  run(ctx, { key, group: name, policy, ids }) {
+  parse: a => ({ key: a.key(), group: a.text(), deletion: attempt(a, parseDeletion) }),
+  run(ctx, { key, group: name, deletion }) {
     const stream = streamToWrite(ctx, key)
+    const { policy, count, ids: given } = granted(deletion)
     const group = stream?.group(name)
     const changes = new Changes()
-    const answers: number[] = ids.map(() => ANSWER.absent)
+    const answers = allAbsent(count)
     if (stream !== undefined && group !== undefined) {
+      const ids = granted(given)
       // Before anything is changed: among very many groups the command comes back for it.
       const isPending = eachOnce(ids, some => group.pendingEach(some))
       const acked = [...ids.keys()].filter(i => isPending[i])

@@ -13,6 +13,10 @@ import { attempt, granted, groupToWrite } from './stream-arguments.js'
 import { idsOfBlock, takeIdBlock } from './stream-reference-policy.js'
 import type { IdBlock } from './stream-reference-policy.js'
 
+const IDS_ERRORS = { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch }
+/** Redis counts them in an int. */
+const IDS_MAX = 2 ** 31 - 1
+
 type Mode = 'silent' | 'fail' | 'fatal'
 
 interface Nack {
@@ -37,7 +41,7 @@ function parseNack(a: Args): Nack {
   let force = false
   while (a.remaining > 0) {
     if (a.remaining > 1 && a.take('IDS')) {
-      block = takeIdBlock(a, { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch })
+      block = takeIdBlock(a, IDS_ERRORS, IDS_MAX)
     } else if (a.take('FORCE')) {
       force = true
     } else if (a.remaining > 1 && a.take('RETRYCOUNT')) {

@@ -105,7 +105,7 @@ function take(
     const deliveries = claimAndDeliver(ctx, options, target, consumer, budget)
     journaled = deliveries.count > 0
     if (journaled) {
-      consumer.setActive(ctx.nowMs)
+      if (!options.noAck || deliveries.claimed.length > 0) consumer.setActive(ctx.nowMs)
       effectOfRead(ctx, options, key, deliveries.count, '>')
       reply = deliveries
     }
@@ -115,7 +115,7 @@ function take(
       budget === undefined ? longRead(ctx, key, target.stream, group.lastDeliveredId, options.count) : undefined
     const entries = long === undefined ? deliver(ctx, options, target, consumer, count) : undefined
     if (long !== undefined) deliverAll(ctx, options, target, consumer, long.count)
-    consumer.setActive(ctx.nowMs)
+    if (!options.noAck) consumer.setActive(ctx.nowMs)
     journaled = true
     reply = entries ?? long
     effectOfRead(ctx, options, key, entries?.count ?? long!.count, '>')
@@ -225,7 +225,6 @@ class HistoryReply implements StreamReply {
       any = true
     }
     group.settlePending()
-    if (any) consumer.setActive(ctx.nowMs)
     return any
   }
 

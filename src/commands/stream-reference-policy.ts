@@ -23,12 +23,12 @@ export interface IdBlock {
 
 /**
  * Passes over the number of IDs and the IDs, behind the word IDS.
- * @param notPositive the error of a number that is none, or too small; `mismatch`: that of fewer IDs than it says
+ * @param notPositive the error of a number that is not from 1 to `max`; `mismatch`: that of fewer IDs than it says
  * @throws ReplyError
  */
-export function takeIdBlock(a: Args, errors: { notPositive: string; mismatch: string }): IdBlock {
+export function takeIdBlock(a: Args, errors: { notPositive: string; mismatch: string }, max = Infinity): IdBlock {
   const count = Number(a.int64(errors.notPositive))
-  if (count < 1 || count > COUNT_MAX) throw new ReplyError(errors.notPositive)
+  if (count < 1 || count > max) throw new ReplyError(errors.notPositive)
   if (count > a.remaining) throw new ReplyError(errors.mismatch)
   const block = { from: a.at, count }
   a.at += count
@@ -42,6 +42,3 @@ export function idsOfBlock(a: Args, { from, count }: IdBlock): StreamId[] {
   for (let i = 0; i < count; i++) ids.push(takeId(a))
   return ids
 }
-
-/** Redis counts them in an int. */
-const COUNT_MAX = 2 ** 31 - 1

@@ -2,12 +2,12 @@
 // of references to it: KEEPREF, DELREF or ACKED. Its options may stand in any order and between others, so the clause
 // takes them one by one. Used by: stream-write.
 
-import { ReplyError, replyErrors } from '../base/errors.js'
+import { ReplyError } from '../base/errors.js'
 import { streamErrors } from '../base/stream-errors.js'
 import { ID_MIN } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
 import type { Request } from '../resp/request.js'
-import { dropReferencesToTrimmed, findUnreferenced, trimUnreferenced } from '../types/stream/stream-api.js'
+import { findUnreferenced, trimUnreferenced, trimWithReferences } from '../types/stream/stream-api.js'
 import type { NodeLimits, ReferencePolicy, Stream, Trim, Trimmable } from '../types/stream/stream-api.js'
 import type { Args } from './args.js'
 import { COUNT_ALL, takeId } from './stream-arguments.js'
@@ -62,11 +62,9 @@ export class TrimClause {
   }
 
   #takePolicy(a: Args): boolean {
-    const policy = takePolicy(a)
-    if (policy === undefined) return false
-    if (this.#policy !== undefined) throw new ReplyError(replyErrors.syntax)
-    this.#policy = policy
-    return true
+    if (this.#policy !== undefined) return false
+    this.#policy = takePolicy(a)
+    return this.#policy !== undefined
   }
 
   #takeStrategy(a: Args): void {
@@ -93,7 +91,7 @@ export class TrimClause {
     return this.#sparesReferences(stream) ? findUnreferenced(stream, this.trim(limits), 1) : undefined
   }
 
-  /** Without groups nothing can refer to an entry, and whole nodes may go. */
+  /** Without groups nothing can refer to an entry. */
   #sparesReferences(stream: Stream): boolean {
     return this.#policy === 'acked' && this.#by !== 'none' && stream.groupCount > 0
   }
@@ -103,9 +101,7 @@ export class TrimClause {
     if (this.#by === 'none') return 0
     const trim = this.trim(limits)
     if (this.#sparesReferences(stream)) return trimUnreferenced(stream, trim, found)
-    const removed = stream.trim(trim)
-    if (removed > 0 && this.#policy === 'drop') dropReferencesToTrimmed(stream)
-    return removed
+    return this.policy === 'keep' ? stream.trim(trim) : trimWithReferences(stream, trim)
   }
 
   trim(limits: NodeLimits): Trim {
@@ -132,7 +128,7 @@ function otherOptionArgs(request: Request, at: number): number {
  * The options of an XADD, arguments [from, to), with an approximate clause made to remove exactly what it just removed,
  * whatever the configuration is at replay. The count of arguments stays, which the journal needs; that is why a LIMIT
  * stays too, as the 0 that means none, and with it the '~'.
- * @param length the stream's length after the trim, which lies between two of its nodes
+ * @param length the stream's length after the trim, which with KEEPREF lies between two of its nodes
  */
 export function exactTrimOptions(request: Request, from: number, to: number, length: number): string[] {
   const options: string[] = []

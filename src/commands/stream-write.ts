@@ -63,11 +63,23 @@ function parseAdd(a: Args): AddOptions {
   const idIndex = a.at
   const options: AddOptions = { key, idIndex, id: undefined, autoSeq: false, makeStream, trim, idempotence }
   if (a.remaining > 0 && !isStar(a)) parseAddId(a, options)
-  trim?.check(false)
-  const fields = request.argc - idIndex - 1
-  if (fields < 2 || fields % 2 === 1) throw new ReplyError(replyErrors.wrongArity('xadd'))
-  if (options.id !== undefined && !options.autoSeq && isZeroId(options.id)) throw new ReplyError(streamErrors.idIsZero)
+  try {
+    checkAdd(options, request.argc - idIndex - 1)
+  } catch (error) {
+    // Only the journal may name the ID of an idempotent entry, and Redis says that first.
+    throw namesIdempotentId(options) ? new ReplyError(streamErrors.idempotenceNeedsStar) : error
+  }
   return options
+}
+
+function checkAdd({ trim, id, autoSeq }: AddOptions, fields: number): void {
+  trim?.check(false)
+  if (fields < 2 || fields % 2 === 1) throw new ReplyError(replyErrors.wrongArity('xadd'))
+  if (id !== undefined && !autoSeq && isZeroId(id)) throw new ReplyError(streamErrors.idIsZero)
+}
+
+function namesIdempotentId({ idempotence, id }: AddOptions): boolean {
+  return idempotence !== undefined && id !== undefined
 }
 
 function isStar(a: Args): boolean {
@@ -137,9 +149,7 @@ function runAdd(ctx: CommandContext, options: AddOptions): void {
 function runAddWith(ctx: CommandContext, options: AddOptions): void {
   const { key, idIndex, idempotence, trim } = options
   const { request } = ctx
-  if (idempotence !== undefined && options.id !== undefined && !ctx.replaying) {
-    throw new ReplyError(streamErrors.idempotenceNeedsStar)
-  }
+  if (namesIdempotentId(options) && !ctx.replaying) throw new ReplyError(streamErrors.idempotenceNeedsStar)
   const present = streamToWrite(ctx, key)
   if (present === undefined && !options.makeStream) return ctx.reply.nullBulk()
   const digest = idempotence === undefined ? undefined : digestOfAdd(idempotence, request, idIndex + 1)

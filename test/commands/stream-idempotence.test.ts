@@ -127,16 +127,16 @@ t.test('XCFGSET: a new value forgets what was known, the same one does not; life
 t.test('errors of XADD', async t => {
   const streams = new Streams()
   t.equal(streams.ask('XADD s IDMP p * f v'), '-ERR Invalid stream ID specified as stream command argument')
-  const star = '-ERR IDMP/IDMPAUTO can be used only with auto-generated IDs'
+  const star = '-ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs'
   for (const id of ['1-1', '1-*', '5']) t.equal(streams.ask(`XADD s IDMP p 1 ${id} f v`), star)
   t.equal(streams.ask('XADD s IDMPAUTO p 1-1 f v'), star)
-  const twice = '-ERR IDMP/IDMPAUTO specified multiple times'
+  const twice = '-ERR syntax error, IDMP/IDMPAUTO specified multiple times'
   t.equal(streams.ask('XADD s IDMP p 1 IDMP p 2 * f v'), twice)
   t.equal(streams.ask('XADD s IDMPAUTO p IDMP p 2 * f v'), twice)
   t.equal(streams.ask('XADD s IDMP p 1 IDMPAUTO p * f v'), twice)
-  t.equal(streams.ask('XADD s IDMP "" 1 * f v'), '-ERR IDMP requires a non-empty producer ID')
-  t.equal(streams.ask('XADD s IDMP p "" * f v'), '-ERR IDMP requires a non-empty idempotent ID')
-  t.equal(streams.ask('XADD s IDMPAUTO "" * f v'), '-ERR IDMPAUTO requires a non-empty producer ID')
+  t.equal(streams.ask('XADD s IDMP "" 1 * f v'), '-ERR syntax error, IDMP requires a non-empty producer ID')
+  t.equal(streams.ask('XADD s IDMP p "" * f v'), '-ERR syntax error, IDMP requires a non-empty idempotent ID')
+  t.equal(streams.ask('XADD s IDMPAUTO "" * f v'), '-ERR syntax error, IDMPAUTO requires a non-empty producer ID')
   t.equal(streams.ask('XADD s KEEPREF ACKED * f v'), '-ERR syntax error')
   t.equal(streams.ask('XLEN s'), 0)
 })

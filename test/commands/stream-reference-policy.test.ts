@@ -23,7 +23,7 @@ t.test('a block of IDs ends where its number says', async t => {
   t.equal(a.text(), 'MORE')
   t.same(idsOfBlock(a, block).map(formatId), ['1-0', '5-0'])
   for (const text of ['0 1-0', '-1 1-0', 'x 1-0', '9223372036854775807 1-0'])
-    t.throws(() => takeIdBlock(argsOf(text), ERRORS), { message: 'ERR too few' })
+    t.throws(() => takeIdBlock(argsOf(text), ERRORS, 1000), { message: 'ERR too few' })
   for (const text of ['2 1-0', '2147483647 1-0']) {
     t.throws(() => takeIdBlock(argsOf(text), ERRORS), { message: 'ERR too many' })
   }

@@ -135,7 +135,7 @@ t.test('XTRIM ~ ACKED makes progress entry by entry, whatever the nodes are', as
   t.equal(ask('XTRIM s MAXLEN ~ 0 ACKED LIMIT 1'), ':1\r\n')
 })
 
-t.test('DELREF takes along what was pending below the new first entry; the journal says so', async t => {
+t.test('DELREF takes along the references of what it trims and no others; the journal says so', async t => {
   const ctx = new FakeContext(streamCommands)
   const ask = (line: string) => ctx.ask(...line.split(' '))
   for (let n = 1; n <= 5; n++) ask(`XADD s ${n}-0 f v`)
@@ -145,16 +145,16 @@ t.test('DELREF takes along what was pending below the new first entry; the journ
   t.equal(ask('XTRIM s MAXLEN 3 KEEPREF'), ':1\r\n')
   t.match(ask('XPENDING s g'), /^\*4\r\n:5\r\n/)
   t.equal(ask('XTRIM s DELREF MAXLEN 2'), ':1\r\n')
-  t.match(ask('XPENDING s g'), /^\*4\r\n:2\r\n/)
+  t.match(ask('XPENDING s g'), /^\*4\r\n:4\r\n/)
   ctx.config.set([['stream-node-max-entries', '1']])
   for (let n = 6; n <= 8; n++) ask(`XADD s ${n}-0 f v`)
   ask('XREADGROUP GROUP g c STREAMS s >')
   ask('XTRIM s MAXLEN ~ 2 DELREF')
   t.same(ctx.effects, ['XTRIM s MAXLEN = 2 DELREF'])
-  t.match(ask('XPENDING s g'), /^\*4\r\n:2\r\n/)
+  t.match(ask('XPENDING s g'), /^\*4\r\n:4\r\n/)
   ask('XADD s MAXLEN ~ 1 DELREF * f v')
   t.match(ctx.effects[0], /^XADD s MAXLEN = 1 DELREF \S+ f v$/)
-  t.match(ask('XPENDING s g'), /^\*4\r\n:0\r\n/)
+  t.match(ask('XPENDING s g'), /^\*4\r\n:2\r\n/)
   t.match(ask('XTRIM s KEEPREF MAXLEN 1 ACKED'), '-ERR syntax error')
   t.match(ask('XTRIM s ACKED LIMIT 5'), /LIMIT/)
 })

@@ -13,10 +13,10 @@ interface Node {
 type Rule = (root: Node, command: Command) => void
 
 /** The reply as comparable text. */
-export function comparable(command: Command, reply: Buffer): string {
+export function comparable(command: Command, reply: Buffer, rules = RULES): string {
   const name = String(command[0]).toUpperCase()
   const subcommand = String(command[1] ?? '').toUpperCase()
-  const rule = RULES[`${name} ${subcommand}`] ?? RULES[name]
+  const rule = rules[`${name} ${subcommand}`] ?? rules[name]
   if (rule === undefined || reply[0] === ERROR || reply[0] === STATUS) return reply.toString('latin1')
   const root = parse(reply, 0).node
   rule(root, command)
@@ -77,6 +77,29 @@ const RULES: Record<string, Rule> = {
   SRANDMEMBER: maskLeaves,
   HRANDFIELD: maskLeaves,
   ZRANDMEMBER: maskLeaves,
+}
+
+/** In place of RULES where the reference is Redis 8.8, which has all fields. */
+export const REDIS8_RULES: Record<string, Rule> = {
+  XPENDING: root => eachNode(root, row => row !== root && row.children.length === 4 && maskTime(row.children[2])),
+  XREADGROUP: root => eachNode(root, entry => entry.children[2]?.type === ':' && maskTime(entry.children[2])),
+  XINFO: root =>
+    eachNode(root, map => {
+      // Counts are exact here, for which ACKED notes its holes (docs/compatibility.md); a model audits them.
+      maskFields(map, ['radix-tree-nodes', 'max-deleted-entry-id'], ['lag', 'entries-read'])
+      for (const name of ['idle', 'inactive', 'seen-time', 'active-time']) maskTime(fieldOf(map, name))
+      for (const row of fieldOf(map, 'pending')?.children ?? []) maskTime(row.children.at(-2))
+    }),
+}
+
+function eachNode(node: Node, visit: (node: Node) => unknown): void {
+  visit(node)
+  for (const child of node.children) eachNode(child, visit)
+}
+
+/** Leaves of milliseconds whether they are few or as many as since 1970, and the -1 that stands for none. */
+function maskTime(node: Node | undefined): void {
+  if (node !== undefined && node.text !== '-1') node.text = Number(node.text) < 1e9 ? '<few>' : '<many>'
 }
 
 /** Of XINFO STREAM, since Redis 8.6. */

@@ -13,6 +13,18 @@ export interface Difference {
   readonly ours: string
 }
 
+/** How replies of one version of Redis are compared with ours. */
+export interface Comparison {
+  /** A new one for each run. */
+  view(): Pick<ReplyView, 'textOf' | 'follow'>
+  /** Sent before each run. */
+  readonly setUp?: readonly Command[]
+  /** What is sent before a command; its replies are dropped. */
+  readonly before?: (command: Command) => Command[]
+}
+
+const REDIS7: Comparison = { view: () => new ReplyView(), before: preludeOf }
+
 /** Commands sent in one piece; replies are compared afterwards. */
 const BATCH = 64
 
@@ -20,10 +32,11 @@ export class Pair {
   private constructor(
     readonly reference: RespClient,
     readonly ours: RespClient,
+    readonly comparison: Comparison,
   ) {}
 
-  static async connect(referencePort: number, oursPort: number, protocol: 2 | 3): Promise<Pair> {
-    const pair = new Pair(await RespClient.connect(referencePort), await RespClient.connect(oursPort))
+  static async connect(referencePort: number, oursPort: number, protocol: 2 | 3, comparison = REDIS7): Promise<Pair> {
+    const pair = new Pair(await RespClient.connect(referencePort), await RespClient.connect(oursPort), comparison)
     if (protocol === 3) await pair.#both([['HELLO', '3']])
     return pair
   }
@@ -35,11 +48,11 @@ export class Pair {
 
   /** Empties both and runs `commands` until the first difference. */
   async run(commands: readonly Command[], progress?: (done: number) => void): Promise<Difference | undefined> {
-    await this.#both([['DISCARD'], ['FLUSHALL'], ['SELECT', 0]])
-    const view = new ReplyView()
+    await this.#both([['DISCARD'], ['FLUSHALL'], ['SELECT', 0], ...(this.comparison.setUp ?? [])])
+    const view = this.comparison.view()
     for (let from = 0; from < commands.length; from += BATCH) {
       const batch = commands.slice(from, from + BATCH)
-      const [reference, ours] = await this.#both(batch, preludeOf)
+      const [reference, ours] = await this.#both(batch, this.comparison.before)
       for (let i = 0; i < batch.length; i++) {
         const a = view.textOf(batch[i], reference[i])
         const b = view.textOf(batch[i], ours[i])

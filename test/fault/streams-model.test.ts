@@ -3,6 +3,8 @@
 
 import t, { type Test } from 'tap'
 import RedisParser from 'redis-parser'
+import { checkFolder } from '../../src/admin/folder-check.js'
+import { systemClock } from '../../src/base/clock.js'
 import { RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'
 import type { Seeded } from '../support/seeded.js'
@@ -363,6 +365,8 @@ async function runAudit(t: Test, crowd: number, kills: number): Promise<void> {
     if (!t.passing()) round = kills
     await server.kill9()
     client.close()
+    const { store, journal } = await checkFolder(dir, { out: () => undefined, err: () => undefined }, systemClock)
+    t.same([store.findings, journal.findings], [[], []], 'millrace check finds nothing')
   }
   t.comment(`${checks} replies`)
   t.pass()

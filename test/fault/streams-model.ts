@@ -102,14 +102,9 @@ export class StreamsModel {
       if ('length' in to ? left <= to.length : n >= to.id) break
       if (policy === 'ACKED' && this.groups.size > 0 && this.referenced(n)) continue
       this.fields[n] = undefined
+      if (policy === 'DELREF') for (const group of this.groups.values()) group.pending.delete(n)
       left--
       removed++
-    }
-    if (policy === 'DELREF' && removed > 0) {
-      const [first] = this.live
-      for (const group of this.groups.values()) {
-        for (const n of group.pending.keys()) if (first === undefined || n < first) group.pending.delete(n)
-      }
     }
     return removed
   }

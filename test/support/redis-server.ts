@@ -25,8 +25,10 @@ export function findRedisServer(): string | undefined {
 }
 
 /** Starts one with further `flags` ('--maxclients', '5'). Stop it in a teardown. */
-export async function startRedisServer(flags: readonly string[] = []): Promise<RedisServer> {
-  const binary = findRedisServer()
+export async function startRedisServer(
+  flags: readonly string[] = [],
+  binary = findRedisServer(),
+): Promise<RedisServer> {
   if (binary === undefined) throw new Error('no redis-server found; name one in REDIS_SERVER')
   for (let attempt = 1; ; attempt++) {
     // Another process may take the port between our look and the server's bind: then the server exits and we try again.

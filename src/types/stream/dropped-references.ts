@@ -13,7 +13,7 @@
 //      0    16  first ID                           16    16  last ID
 
 import { CorruptionError, unlessDamaged } from '../../base/errors.js'
-import { compareIds, equalIds, getId, ID_MIN, putId, STREAM_ID_BYTES } from '../../base/stream-id.js'
+import { compareIds, equalIds, getId, ID_MIN, nextId, putId, STREAM_ID_BYTES } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Row } from '../../store/row.js'
 import type { Rows } from '../../store/rows.js'
@@ -49,11 +49,13 @@ export class DroppedReferences {
     for (const id of ids) this.#ranges.push({ first: id, last: id, epoch: this.epoch })
   }
 
-  /** Everything up to `last`; what was noted below is part of it. */
-  addUpTo(last: StreamId): void {
+  /** All of [first, last]. Trims that follow each other make one range, so that catching up stays cheap. */
+  addRange(first: StreamId, last: StreamId): void {
     this.epoch++
-    this.#ranges = this.#ranges.filter(range => compareIds(range.last, last) > 0)
-    this.#ranges.push({ first: ID_MIN, last, epoch: this.epoch })
+    const before = this.#ranges.at(-1)
+    const follows = before !== undefined && equalIds(nextId(before.last) ?? ID_MIN, first)
+    if (follows) this.#ranges.pop()
+    this.#ranges.push({ first: follows ? before.first : first, last, epoch: this.epoch })
   }
 
   /** What a group that has seen `epoch` has to catch up with: ranges, and single IDs, ascending. */

@@ -102,16 +102,15 @@ export class Pel {
       if (consumer.check(inspection)) whole.add(consumer)
       owned += consumer.pendingCount
     }
-    if (owned !== this.count)
-      inspection.found(`the consumers own ${owned} pending entries, and ${this.count} are there`)
+    const held = this.count - this.#releases.count
+    if (owned !== held) inspection.found(`the consumers own ${owned} pending entries, and ${held} are there`)
     checkTree(this.#tree, inspection, {
       items: 'pending entries',
       show: formatId,
       each: (page, { what }) => {
         for (let i = 0; i < page.count; i++) {
-          const owner = this.#consumers.numbered(consumerAt(page.bytes, page.payloadAt(i)))
-          const id = page.keyAt(i)
-          if (whole.has(owner) && owner.owned().find(id) === undefined) {
+          const { id, owner } = this.#read(page, i)
+          if (owner !== undefined && whole.has(owner) && owner.owned().find(id) === undefined) {
             inspection.found(`${what} has ${formatId(id)} for consumer '${owner.name}', who does not own it`)
           }
         }

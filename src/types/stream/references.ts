@@ -60,12 +60,31 @@ export function dropReferences(stream: Stream, ids: readonly StreamId[]): number
   return dropped
 }
 
-/** As dropReferences(), of everything below the first entry that is left. */
-export function dropReferencesToTrimmed(stream: Stream): void {
-  const end = stream.length === 0 ? stream.lastId : previousId(stream.firstId)
-  if (end === undefined) return
-  if (stream.groupCount > GROUPS_AT_ONCE) return note(stream, 1, dropped => dropped.addUpTo(end))
-  for (const group of stream.groups()) group.dropPending(ID_MIN, end)
+/**
+ * Removes from the front what `trim` asks for, entry by entry even if it is approximate, and the references to it.
+ * References to entries that were gone before stay: XAUTOCLAIM has yet to tell of them. Returns how many entries went.
+ */
+export function trimWithReferences(stream: Stream, trim: Trim): number {
+  const wanted = trim.by === 'maxlen' ? Math.max(stream.length - trim.length, 0) : stream.rank(trim.id)
+  const count = trim.limit > 0 ? Math.min(wanted, trim.limit) : wanted
+  let left = count
+  while (left > 0 && stream.groupCount > 0 && compareIds(stream.firstId, stream.maxDeletedId) <= 0) {
+    const ids = idsFrom(stream, stream.firstId, ID_MAX, Math.min(left, CHUNK_ENTRIES))
+    dropReferences(stream, ids)
+    left -= removeFirst(stream, ids.length)
+  }
+  if (left === 0) return count
+  // Behind the last hole a range of IDs stands for the entries in it.
+  const first = stream.firstId
+  removeFirst(stream, left)
+  const last = stream.length === 0 ? stream.lastId : previousId(stream.firstId)!
+  if (stream.groupCount > GROUPS_AT_ONCE) note(stream, 1, dropped => dropped.addRange(first, last))
+  else for (const group of stream.groups()) group.dropPending(first, last)
+  return count
+}
+
+function removeFirst(stream: Stream, count: number): number {
+  return stream.trim({ by: 'maxlen', length: stream.length - count, approximate: false, limit: 0 })
 }
 
 /** Notes `ids` IDs, and has some groups catch up: the more, the more was noted. */
@@ -109,7 +128,7 @@ function remove(stream: Stream, free: readonly StreamId[], count: number): numbe
     leading += same
     from = same > 0 && same === ids.length ? nextId(ids[same - 1]) : undefined
   }
-  if (leading > 0) stream.trim({ by: 'maxlen', length: stream.length - leading, approximate: false, limit: 0 })
+  removeFirst(stream, leading)
   stream.deleteAll(free.slice(leading, count))
   return count
 }

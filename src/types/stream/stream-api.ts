@@ -13,10 +13,10 @@ export { digestOfId, digestOfPairs } from './idempotence.js'
 export type { Trimmable } from './references.js'
 export {
   dropReferences,
-  dropReferencesToTrimmed,
   findUnreferenced,
   referencedAmong,
   trimUnreferenced,
+  trimWithReferences,
 } from './references.js'
 export { Consumer } from './consumer.js'
 export { ConsumerGroup } from './group.js'

@@ -5,7 +5,7 @@ import { formatId, ID_MAX, ID_MIN, idOf, previousId } from '../../../src/base/st
 import { MemoryRows } from '../../../src/store/memory-rows.js'
 import { DroppedReferences } from '../../../src/types/stream/dropped-references.js'
 import type { CatchesUp } from '../../../src/types/stream/dropped-references.js'
-import { dropReferences, dropReferencesToTrimmed, GROUPS_AT_ONCE } from '../../../src/types/stream/references.js'
+import { dropReferences, GROUPS_AT_ONCE, trimWithReferences } from '../../../src/types/stream/references.js'
 import { Stream } from '../../../src/types/stream/stream.js'
 import { seeded } from '../../support/seeded.js'
 import { append, reopened } from './stream-fixture.js'
@@ -13,12 +13,13 @@ import { append, reopened } from './stream-fixture.js'
 t.test('what is noted comes back from its bytes, which are checked', async t => {
   const dropped = new DroppedReferences()
   t.equal(dropped.encode(), undefined)
-  dropped.add([idOf(1), idOf(3)])
-  dropped.addUpTo(idOf(2, 5))
+  dropped.add([idOf(3)])
+  dropped.addRange(ID_MIN, idOf(1, 7))
+  dropped.addRange(idOf(1, 8), idOf(2, 5))
   dropped.add([idOf(2)])
-  t.same(dropped.since(0).ids, [idOf(2), idOf(3)], 'ascending; what lies below the range is part of it')
-  t.same(dropped.since(0).ranges, [{ first: ID_MIN, last: idOf(2, 5), epoch: 2 }])
-  t.same([dropped.since(2).ids, dropped.since(2).ranges, dropped.since(3).ids], [[idOf(2)], [], []])
+  t.same(dropped.since(0).ids, [idOf(2), idOf(3)], 'ascending')
+  t.same(dropped.since(0).ranges, [{ first: ID_MIN, last: idOf(2, 5), epoch: 3 }], 'ranges that touch are one')
+  t.same([dropped.since(3).ids, dropped.since(3).ranges, dropped.since(4).ids], [[idOf(2)], [], []])
   const bytes = dropped.encode()!
   const again = DroppedReferences.decode(bytes, 'it')
   t.same(again.since(0).ids, [idOf(2), idOf(3)])
@@ -109,11 +110,11 @@ t.test('every group has pending what a plain model says, whoever asks when, rest
         drop(Array.from({ length: random.between(1, 6) }, () => random.between(1, last + 3)))
       } else if (choice === 7 && there.size > 0) {
         const left = random.below(there.size + 1)
-        stream.trim({ by: 'maxlen', length: left, approximate: false, limit: 0 })
-        for (const ms of [...there].sort((a, b) => a - b).slice(0, there.size - left)) there.delete(ms)
-        dropReferencesToTrimmed(stream)
-        const first = there.size === 0 ? last + 1 : Math.min(...there)
-        for (const rows of pending.values()) for (const ms of rows) if (ms < first) rows.delete(ms)
+        trimWithReferences(stream, { by: 'maxlen', length: left, approximate: false, limit: 0 })
+        for (const ms of [...there].sort((a, b) => a - b).slice(0, there.size - left)) {
+          there.delete(ms)
+          for (const rows of pending.values()) rows.delete(ms)
+        }
       } else if (choice === 8) {
         const other = random.chance(0.5)
         if (other) make(`h${step}`)

@@ -3,7 +3,7 @@ import { compareIds, formatId, ID_MAX, ID_MIN, idOf } from '../../../src/base/st
 import { MemoryRows } from '../../../src/store/memory-rows.js'
 import {
   dropReferences,
-  dropReferencesToTrimmed,
+  trimWithReferences,
   referencedAmong,
   trimUnreferenced,
 } from '../../../src/types/stream/references.js'
@@ -73,27 +73,22 @@ t.test('a trim that spares what is referred to does what one look at each entry 
   }
 })
 
-t.test(
-  'references of what was trimmed go, tombstones and released entries too; those of what is left stay',
-  async t => {
-    const stream = Stream.create(new MemoryRows())
-    for (let ms = 1; ms <= 6; ms++) append(stream, idOf(ms))
-    const group = stream.createGroup('g', ID_MIN, 0)
-    group.deliver(group.ensureConsumer('c', 0).consumer, 10, 1, false)
-    stream.delete(idOf(2))
-    group.release(idOf(3), 1)
-    stream.trim({ by: 'maxlen', length: 2, approximate: false, limit: 0 })
-    dropReferencesToTrimmed(stream)
-    t.same(
-      [...group.pendingRange(ID_MIN, ID_MAX)].map(({ id }) => formatId(id)),
-      ['5-0', '6-0'],
-    )
-    t.equal(group.releasedCount, 0)
-    stream.trim({ by: 'maxlen', length: 0, approximate: false, limit: 0 })
-    dropReferencesToTrimmed(stream)
-    t.equal(group.pendingCount, 0)
-  },
-)
+t.test('references of what was trimmed go, released ones too; those of what is left or was gone stay', async t => {
+  const stream = Stream.create(new MemoryRows())
+  for (let ms = 1; ms <= 6; ms++) append(stream, idOf(ms))
+  const group = stream.createGroup('g', ID_MIN, 0)
+  group.deliver(group.ensureConsumer('c', 0).consumer, 10, 1, false)
+  stream.delete(idOf(2))
+  group.release(idOf(3), 1)
+  t.equal(trimWithReferences(stream, { by: 'maxlen', length: 2, approximate: true, limit: 0 }), 3)
+  t.same(
+    [...group.pendingRange(ID_MIN, ID_MAX)].map(({ id }) => formatId(id)),
+    ['2-0', '5-0', '6-0'],
+  )
+  t.equal(group.releasedCount, 0)
+  t.equal(trimWithReferences(stream, { by: 'minid', id: ID_MAX, approximate: true, limit: 1 }), 1)
+  t.equal(group.pendingCount, 2)
+})
 
 t.test('dropping the references of one entry says how many there were', async t => {
   const stream = Stream.create(new MemoryRows())
