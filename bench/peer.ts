@@ -15,7 +15,7 @@ export type PeerName = 'redis' | 'millrace' | `${string}:${number}`
 export type Fsync = 'always' | 'everysec' | 'no'
 
 /** The built server; MILLRACE_MAIN names another build. */
-const MAIN = process.env.MILLRACE_MAIN ?? join(dirname(fileURLToPath(import.meta.url)), '../dist/main.js')
+const MAIN = process.env.MILLRACE_MAIN ?? join(dirname(fileURLToPath(import.meta.url)), '../dist/millrace.js')
 const CLOCK_TICKS_PER_S = 100 // USER_HZ of Linux, the unit of /proc/<pid>/stat
 const PAGE_CACHE = '64mb'
 

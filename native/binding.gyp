@@ -39,7 +39,7 @@
       ],
       "include_dirs": ["/usr/include/luajit-2.1", "/usr/local/include/luajit-2.1", "/opt/homebrew/include/luajit-2.1"],
       "libraries": ["-lluajit-5.1"],
-      "cflags": ["-Wall", "-Wextra", "-Werror", "-O3", "-fvisibility=hidden"],
+      "cflags": ["-Wall", "-Wextra", "-Werror", "-O3", "-fno-plt", "-fvisibility=hidden"],
       "cflags_cc": ["-std=c++17"],
       "defines": ["NAPI_VERSION=8"],
       "configurations": {

@@ -86,8 +86,7 @@ function buildStore() {
 
 function buildTypeScript() {
   if (!existsSync(join(root, 'src'))) return // an installed package brings dist/ with it
-  const compiler = require.resolve('typescript/bin/tsc')
-  const built = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.build.json'], { cwd: root, encoding: 'utf8' })
+  const built = spawnSync(process.execPath, ['scripts/build.mjs'], { cwd: root, encoding: 'utf8' })
   if (built.status !== 0) fail('src/ could not be compiled; the reason is above.', built.stdout + built.stderr)
 }
 

@@ -21,8 +21,7 @@ function testFiles(folder) {
 }
 
 function build() {
-  const tsc = join(root, 'node_modules/typescript/bin/tsc')
-  const built = spawnSync(process.execPath, [tsc, '-p', 'tsconfig.build.json'], { cwd: root, stdio: 'inherit' })
+  const built = spawnSync(process.execPath, ['scripts/build.mjs'], { cwd: root, stdio: 'inherit' })
   if (built.status !== 0) {
     console.error('test: the build failed, so no test was run')
     process.exit(1)

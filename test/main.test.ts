@@ -10,7 +10,7 @@ import { RespClient } from './support/resp-client.js'
 import { startServer } from './support/start-server.js'
 import { tempDir } from './support/temp-dir.js'
 
-const MAIN = fileURLToPath(new URL('../dist/main.js', import.meta.url))
+const MAIN = fileURLToPath(new URL('../dist/millrace.js', import.meta.url))
 
 /** Runs a command line that is expected to fail. */
 function refused(...args: string[]): { status: number | null; stderr: string } {

@@ -1,6 +1,6 @@
 #include "lua_host.h"
 
-#include <cstdio>
+#include <charconv>
 #include <cstring>
 
 #include "lua_sandbox.h"
@@ -81,6 +81,22 @@ bool Adopt(LuaHost* host, size_t capacity, size_t kept) {
   return done;
 }
 
+// Writes `type` and `value`, with room behind them for `more` bytes and two line ends; returns where they end.
+inline char* BeginLine(lua_State* L, LuaHost* host, char type, int64_t value, size_t more) {
+  constexpr size_t kLineBytesMax = 32;
+  if (!WireRoom(host, kLineBytesMax + more)) luaL_error(L, "not enough memory");
+  char* out = reinterpret_cast<char*>(host->wire) + host->wire_used;
+  *out = type;
+  return std::to_chars(out + 1, out + kLineBytesMax, value).ptr;
+}
+
+inline char* EndLine(LuaHost* host, char* out) {
+  *out++ = '\r';
+  *out++ = '\n';
+  host->wire_used = static_cast<size_t>(out - reinterpret_cast<char*>(host->wire));
+  return out;
+}
+
 }  // namespace
 
 LuaHost* HostOf(lua_State* L) {
@@ -127,34 +143,13 @@ void WireBytes(lua_State* L, LuaHost* host, const void* bytes, size_t length) {
 }
 
 void WireHeader(lua_State* L, LuaHost* host, char type, int64_t value) {
-  if (!WireRoom(host, 32)) luaL_error(L, "not enough memory");
-  char digits[24];
-  char* end = digits + sizeof(digits);
-  char* at = end;
-  const bool negative = value < 0;
-  uint64_t rest = negative ? 0 - static_cast<uint64_t>(value) : static_cast<uint64_t>(value);
-  do {
-    *--at = static_cast<char>('0' + rest % 10);
-    rest /= 10;
-  } while (rest > 0);
-  if (negative) *--at = '-';
-  uint8_t* out = host->wire + host->wire_used;
-  *out++ = static_cast<uint8_t>(type);
-  memcpy(out, at, static_cast<size_t>(end - at));
-  out += end - at;
-  *out++ = '\r';
-  *out++ = '\n';
-  host->wire_used = static_cast<size_t>(out - host->wire);
+  EndLine(host, BeginLine(L, host, type, value, 0));
 }
 
 void WireBulk(lua_State* L, LuaHost* host, const char* bytes, size_t length) {
-  WireHeader(L, host, '$', static_cast<int64_t>(length));
-  if (!WireRoom(host, length + 2)) luaL_error(L, "not enough memory");
-  uint8_t* out = host->wire + host->wire_used;
+  char* out = EndLine(host, BeginLine(L, host, '$', static_cast<int64_t>(length), length));
   memcpy(out, bytes, length);
-  out[length] = '\r';
-  out[length + 1] = '\n';
-  host->wire_used += length + 2;
+  EndLine(host, out + length);
 }
 
 bool Invoke(LuaHost* host, int32_t service, const uint8_t** reply, size_t* length) {

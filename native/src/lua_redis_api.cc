@@ -1,5 +1,6 @@
 #include "lua_redis_api.h"
 
+#include <charconv>
 #include <cmath>
 #include <cstdio>
 #include <cstring>
@@ -23,8 +24,8 @@ void WireNumber(lua_State* L, LuaHost* host, lua_Number number) {
   char text[64];
   int length = 0;
   const int64_t whole = std::fabs(number) < 1e15 ? static_cast<int64_t>(number) : 0;
-  if (whole != 0 && static_cast<lua_Number>(whole) == number) {
-    length = snprintf(text, sizeof(text), "%lld", static_cast<long long>(whole));
+  if ((whole != 0 || !std::signbit(number)) && static_cast<lua_Number>(whole) == number) {
+    length = static_cast<int>(std::to_chars(text, text + sizeof(text), whole).ptr - text);
   } else if (std::isnan(number)) {
     // Of a NaN, LuaJIT keeps no sign; x86 makes it negative.
     length = snprintf(text, sizeof(text), "-nan");

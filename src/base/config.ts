@@ -62,7 +62,8 @@ export class Config {
     for (const part of Object.values(INERT_PARTS)) {
       for (const [name, option] of Object.entries(part)) this.#addOption(name, option)
     }
-    this.values = fields as unknown as ConfigValues
+    // Anew: V8 keeps an object that was filled key by key as a hash table, and commands read this one.
+    this.values = Object.fromEntries(Object.entries(fields)) as unknown as ConfigValues
     this.#defaults.set('dir', resolve(OPTIONS.dir.default))
     this.#put('dir', resolve(OPTIONS.dir.default))
     for (const [name, field] of this.#fields) {

@@ -1,4 +1,4 @@
-// A copy between buffers that is fast for the lengths of names, values and entries. Used by: store, pages.
+// Copies and comparisons that are fast for the lengths of names, values and entries. Used by: resp and all above.
 //
 // A call into the runtime costs 55 ns and more whatever the length, a loop over bytes 1 ns for each. Words of four
 // bytes take half of either for the lengths of most entries, but need a DataView, which costs as much as a call: one is
@@ -43,6 +43,19 @@ class LastViews {
 const sources = new LastViews()
 const targets = new LastViews()
 
+/** Whether source[from, to) is what `other` holds from `at` on; it must hold as many bytes. */
+export function sameBytes(source: Buffer, from: number, to: number, other: DataView, at: number): boolean {
+  const shift = at - from
+  const last = to - 4
+  const read = last < from ? undefined : sources.of(source)
+  if (read === undefined) {
+    for (let i = from; i < to; i++) if (source[i] !== other.getUint8(i + shift)) return false
+    return true
+  }
+  for (let i = from; i < last; i += 4) if (read.getInt32(i, true) !== other.getInt32(i + shift, true)) return false
+  return read.getInt32(last, true) === other.getInt32(last + shift, true)
+}
+
 /**
  * Copies source[from, to) to `target` at `at`, which must have room; within one buffer they must not overlap. Returns
  * where the copy ends in `target`.
@@ -60,8 +73,11 @@ export function copyBytes(source: Buffer, from: number, to: number, target: Buff
     const read = sources.of(source)
     const write = targets.of(target)
     if (read !== undefined && write !== undefined) {
-      for (const words = to - 3; i < words; i += 4, k += 4) write.setUint32(k, read.getUint32(i, true), true)
-    } else if (length > LOOP_BYTES_MAX_BLIND) {
+      for (const last = to - 4; i < last; i += 4, k += 4) write.setInt32(k, read.getInt32(i, true), true)
+      write.setInt32(end - 4, read.getInt32(to - 4, true), true)
+      return end
+    }
+    if (length > LOOP_BYTES_MAX_BLIND) {
       source.copy(target, at, from, to)
       return end
     }

@@ -14,7 +14,7 @@ export const STREAM_ID_BYTES = 16
 export const STREAM_ID_TEXT_BYTES_MAX = 41
 const TWO_32 = 4294967296
 const U32_MAX = 0xffffffff
-const SAFE_HI_MAX = 0x1fffff // (2^53 - 1) >> 32: below it hi * 2^32 + lo is exact
+export const SAFE_HI_MAX = 0x1fffff // (2^53 - 1) >> 32: below it hi * 2^32 + lo is exact
 
 export const ID_MIN: StreamId = { msHi: 0, msLo: 0, seqHi: 0, seqLo: 0 }
 export const ID_MAX: StreamId = idAtBound(U32_MAX, U32_MAX, U32_MAX, U32_MAX)
@@ -132,58 +132,8 @@ export function formatId(id: StreamId): string {
   return `${u64Text(id.msHi, id.msLo)}-${u64Text(id.seqHi, id.seqLo)}`
 }
 
-/** Length in bytes of formatId(id). */
-export function idTextBytes(id: StreamId): number {
-  return u64Digits(id.msHi, id.msLo) + 1 + u64Digits(id.seqHi, id.seqLo)
-}
-
-/** Writes formatId(id) to `target` at `at`, which must have room; returns the offset behind it. */
-export function writeIdDigits(target: Uint8Array, at: number, id: StreamId): number {
-  const dash = writeU64(target, at, id.msHi, id.msLo)
-  target[dash] = MINUS
-  return writeU64(target, dash + 1, id.seqHi, id.seqLo)
-}
-
 function u64Text(hi: number, lo: number): string {
   return hi <= SAFE_HI_MAX ? String(hi * TWO_32 + lo) : String((BigInt(hi) << 32n) | BigInt(lo))
-}
-
-function u64Digits(hi: number, lo: number): number {
-  if (hi > SAFE_HI_MAX) return u64Text(hi, lo).length
-  const value = hi * TWO_32 + lo
-  let digits = 1
-  for (let bound = 10; value >= bound; bound *= 10) digits++
-  return digits
-}
-
-function writeU64(target: Uint8Array, at: number, hi: number, lo: number): number {
-  const digits = u64Digits(hi, lo)
-  const end = at + digits
-  if (hi > SAFE_HI_MAX) {
-    const text = u64Text(hi, lo)
-    for (let i = 0; i < digits; i++) target[at + i] = text.charCodeAt(i)
-    return end
-  }
-  // Parts of nine digits fit 32-bit integers, whose division is several times faster than that of doubles.
-  let rest = hi * TWO_32 + lo
-  let last = end
-  while (rest >= 1e9) {
-    const above = Math.floor(rest / 1e9)
-    writeU32Digits(target, last - 9, last, rest - above * 1e9)
-    last -= 9
-    rest = above
-  }
-  writeU32Digits(target, at, last, rest)
-  return end
-}
-
-function writeU32Digits(target: Uint8Array, from: number, to: number, value: number): void {
-  let rest = value | 0
-  for (let i = to - 1; i >= from; i--) {
-    const above = (rest / 10) | 0
-    target[i] = ZERO + rest - above * 10
-    rest = above
-  }
 }
 
 // --- text to ID. Redis reads the halves of an ID with C's strtoull after a stricter reader gave up, so that leading

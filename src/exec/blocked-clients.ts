@@ -21,9 +21,9 @@ export interface WaitingCommand {
 }
 
 export class Waiter<S> {
-  deadline: Deadline | undefined
+  deadline: Deadline | undefined = undefined
   /** When it is to be served although nothing touched its keys. */
-  retry: Deadline | undefined
+  retry: Deadline | undefined = undefined
   /** False once it was served, timed out or left. */
   waiting = true
   /** How many queues had been served when it began to wait. */

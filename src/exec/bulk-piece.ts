@@ -1,7 +1,8 @@
 // One or more bulk strings as RESP bytes in a buffer that is used again: what XADD's journal form puts in place of '*'.
 
-import { idTextBytes, writeIdDigits, type StreamId } from '../base/stream-id.js'
-import { decimalDigits } from '../resp/request.js'
+import { putHeader, putLineEnd } from '../base/decimal.js'
+import { ID_BULK_BYTES_MAX, putIdBulk } from '../base/id-bulk.js'
+import type { StreamId } from '../base/stream-id.js'
 
 export class BulkPiece {
   bytes = Buffer.allocUnsafeSlow(256)
@@ -15,23 +16,16 @@ export class BulkPiece {
   add(value: Buffer | string | number): void {
     const body = typeof value === 'number' ? String(value) : value
     this.#reserve(body.length)
-    this.bytes[this.length++] = DOLLAR
-    this.#digits(body.length)
-    this.#lineEnd()
+    this.length = putHeader(this.bytes, this.length, DOLLAR, body.length)
     if (typeof body === 'string') this.#text(body)
     else this.length += body.copy(this.bytes, this.length)
-    this.#lineEnd()
+    this.length = putLineEnd(this.bytes, this.length)
   }
 
   /** As add(), of the ID's text. */
   addId(id: StreamId): void {
-    const digits = idTextBytes(id)
-    this.#reserve(digits)
-    this.bytes[this.length++] = DOLLAR
-    this.#digits(digits)
-    this.#lineEnd()
-    this.length = writeIdDigits(this.bytes, this.length, id)
-    this.#lineEnd()
+    this.#reserve(ID_BULK_BYTES_MAX)
+    this.length = putIdBulk(this.bytes, this.length, id)
   }
 
   #text(text: string): void {
@@ -40,21 +34,6 @@ export class BulkPiece {
       return
     }
     for (let i = 0; i < text.length; i++) this.bytes[this.length++] = text.charCodeAt(i)
-  }
-
-  #digits(value: number): void {
-    let at = this.length + decimalDigits(value)
-    this.length = at
-    let rest = value
-    do {
-      this.bytes[--at] = 48 + (rest % 10)
-      rest = Math.floor(rest / 10)
-    } while (rest > 0)
-  }
-
-  #lineEnd(): void {
-    this.bytes[this.length++] = 13
-    this.bytes[this.length++] = 10
   }
 
   #reserve(bytes: number): void {

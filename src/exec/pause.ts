@@ -11,7 +11,7 @@ export class Pause {
   #end: Deadline | undefined
   #untilMs = 0
   /** Undefined when nothing is paused. */
-  mode: PauseMode | undefined
+  mode: PauseMode | undefined = undefined
 
   constructor(deadlines: Deadlines, onEnd: () => void) {
     this.#deadlines = deadlines

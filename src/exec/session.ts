@@ -74,23 +74,23 @@ export class ClientSession implements Session, ClientHandler, Watcher {
 
   readonly reply: ClientReply
   /** Set while the client waits for keys. */
-  waiter: Waiter<ClientSession> | undefined
+  waiter: Waiter<ClientSession> | undefined = undefined
   /** Works begun by Server.later that have not ended. */
   busy = 0
   /** A command that CLIENT PAUSE or a reload keeps back. */
-  postponed: Request | undefined
+  postponed: Request | undefined = undefined
   /** A command that waits for rows to be fetched, or is being run again after that. */
-  cold: ColdRead | undefined
+  cold: ColdRead | undefined = undefined
   /** A reply that is sent as the client takes it. */
-  streaming: RunningReply | undefined
+  streaming: RunningReply | undefined = undefined
   /** Set from MULTI to EXEC. */
-  multi: TransactionQueue | undefined
+  multi: TransactionQueue | undefined = undefined
   /** Stands for a running script. */
   isScript = false
   /** For whom the script runs, and as which command; of a script only. */
-  runner: { readonly client: ClientSession; readonly request: Request } | undefined
+  runner: { readonly client: ClientSession; readonly request: Request } | undefined = undefined
   /** CLIENT TRACKING; tracking.ts changes it. */
-  tracking: TrackingState | undefined
+  tracking: TrackingState | undefined = undefined
   watchBroken = false
   readonly watchedKeys: WatchedKey[] = []
   /** Names it subscribed to; pubsub.ts changes them. */

@@ -7,7 +7,7 @@ export class SinkReply implements Reply {
   readonly protocol = 2
   readonly position = 0
   /** The first error since clear(). */
-  failure: string | undefined
+  failure: string | undefined = undefined
 
   clear(): void {
     this.failure = undefined

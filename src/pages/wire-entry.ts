@@ -2,7 +2,9 @@
 //   *2\r\n  $<len>\r\n<ms>-<seq>\r\n  *<2 * pairs>\r\n  then $<len>\r\n<bytes>\r\n for each field and value.
 // Numbers are plain decimal without leading zeros. Used by: wire-page, wire-index.
 
+import { putHeader } from '../base/decimal.js'
 import { CorruptionError } from '../base/errors.js'
+import { ID_BULK_BYTES_MAX, putIdBulk } from '../base/id-bulk.js'
 import { parseU64, STREAM_ID_TEXT_BYTES_MAX, type StreamId } from '../base/stream-id.js'
 
 const CR = 13
@@ -12,90 +14,17 @@ const BULK = 36
 const DASH = 45
 const ZERO = 48
 const TWO_32 = 4294967296
-const SAFE_HI_MAX = 0x1fffff
 const DIGITS_EXACT_MAX = 15
 /** Longest number of a RESP header: no array or bulk string is longer than 2^32. */
 const LENGTH_DIGITS_MAX = 10
 const PAIR_COUNT_DIGITS_MAX = 10
 
 /** '*2\r\n', '$41\r\n', the ID, '\r\n', '*n\r\n'. */
-export const ENTRY_HEADER_BYTES_MAX = 4 + 5 + STREAM_ID_TEXT_BYTES_MAX + 2 + (1 + PAIR_COUNT_DIGITS_MAX + 2)
+export const ENTRY_HEADER_BYTES_MAX = 4 + ID_BULK_BYTES_MAX + (1 + PAIR_COUNT_DIGITS_MAX + 2)
 
 /** Writes everything of an entry before its first field; returns the offset behind it. */
 export function putEntryHeader(bytes: Uint8Array, at: number, id: StreamId, pairs: number): number {
-  const msDigits = digitsOfU64(id.msHi, id.msLo)
-  const seqDigits = digitsOfU64(id.seqHi, id.seqLo)
-  bytes[at] = ARRAY
-  bytes[at + 1] = ZERO + 2
-  bytes[at + 2] = CR
-  bytes[at + 3] = LF
-  let to = putHeader(bytes, at + 4, BULK, msDigits + 1 + seqDigits)
-  putU64(bytes, to, id.msHi, id.msLo, msDigits)
-  to += msDigits
-  bytes[to++] = DASH
-  putU64(bytes, to, id.seqHi, id.seqLo, seqDigits)
-  to += seqDigits
-  bytes[to++] = CR
-  bytes[to++] = LF
-  return putHeader(bytes, to, ARRAY, pairs * 2)
-}
-
-function putHeader(bytes: Uint8Array, at: number, type: number, length: number): number {
-  const digits = digitsOf(length)
-  bytes[at] = type
-  putDecimal(bytes, at + 1, length, digits)
-  bytes[at + 1 + digits] = CR
-  bytes[at + 2 + digits] = LF
-  return at + 3 + digits
-}
-
-function digitsOfU64(hi: number, lo: number): number {
-  return hi <= SAFE_HI_MAX ? digitsOf(hi * TWO_32 + lo) : bigText(hi, lo).length
-}
-
-function putU64(bytes: Uint8Array, at: number, hi: number, lo: number, digits: number): void {
-  if (hi <= SAFE_HI_MAX) {
-    putDecimal(bytes, at, hi * TWO_32 + lo, digits)
-    return
-  }
-  const text = bigText(hi, lo)
-  for (let i = 0; i < digits; i++) bytes[at + i] = text.charCodeAt(i)
-}
-
-function bigText(hi: number, lo: number): string {
-  return String((BigInt(hi) << 32n) | BigInt(lo))
-}
-
-/** Decimal digits of a whole number below 2^53. */
-function digitsOf(value: number): number {
-  if (value < 10) return 1
-  if (value >= 1e12 && value < 1e13) return 13 // Unix milliseconds of this era
-  let digits = 2
-  for (let limit = 100; value >= limit; limit *= 10) digits++
-  return digits
-}
-
-/** Writes exactly `digits` digits. Works on 31-bit integers, since dividing doubles is slow. */
-function putDecimal(bytes: Uint8Array, at: number, value: number, digits: number): void {
-  let end = at + digits
-  let rest = value
-  if (rest > 0x7fffffff) {
-    const high = Math.floor(rest / 1e8)
-    end = putTail(bytes, end, (rest - high * 1e8) | 0, 8)
-    rest = high // below 2^53 / 10^8, which is a small integer again
-  }
-  putTail(bytes, end, rest | 0, end - at)
-}
-
-function putTail(bytes: Uint8Array, end: number, value: number, digits: number): number {
-  let rest = value
-  let at = end
-  for (let i = 0; i < digits; i++) {
-    const tenth = (rest / 10) | 0
-    bytes[--at] = ZERO + rest - tenth * 10
-    rest = tenth
-  }
-  return at
+  return putHeader(bytes, putIdBulk(bytes, putHeader(bytes, at, ARRAY, 2), id), ARRAY, pairs * 2)
 }
 
 /** Walks over entries in bytes that may be damaged. After next() the four halves are the ID of the entry passed. */

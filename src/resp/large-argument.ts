@@ -16,7 +16,7 @@ export class LargeArgument {
   /** Each of PIECE_BYTES but the last. */
   readonly pieces: Buffer[] = []
   received = 0
-  staged: StagedMark | undefined
+  staged: StagedMark | undefined = undefined
 
   /** @param length bytes that are going to come */
   constructor(readonly length: number) {}

@@ -2,10 +2,11 @@
 // arguments only, and is no complete command. Commands that do not know it use whole(). Made by: request-parser, the
 // replay.
 
+import { digitsOf } from '../base/decimal.js'
 import { allocate } from '../base/allocation.js'
 import { assert } from '../base/assert.js'
 import type { LargeArgument } from './large-argument.js'
-import { decimalDigits, Request } from './request.js'
+import { Request } from './request.js'
 
 export class LargeRequest extends Request {
   override readonly large: ReadonlyMap<number, LargeArgument>
@@ -47,8 +48,8 @@ export class LargeRequest extends Request {
   /** The same command in one buffer. @throws ReplyError when there is no memory */
   whole(): Request {
     const request = new Request()
-    let bytes = 3 + decimalDigits(this.argc)
-    for (let i = 0; i < this.argc; i++) bytes += 5 + decimalDigits(this.lengths[i]) + this.lengths[i]
+    let bytes = 3 + digitsOf(this.argc)
+    for (let i = 0; i < this.argc; i++) bytes += 5 + digitsOf(this.lengths[i]) + this.lengths[i]
     const buffer = allocate(bytes)
     let at = buffer.latin1Write(`*${this.argc}\r\n`, 0)
     for (let i = 0; i < this.argc; i++) {

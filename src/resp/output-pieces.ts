@@ -6,7 +6,9 @@
 // again; (3) an open deferred header lies whole in one piece, the one its number names.
 
 import { assert } from '../base/assert.js'
-import { digitsOf, putDecimal } from './decimal.js'
+import { digitsOf, putHeader, putLineEnd } from '../base/decimal.js'
+import { ID_BULK_BYTES_MAX, putIdBulk } from '../base/id-bulk.js'
+import type { StreamId } from '../base/stream-id.js'
 import './request.js'
 
 const CHUNK_BYTES_MIN = 1024
@@ -20,9 +22,6 @@ export const BY_REFERENCE_BYTES = 2048
 const DEFERRED_BYTES = 4
 /** Up to here a loop beats a call into the runtime. */
 const LOOP_BYTES_MAX = 32
-const CR = 13
-const LF = 10
-const ZERO = 48
 
 export class OutputPieces {
   #pieces: Buffer[] = []
@@ -87,18 +86,8 @@ export class OutputPieces {
 
   /** `type`, a count or length in [0, 2^53], CR LF. */
   protected header(type: number, value: number): void {
-    const digits = value < 10 ? 1 : digitsOf(value)
-    this.#room(digits + 3)
-    const chunk = this.#chunk
-    let at = this.#at
-    chunk[at] = type
-    if (digits === 1) {
-      chunk[at + 1] = ZERO + value
-      at += 2
-    } else at = putDecimal(chunk, at + 1, value, digits)
-    chunk[at] = CR
-    chunk[at + 1] = LF
-    this.#at = at + 2
+    this.#room(digitsOf(value) + 3)
+    this.#at = putHeader(this.#chunk, this.#at, type, value)
   }
 
   /** `type`, latin1 text, CR LF. */
@@ -123,13 +112,10 @@ export class OutputPieces {
     this.#lineEnd()
   }
 
-  /** Two numbers with '-' between, CR LF; their digits were counted by the caller. */
-  protected pairBody(left: number, leftDigits: number, right: number, rightDigits: number): void {
-    this.#room(leftDigits + rightDigits + 3)
-    const at = putDecimal(this.#chunk, this.#at, left, leftDigits)
-    this.#chunk[at] = 45
-    this.#at = putDecimal(this.#chunk, at + 1, right, rightDigits)
-    this.#lineEnd()
+  /** As a bulk string. */
+  streamId(id: StreamId): void {
+    this.#room(ID_BULK_BYTES_MAX)
+    this.#at = putIdBulk(this.#chunk, this.#at, id)
   }
 
   /** bytes[from, to) as they are; by reference when long: then they must never change. */
@@ -178,13 +164,12 @@ export class OutputPieces {
     )
     if (count < 10) {
       const current = piece === this.#pieces.length
-      putHeader(current ? this.#chunk : this.#pieces[piece], current ? this.#start + offset : offset, type, count, 1)
+      putHeader(current ? this.#chunk : this.#pieces[piece], current ? this.#start + offset : offset, type, count)
       return
     }
     // The body stays where it is: the piece is split around the room, and the header comes between the halves.
-    const digits = digitsOf(count)
-    const header = Buffer.allocUnsafe(digits + 3)
-    putHeader(header, 0, type, count, digits)
+    const header = Buffer.allocUnsafe(digitsOf(count) + 3)
+    putHeader(header, 0, type, count)
     if (piece === this.#pieces.length) this.#splitCurrent(offset, header)
     else this.#splitClosed(piece, offset, header)
   }
@@ -227,9 +212,7 @@ export class OutputPieces {
   }
 
   #lineEnd(): void {
-    this.#chunk[this.#at] = CR
-    this.#chunk[this.#at + 1] = LF
-    this.#at += 2
+    this.#at = putLineEnd(this.#chunk, this.#at)
   }
 
   #room(bytes: number): void {
@@ -252,13 +235,6 @@ export class OutputPieces {
     this.#pieceBytes += this.#at - this.#start
     this.#start = this.#at
   }
-}
-
-function putHeader(bytes: Buffer, at: number, type: number, count: number, digits: number): void {
-  bytes[at] = type
-  const end = putDecimal(bytes, at + 1, count, digits)
-  bytes[end] = CR
-  bytes[end + 1] = LF
 }
 
 const EMPTY = Buffer.alloc(0)

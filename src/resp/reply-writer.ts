@@ -3,7 +3,6 @@
 
 import { assert } from '../base/assert.js'
 import { formatDouble } from '../base/numbers.js'
-import { digitsOf, u64Of } from './decimal.js'
 import { OutputPieces } from './output-pieces.js'
 import type { Reply } from './reply.js'
 
@@ -106,16 +105,6 @@ export class ReplyWriter extends OutputPieces implements Reply {
   attribute(pairs: number): void {
     assert(this.protocol === 3, 'RESP2 has no attributes')
     this.header(BAR, pairs)
-  }
-
-  streamId(id: { msHi: number; msLo: number; seqHi: number; seqLo: number }): void {
-    const ms = u64Of(id.msHi, id.msLo)
-    const seq = u64Of(id.seqHi, id.seqLo)
-    if (typeof ms === 'string' || typeof seq === 'string') return this.latin1(`${ms}-${seq}`)
-    const msDigits = digitsOf(ms)
-    const seqDigits = digitsOf(seq)
-    this.header(DOLLAR, msDigits + 1 + seqDigits)
-    this.pairBody(ms, msDigits, seq, seqDigits)
   }
 
   deferArray(): number {

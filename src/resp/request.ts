@@ -1,6 +1,7 @@
 // One command as it was received: the bytes of the connection's buffer plus where each argument lies. A view: valid
 // until the parser is fed again. Scripts and the journal's replay fill the same structure.
 
+import { digitsOf } from '../base/decimal.js'
 import type { LargeArgument } from './large-argument.js'
 import { shortText } from './short-text.js'
 
@@ -58,7 +59,7 @@ export class Request {
   /** Offset of the '$' header of argument `i`; for copying "the rest of the command" in one piece. */
   headerOf(i: number): number {
     // '$' digits CR LF lies right before the bytes; the digits' count follows from the length.
-    return this.starts[i] - 3 - decimalDigits(this.lengths[i])
+    return this.starts[i] - 3 - digitsOf(this.lengths[i])
   }
 
   /** An independent copy of this request, for commands that wait. */
@@ -76,15 +77,6 @@ export class Request {
 }
 
 const EMPTY = Buffer.alloc(0)
-
-export function decimalDigits(n: number): number {
-  let digits = 1
-  while (n >= 10) {
-    n = Math.floor(n / 10)
-    digits++
-  }
-  return digits
-}
 
 /** Builds a request from arguments; for tests, replay tools and inline commands. Strings are latin1. */
 export function requestOf(args: readonly (Buffer | string | number | bigint)[]): Request {

@@ -25,7 +25,7 @@ export class Backlog {
   /** Writes should wait. */
   congested = false
   /** Why writes are refused, as an error reply. */
-  fault: string | undefined
+  fault: string | undefined = undefined
   readonly #host: BacklogHost
   readonly #onRelieved: () => void
 

@@ -77,7 +77,7 @@ export class Checkpoints {
   /** The same moment on the clock that is never set. */
   #lastUs: number
   /** Why the last one failed; undefined when it did not. */
-  failure: string | undefined
+  failure: string | undefined = undefined
   lastSeconds = 0
   running = false
 

@@ -8,6 +8,7 @@
 
 import { assert } from '../base/assert.js'
 import { copyBytes } from '../base/copy-bytes.js'
+import { putHeader, putLineEnd } from '../base/decimal.js'
 import { crc32c } from '../native/crc32c.js'
 import { RECORD } from '../native/journal-write.js'
 
@@ -56,9 +57,9 @@ export class RecordBuffer {
     const start = this.used
     this.#reserve(start, RECORD.BODY)
     const view = this.#view
-    view.setUint32(start + RECORD.SEQUENCE, sequence % TWO_32, true)
+    view.setUint32(start + RECORD.SEQUENCE, sequence >>> 0, true)
     view.setUint32(start + RECORD.SEQUENCE + 4, sequence / TWO_32, true)
-    view.setUint32(start + RECORD.NOW_MS, nowMs % TWO_32, true)
+    view.setUint32(start + RECORD.NOW_MS, nowMs >>> 0, true)
     view.setUint32(start + RECORD.NOW_MS + 4, nowMs / TWO_32, true)
     this.#at = start + RECORD.BODY
     this.#effects = 0
@@ -102,7 +103,7 @@ export class RecordBuffer {
         this.#reserve(this.#at, text.length + 2)
         this.#text(text)
       }
-      this.#lineEnd()
+      this.#at = putLineEnd(this.bytes, this.#at)
     }
     this.#view.setUint32(lengthAt, this.#at - from, true)
   }
@@ -160,9 +161,7 @@ export class RecordBuffer {
 
   #header(kind: number, count: number): void {
     this.#reserve(this.#at, HEADER_BYTES_MAX)
-    this.bytes[this.#at++] = kind
-    this.#text(String(count))
-    this.#lineEnd()
+    this.#at = putHeader(this.bytes, this.#at, kind, count)
   }
 
   #text(latin1: string): void {
@@ -170,11 +169,6 @@ export class RecordBuffer {
     let at = this.#at
     for (let i = 0; i < latin1.length; i++) target[at++] = latin1.charCodeAt(i)
     this.#at = at
-  }
-
-  #lineEnd(): void {
-    this.bytes[this.#at++] = 13
-    this.bytes[this.#at++] = 10
   }
 
   #reserve(at: number, more: number): void {

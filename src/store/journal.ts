@@ -49,7 +49,7 @@ export class Journal implements EffectSink {
   /** Sequence number of the next record. */
   nextSequence: number
   /** Why writes are refused at present, as an error reply; undefined when all is well. */
-  writeFault: string | undefined
+  writeFault: string | undefined = undefined
   /** Syncs that succeeded. */
   syncs = 0
 

@@ -19,6 +19,7 @@ import type { RowImage, Table } from './row.js'
 
 const PACK = { TABLE: 0, DELETE: 1, KEY_BYTES: 2, VALUE_BYTES: 4, BODY: 8 } as const
 export const PACK_BYTES = 1 << 20
+const FILLED_BYTES_MIN = 128
 const NO_MEMORY = new SharedArrayBuffer(0)
 
 /** Shared, of PACK_BYTES; not shared, longer. */
@@ -54,10 +55,9 @@ export class PackBuilder {
     bytes[at + PACK.DELETE] = value === undefined ? 1 : 0
     bytes.writeUInt16LE(key.length, at + PACK.KEY_BYTES)
     bytes.writeUInt32LE(valueBytes, at + PACK.VALUE_BYTES)
-    key.copy(bytes, at + PACK.BODY)
-    const valueAt = at + PACK.BODY + key.length
-    if (value instanceof TwoPieces) value.body.copy(bytes, valueAt + value.head.copy(bytes, valueAt))
-    else value?.copy(bytes, valueAt)
+    const valueAt = put(key, bytes, at + PACK.BODY)
+    if (value instanceof TwoPieces) put(value.body, bytes, put(value.head, bytes, valueAt))
+    else if (value !== undefined) put(value, bytes, valueAt)
     this.used = at + PACK.BODY + key.length + valueBytes
   }
 
@@ -75,6 +75,14 @@ export class PackBuilder {
     this.used = 0
     return pack
   }
+}
+
+/** Returns where the copy ends. Into shared memory copy() goes atomically, mostly byte by byte; fill() is a memcpy. */
+function put(source: Buffer, target: Buffer, at: number): number {
+  const end = at + source.length
+  if (source.length < FILLED_BYTES_MIN) target.set(source, at)
+  else target.fill(source, at, end)
+  return end
 }
 
 /**

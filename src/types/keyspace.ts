@@ -51,7 +51,7 @@ export class Keyspace {
   /** False while an access shall leave no trace in access times (CLIENT NO-TOUCH). */
   notesAccess = true
   /** Set under the LFU policies: then it is counted how often keys are used, instead of noted when. */
-  frequencies: Frequencies | undefined
+  frequencies: Frequencies | undefined = undefined
   /** Look-ups by find() and typed() that met a key, and that met none; for INFO. */
   hits = 0
   misses = 0

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { copyBytes } from '../../src/base/copy-bytes.js'
+import { copyBytes, sameBytes } from '../../src/base/copy-bytes.js'
 import { seeded } from '../support/seeded.js'
 
 t.test('exactly the bytes asked for are copied, whatever their number', async t => {
@@ -32,4 +32,17 @@ t.test('buffers that come again and again, and others between them', async t => 
     if (copyBytes(source, from, from + length, target, at) !== at + length || !target.equals(expected)) wrong++
   }
   t.equal(wrong, 0)
+})
+
+t.test('a difference is seen wherever it lies, in buffers that come once and in those that come again', async t => {
+  const source = Buffer.from(Array.from({ length: 24 }, (_, i) => 200 + i))
+  for (let length = 0; length < 20; length++) {
+    for (let spoilt = 0; spoilt <= length + 1; spoilt++) {
+      const other = Uint8Array.from(source.subarray(2))
+      other[spoilt] ^= 1
+      const same = (bytes: Buffer) => sameBytes(bytes, 3, 3 + length, new DataView(other.buffer), 1)
+      const isOutside = spoilt === 0 || spoilt > length
+      t.same([same(source), same(Buffer.from(source))], [isOutside, isOutside])
+    }
+  }
 })

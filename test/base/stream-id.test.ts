@@ -9,7 +9,6 @@ import {
   ID_MAX,
   ID_MIN,
   idOf,
-  idTextBytes,
   isMsAbove,
   isZeroId,
   nextId,
@@ -21,7 +20,6 @@ import {
   putId,
   STREAM_ID_BYTES,
   STREAM_ID_TEXT_BYTES_MAX,
-  writeIdDigits,
 } from '../../src/base/stream-id.js'
 import type { StreamId } from '../../src/base/stream-id.js'
 
@@ -76,28 +74,18 @@ t.test('the next and the previous ID differ by one, and stop at the ends', async
   t.equal(formatId(previousId(idOf(2 ** 32)) as StreamId), '4294967295-18446744073709551615')
 })
 
-t.test('what is printed is read back, whatever the writer', async t => {
+t.test('what is printed is read back', async t => {
   fc.assert(
     fc.property(ID, id => {
       const text = formatId(id)
-      const target = Buffer.alloc(STREAM_ID_TEXT_BYTES_MAX + 2, 0x78)
-      const end = writeIdDigits(target, 1, id)
       return (
         text === `${(BigInt(id.msHi) << 32n) | BigInt(id.msLo)}-${(BigInt(id.seqHi) << 32n) | BigInt(id.seqLo)}` &&
-        target.toString('latin1', 0, end + 1) === `x${text}x` &&
-        idTextBytes(id) === text.length &&
         read(text) === text
       )
     }),
     { numRuns: 1000 },
   )
-  for (const ms of [0, 9, 10, 999999999, 1000000000, 1700000000000, Number.MAX_SAFE_INTEGER]) {
-    const target = Buffer.alloc(41)
-    t.equal(target.toString('latin1', 0, writeIdDigits(target, 0, idOf(ms, 7))), `${ms}-7`)
-  }
-  const longest = Buffer.alloc(STREAM_ID_TEXT_BYTES_MAX)
-  t.equal(writeIdDigits(longest, 0, ID_MAX), STREAM_ID_TEXT_BYTES_MAX)
-  t.equal(longest.toString('latin1'), '18446744073709551615-18446744073709551615')
+  t.equal(formatId(ID_MAX).length, STREAM_ID_TEXT_BYTES_MAX)
 })
 
 // Every line was asked of redis-server 7.0.15 (XADD with this ID).

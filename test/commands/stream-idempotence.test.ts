@@ -137,7 +137,7 @@ t.test('errors of XADD', async t => {
   t.equal(streams.ask('XADD s IDMP "" 1 * f v'), '-ERR syntax error, IDMP requires a non-empty producer ID')
   t.equal(streams.ask('XADD s IDMP p "" * f v'), '-ERR syntax error, IDMP requires a non-empty idempotent ID')
   t.equal(streams.ask('XADD s IDMPAUTO "" * f v'), '-ERR syntax error, IDMPAUTO requires a non-empty producer ID')
-  t.equal(streams.ask('XADD s KEEPREF ACKED * f v'), '-ERR syntax error')
+  t.equal(streams.ask('XADD s KEEPREF ACKED * f v'), '-ERR Invalid stream ID specified as stream command argument')
   t.equal(streams.ask('XLEN s'), 0)
 })
 

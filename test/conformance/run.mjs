@@ -39,7 +39,7 @@ function expectedMisses() {
 }
 
 async function startServer(dir) {
-  const args = [join(root, 'dist/main.js'), '--port', '0', '--dir', dir, '--enable-debug-command', 'local']
+  const args = [join(root, 'dist/millrace.js'), '--port', '0', '--dir', dir, '--enable-debug-command', 'local']
   // The suite asks for Redis' null where a lag cannot be estimated.
   args.push('--stream-exact-lag', 'no')
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })

@@ -171,7 +171,7 @@ for (const { name, start } of [
     await t.test('as a function', async t => suite(t, client))
     await t.test('as a tool', async t => tool(t, client, server.port))
     await t.test('as a program', async t => {
-      const main = process.env.MILLRACE_MAIN ?? 'dist/main.js'
+      const main = process.env.MILLRACE_MAIN ?? 'dist/millrace.js'
       const words = [main, 'mailbox', 'show', '--shard', '7', '--port', String(server.port)]
       const { stdout } = await promisify(execFile)(process.execPath, words)
       t.match(stdout, /^shard 7: epoch 4, fenced, no owner; packed-v2/)

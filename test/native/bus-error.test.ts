@@ -12,7 +12,7 @@ import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 
-const MAIN = fileURLToPath(new URL('../../dist/main.js', import.meta.url))
+const MAIN = fileURLToPath(new URL('../../dist/millrace.js', import.meta.url))
 const WORDS = /^millrace: The file store\/data\.mdb of the data folder cannot be read: .* from a copy\.$/m
 const REFUSED =
   /^-CORRUPT The row \S+ of table heads cannot be read: the device gives no bytes for it\. \(key 'key\d+'\)/

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { decimalDigits, requestOf } from '../../src/resp/request.js'
+import { requestOf } from '../../src/resp/request.js'
 import { encodeCommand } from '../support/resp-client.js'
 
 t.test('a request built from arguments is a canonical command', async t => {
@@ -29,8 +29,4 @@ t.test('a detached request is independent of the buffer it was read from', async
   t.same([copy.text(0), copy.text(1), copy.text(2)], ['SET', 'key', 'value'])
   t.equal(kept.toString(), 'value')
   t.equal(copy.headerOf(1), copy.starts[1] - 4)
-})
-
-t.test('digits are counted', async t => {
-  for (const n of [0, 9, 10, 99, 100, 123456789, 2 ** 40]) t.equal(decimalDigits(n), String(n).length)
 })

@@ -1,4 +1,4 @@
-// Starts the built server (dist/main.js) as a child process on a free port with a data folder of its own.
+// Starts the built server (dist/millrace.js) as a child process on a free port with a data folder of its own.
 
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /** The built server; MILLRACE_MAIN names another build. */
-const MAIN = process.env.MILLRACE_MAIN ?? join(dirname(fileURLToPath(import.meta.url)), '../../dist/main.js')
+const MAIN = process.env.MILLRACE_MAIN ?? join(dirname(fileURLToPath(import.meta.url)), '../../dist/millrace.js')
 const READY = /^millrace \S+ ready on \S*?:(\d+): .*$/m
 
 export interface StartOptions {

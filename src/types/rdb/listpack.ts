@@ -22,7 +22,7 @@ const BACK_BYTES_MAX = 5
 /** Walks over the elements of bytes that a client made; each next() leaves the element it passed in the fields. */
 export class ListpackReader {
   /** The element as an integer; undefined when it is a string. */
-  integer: number | bigint | undefined
+  integer: number | bigint | undefined = undefined
   /** The element, a string, is bytes[from, to). */
   from = 0
   to = 0

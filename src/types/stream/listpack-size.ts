@@ -2,6 +2,7 @@
 // new node when the bytes of the open one reach a limit, and clients see those boundaries in every approximate trim.
 // Used by: macro-nodes.
 
+import { sameBytes } from '../../base/copy-bytes.js'
 import { readInt64 } from '../../base/numbers.js'
 import type { StreamId } from '../../base/stream-id.js'
 
@@ -17,6 +18,7 @@ const INT64_BYTES = 9
 /** A longer text is never packed as an integer. */
 const INTEGER_TEXT_MAX = 20
 const SAFE_DIGITS = 15
+const COMPARED_BYTES_MAX = 4096
 
 /** Bytes that tell the length of an element of `bytes` bytes, written behind it for walking backwards. */
 function backLengthBytes(bytes: number): number {
@@ -100,13 +102,7 @@ export class EntryMeasure {
  * Measures `pairs` field-value pairs, given as RESP bulk strings from `from` on, and compares their field names with
  * `master`: field names as RESP bulk strings, in a latin1 string.
  */
-export function measureEntry(
-  measure: EntryMeasure,
-  pairs: number,
-  bytes: Uint8Array,
-  from: number,
-  master: string,
-): void {
+export function measureEntry(measure: EntryMeasure, pairs: number, bytes: Buffer, from: number, master: string): void {
   let at = from
   let masterAt = 0
   let same = true
@@ -138,24 +134,30 @@ export function measureEntry(
   measure.sameFields = same && masterAt === master.length
 }
 
-function matches(bytes: Uint8Array, from: number, to: number, text: string, textAt: number): boolean {
+/** The bytes of the text that was compared with last: words of them cost a fifth of what its characters do. */
+const compared = Buffer.alloc(COMPARED_BYTES_MAX)
+const comparedView = new DataView(compared.buffer, compared.byteOffset)
+let comparedText = ''
+
+function matches(bytes: Buffer, from: number, to: number, text: string, textAt: number): boolean {
   if (textAt + to - from > text.length) return false
-  for (let i = from, k = textAt; i < to; i++, k++) {
-    if (bytes[i] !== text.charCodeAt(k)) return false
-  }
-  return true
+  if (text.length > COMPARED_BYTES_MAX) return text.startsWith(bytes.toString('latin1', from, to), textAt)
+  if (text !== comparedText) compared.write(text, 'latin1')
+  comparedText = text
+  return sameBytes(bytes, from, to, comparedView, textAt)
 }
 
 /** The field names of `pairs` pairs as RESP bulk strings, in a latin1 string: what measureEntry compares with. */
 export function fieldNames(pairs: number, bytes: Buffer, from: number): string {
-  let names = ''
+  // Joined, not added up: a sum of strings stays a tree, and each character is looked for through it.
+  const names: string[] = []
   let at = from
   for (let i = 0; i < pairs; i++) {
     const end = bulkEnd(bytes, at)
-    names += bytes.toString('latin1', at, end)
+    names.push(bytes.toString('latin1', at, end))
     at = bulkEnd(bytes, end)
   }
-  return names
+  return names.join('')
 }
 
 /** As fieldNames(), of a stored entry: '*2', its ID, '*<2 * pairs>', fields and values. */

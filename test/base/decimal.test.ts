@@ -1,5 +1,5 @@
 import t from 'tap'
-import { digitsOf, putDecimal, u64Of } from '../../src/resp/decimal.js'
+import { digitsOf, putDecimal, putHeader } from '../../src/base/decimal.js'
 
 t.test('digits of a number are counted and written for every length', async t => {
   const bytes = Buffer.alloc(32)
@@ -14,8 +14,7 @@ t.test('digits of a number are counted and written for every length', async t =>
   }
 })
 
-t.test('a 64-bit number is a number up to 2^53 and text beyond', async t => {
-  t.equal(u64Of(0x1fffff, 0xffffffff), Number.MAX_SAFE_INTEGER)
-  t.equal(u64Of(0x200000, 1), '9007199254740993')
-  t.equal(u64Of(0xffffffff, 0xffffffff), '18446744073709551615')
+t.test('a header is its type, its number and a line end', async t => {
+  const bytes = Buffer.alloc(32)
+  for (const n of [0, 9, 10, 2 ** 53]) t.equal(bytes.toString('latin1', 2, putHeader(bytes, 2, 42, n)), `*${n}\r\n`)
 })

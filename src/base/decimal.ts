@@ -3,9 +3,8 @@
 
 const ZERO = 48
 const TEN_7 = 1e7
-const TWO_32 = 4294967296
-/** (2^53 - 1) >> 32. */
-const SAFE_HI_MAX = 0x1fffff
+const CR = 13
+const LF = 10
 
 /** Digits of a whole number in [0, 2^53]. */
 export function digitsOf(value: number): number {
@@ -40,7 +39,18 @@ function putSmall(bytes: Uint8Array, from: number, to: number, value: number): v
   }
 }
 
-/** The unsigned 64-bit number of two halves as a number, or as text when it is beyond 2^53. */
-export function u64Of(hi: number, lo: number): number | string {
-  return hi <= SAFE_HI_MAX ? hi * TWO_32 + lo : String((BigInt(hi) << 32n) | BigInt(lo))
+/** Writes a header of RESP: `type`, a whole number in [0, 2^53], CR LF. Returns the offset behind it. */
+export function putHeader(bytes: Uint8Array, at: number, type: number, value: number): number {
+  let end = at + 2
+  bytes[at] = type
+  if (value < 10) bytes[at + 1] = ZERO + value
+  else end = putDecimal(bytes, at + 1, value, digitsOf(value))
+  return putLineEnd(bytes, end)
+}
+
+/** Writes CR LF; returns the offset behind it. */
+export function putLineEnd(bytes: Uint8Array, at: number): number {
+  bytes[at] = CR
+  bytes[at + 1] = LF
+  return at + 2
 }
