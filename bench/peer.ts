@@ -32,6 +32,7 @@ export class Peer {
   constructor(
     readonly name: PeerName,
     readonly fsync: Fsync,
+    readonly flags: readonly string[] = [],
   ) {
     const place = /^(.+):(\d+)$/.exec(name)
     if (place !== null) this.#foreign = { host: place[1], port: Number(place[2]) }
@@ -66,6 +67,7 @@ export class Peer {
       this.dir,
       '--appendfsync',
       this.fsync,
+      ...this.flags,
     ]
     const [command, args] =
       this.name === 'redis'

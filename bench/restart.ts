@@ -4,7 +4,7 @@ import { Peer, type PeerName } from './peer.js'
 import { fill } from './rows.js'
 
 export interface Restart {
-  peer: PeerName
+  peer: string
   entries: number
   rssAnonLoadedBytes: number
   rssAnonRestartedBytes: number
@@ -17,12 +17,18 @@ export interface Restart {
 }
 
 const STREAMS = 1000
+/** Redis' best case, a log that begins with a snapshot, and the log as it was written. */
+const SERVERS: readonly { name: string; peer: PeerName; flags?: readonly string[] }[] = [
+  { name: 'redis', peer: 'redis' },
+  { name: 'redis, log not rewritten', peer: 'redis', flags: ['--auto-aof-rewrite-percentage', '0'] },
+  { name: 'millrace', peer: 'millrace' },
+]
 
 export async function measureRestart(entries: number, progress: (text: string) => void): Promise<Restart[]> {
   const results: Restart[] = []
-  for (const name of ['redis', 'millrace'] as const) {
+  for (const { name, peer: kind, flags } of SERVERS) {
     progress(`restart with ${entries} entries: ${name}`)
-    const peer = new Peer(name, 'everysec')
+    const peer = new Peer(kind, 'everysec', flags)
     try {
       await peer.start()
       await fill(peer.port, STREAMS, Math.ceil(entries / STREAMS))

@@ -10,6 +10,7 @@ import { CorruptionError, UsageError } from './base/errors.js'
 import { HeapGrowth } from './base/heap-growth.js'
 import { createLog } from './base/log.js'
 import type { Log } from './base/log.js'
+import { lowerV8Threads } from './base/thread-priority.js'
 import { MILLRACE_VERSION } from './base/version.js'
 import { YoungHeap } from './base/young-heap.js'
 import { sayAtBusError } from './native/bus-error.js'
@@ -60,6 +61,7 @@ async function main(): Promise<void> {
     },
     onStopped: code => leave(code, values.pidfile),
   })
+  lowerV8Threads()
   const keys = server.keyspace.databases.reduce((sum, db) => sum + db.size, 0)
   const tookMs = Math.round((systemClock.monotonicUs() - startedUs) / 1000)
   log.notice(`Ready to accept connections on ${server.place}`)

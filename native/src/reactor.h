@@ -63,12 +63,15 @@ class Reactor {
   static void OnReady(uv_poll_t* poll, int status, int ready);
   static void OnCheck(uv_check_t* check);
   void Receive(Socket* socket);
+  void RunTurn();
   void ReceiveQueued();
   void Report(const Socket* socket, int32_t result, size_t offset);
   void Apply(Socket* socket);
 
   uint8_t* const input_;
   const size_t input_bytes_;
+  // No further socket is heard in a turn that has so many: about what was handled in a millisecond lately.
+  size_t turn_bytes_;
   ReactorEvent* const events_;
   const size_t events_max_;
   const Turn turn_;

@@ -7,6 +7,7 @@
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
 import { ABORT } from 'lmdb'
+import { lowerThisThread } from '../base/thread-priority.js'
 import { makeThreadMortal, readFaults, restorePages } from '../native/bus-error.js'
 import { trimHeapSome } from '../native/heap-trim.js'
 import { Environment, sealValue } from './environment.js'
@@ -141,6 +142,7 @@ class Writer {
   }
 }
 
+lowerThisThread()
 const writer = new Writer(workerData as WriterData)
 parentPort?.on('message', (command: WriterCommand) => {
   if (command.kind === 'run') {

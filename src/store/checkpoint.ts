@@ -16,17 +16,17 @@ import { PackBuilder } from './row-pack.js'
 import { Table } from './row.js'
 import type { Row, RowImage } from './row.js'
 
-/** What one slice between two ticks may take, */
-const SLICE_US = 2000
-const SLICE_BYTES = 500_000
+/** What one slice between two ticks may take, well below what a tick may, so that clients keep most of the time, */
+const SLICE_US = 400
+const SLICE_BYTES = 250_000
 /**
  * or, where ticks are long, this share of the last one, up to so many times as much: rows that wait to be encoded are
  * kept twice once they change again, so a checkpoint must keep up with those who write.
  */
 const TICK_SHARE = 1 / 4
-const SLICES_AT_ONCE_MAX = 10
+const SLICES_AT_ONCE_MAX = 25
 /** Rows between two looks at the clock. */
-const ROWS_PER_LOOK = 16
+const ROWS_PER_LOOK = 4
 const CLEAN_ROWS_PER_LOOK = 250
 /** Rows of dropped objects that one checkpoint deletes. */
 const RECLAIM_ROWS_PER_RUN = 2000

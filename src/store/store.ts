@@ -22,6 +22,7 @@ import type { FsyncPolicy } from './journal.js'
 import type { JournalRecord } from './journal-record.js'
 import { systemFiles } from './journal-segment.js'
 import type { JournalFiles } from './journal-segment.js'
+import { BufferPressure } from '../native/buffer-pressure.js'
 import { HeapShare } from '../native/heap-share.js'
 import { ClockCache } from './page-cache.js'
 import { PageMisses } from './page-misses.js'
@@ -103,6 +104,7 @@ export class Store implements Rows, EffectSink {
   }
   readonly #backlog: Backlog
   readonly #heapShare = new HeapShare()
+  readonly #bufferPressure = new BufferPressure()
   #journal: Journal | undefined
   #nextId: number
   /** As committed, and as of the running cut. */
@@ -325,6 +327,7 @@ export class Store implements Rows, EffectSink {
     this.cache.advance()
     this.misses.tickOver()
     this.#heapShare.held(this.cache.bytesUsed * BUFFER_SHARE)
+    this.#bufferPressure.look()
     if (this.#isDue(journal)) this.#checkpoints.want()
     this.#checkpoints.startIfWanted()
     const { bytes } = journal

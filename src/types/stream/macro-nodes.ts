@@ -31,6 +31,7 @@ import {
   seqDifferenceBytes,
 } from './listpack-size.js'
 import type { Entries } from './entries.js'
+import { LastId } from './last-id.js'
 import type { OpenNode } from './stream-head.js'
 import { copyPages } from './tree-copy.js'
 import { dropFirstItems } from './tree-cut.js'
@@ -62,7 +63,31 @@ const FLAGS_BYTES = integerElementBytes(0)
 /** Streams that were made alike share the text of their field names. */
 let lastFields = ''
 
+/** The open node as it is kept. */
+class GrowingNode extends LastId implements OpenNode {
+  readonly firstId: StreamId
+  readonly masterFields: string
+  live: number
+  deleted: number
+  bytes: number
+
+  constructor(node: OpenNode) {
+    super()
+    this.set(node.lastId)
+    this.firstId = node.firstId
+    this.masterFields = node.masterFields
+    this.live = node.live
+    this.deleted = node.deleted
+    this.bytes = node.bytes
+  }
+
+  get lastId(): StreamId {
+    return this.get()
+  }
+}
+
 export class MacroNodes {
+  open: GrowingNode | undefined
   /** Created when the first node closes: most streams have one node. */
   #closed: OrderedPages<StreamId, RecordPage> | undefined
 
@@ -72,8 +97,9 @@ export class MacroNodes {
     readonly object: StoreObject,
     readonly onChange: () => void,
     closedRoot: Buffer | undefined,
-    public open: OpenNode | undefined,
+    open: OpenNode | undefined,
   ) {
+    this.open = open && new GrowingNode(open)
     if (closedRoot !== undefined) this.#closed = this.#tree(closedRoot)
   }
 
@@ -108,7 +134,7 @@ export class MacroNodes {
   /** Begins `node`, which counts entries that are appended without being counted. Its first ID is above all others. */
   adopt(node: OpenNode): void {
     if (this.open !== undefined) this.#close(this.open)
-    this.open = node
+    this.open = new GrowingNode(node)
   }
 
   encodeClosedRoot(): Buffer | undefined {
@@ -142,7 +168,7 @@ export class MacroNodes {
   }
 
   copyFrom(source: MacroNodes): void {
-    this.open = source.open === undefined ? undefined : { ...source.open }
+    this.open = source.open && new GrowingNode(source.open)
     if (source.#closed !== undefined) copyPages(codec, source.#closed, (this.#closed = this.#tree(undefined)))
   }
 
@@ -155,9 +181,8 @@ export class MacroNodes {
     const master = open === undefined ? lastFields : open.masterFields
     measureEntry(measure, pairs, fields, from, master)
     if (open === undefined || isFull(open, measure.rawBytes, limits)) {
-      if (open !== undefined) this.#close(open)
       lastFields = measure.sameFields ? master : fieldNames(pairs, fields, from)
-      this.open = openNodeOf(id, pairs, lastFields)
+      this.adopt(openNodeOf(id, pairs, lastFields))
       return
     }
     let elements = pairs + 3
@@ -171,7 +196,7 @@ export class MacroNodes {
     bytes += integerElementBytes(open.live + 1) - integerElementBytes(open.live)
     open.bytes += bytes
     open.live++
-    open.lastId = id
+    open.set(id)
   }
 
   /** Counts the removal of the live entry `id` (XDEL): the node of the last one goes. */
@@ -248,7 +273,7 @@ export class MacroNodes {
   }
 
   /** Takes the last closed node out of its tree. */
-  #reopen(entries: Entries): OpenNode | undefined {
+  #reopen(entries: Entries): GrowingNode | undefined {
     const closed = this.#closed
     const node = closed?.last()
     if (closed === undefined || node === undefined) return undefined
@@ -266,7 +291,7 @@ export class MacroNodes {
     }
     closed.willChange(node).removeRange(index, index + 1)
     closed.changed(node)
-    return open
+    return new GrowingNode(open)
   }
 
   #tree(root: Buffer | undefined): OrderedPages<StreamId, RecordPage> {

@@ -25,6 +25,7 @@ import { referencesMayCome } from './group-search.js'
 import type { GroupStream } from './group-stream.js'
 import { Groups } from './groups.js'
 import { Idempotence } from './idempotence.js'
+import { LastId } from './last-id.js'
 import { MacroNodes } from './macro-nodes.js'
 import type { MacroNode, NodeLimits } from './macro-nodes.js'
 import { salvageGroup } from './group-salvage.js'
@@ -57,7 +58,7 @@ const NODE_LIMITS_DEFAULT: NodeLimits = { entriesMax: 100, bytesMax: 4096 }
 export class Stream extends Row implements KeyValue, GroupStream {
   readonly type = 'stream'
   readonly encoding = 'stream'
-  #lastId: StreamId = ID_MIN
+  readonly #last = new LastId()
   #maxDeletedId: StreamId = ID_MIN
   #entriesAdded: Count = 0
   /** Derived, never stored: the first entry's ID, once somebody asked. */
@@ -84,7 +85,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
     }
     rows.cache.heldBytes += STREAM_BYTES
     if (head !== undefined) {
-      this.#lastId = head.lastId
+      this.#last.set(head.lastId)
       this.#maxDeletedId = head.maxDeletedId
       this.#entriesAdded = head.entriesAdded
       if (head.dropped !== undefined) this.#dropped = DroppedReferences.decode(head.dropped, `stream ${object.id}`)
@@ -124,7 +125,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
   encodeRow(): Buffer {
     return encodeHead({
       length: this.length,
-      lastId: this.#lastId,
+      lastId: this.lastId,
       maxDeletedId: this.#maxDeletedId,
       entriesAdded: this.#entriesAdded,
       groupCount: this.groupCount,
@@ -145,7 +146,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
   }
 
   get lastId(): StreamId {
-    return this.#lastId
+    return this.#last.get()
   }
 
   get maxDeletedId(): StreamId {
@@ -172,11 +173,11 @@ export class Stream extends Row implements KeyValue, GroupStream {
    * The ID must be above lastId (asserted).
    */
   append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number, limits: NodeLimits): void {
-    assert(compareIds(id, this.#lastId) > 0, 'an ID is above the last one')
+    assert(compareIds(id, this.lastId) > 0, 'an ID is above the last one')
     this.rows.touch(this)
     this.#nodes.append(id, pairs, fields, from, limits, this.#entries)
     this.#entries.append(id, pairs, fields, from, to)
-    this.#lastId = id
+    this.#last.set(id)
     this.#entriesAdded = addCounts(this.#entriesAdded, 1)
     if (this.length === 1) this.#firstId = id
   }
@@ -197,10 +198,10 @@ export class Stream extends Row implements KeyValue, GroupStream {
 
   /** As append(), of an entry that the node adopted last counts already. Leaves entriesAdded to setId(). */
   adoptEntry(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
-    assert(compareIds(id, this.#lastId) > 0, 'an ID is above the last one')
+    assert(compareIds(id, this.lastId) > 0, 'an ID is above the last one')
     this.rows.touch(this)
     this.#entries.append(id, pairs, fields, from, to)
-    this.#lastId = id
+    this.#last.set(id)
     if (this.length === 1) this.#firstId = id
   }
 
@@ -230,7 +231,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
   }
 
   countAfter(id: StreamId): number {
-    return compareIds(id, this.#lastId) >= 0 ? 0 : this.#entries.countAfter(id)
+    return compareIds(id, this.lastId) >= 0 ? 0 : this.#entries.countAfter(id)
   }
 
   /** At most `max` entries of [start, end] in ascending order, in slices as long as the pages allow. */
@@ -279,7 +280,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
   /** XDEL of `ids`, which ascend; whether each was there. What lies side by side goes by one step. */
   deleteAll(ids: readonly StreamId[]): boolean[] {
     const deleted: boolean[] = ids.map(() => false)
-    for (let at = 0; at < ids.length && compareIds(ids[at], this.#lastId) <= 0;) {
+    for (let at = 0; at < ids.length && compareIds(ids[at], this.lastId) <= 0;) {
       const run = this.#entries.runOf(ids, at)
       if (run === undefined) {
         at++
@@ -324,11 +325,11 @@ export class Stream extends Row implements KeyValue, GroupStream {
   setId(lastId: StreamId, entriesAdded: Count | undefined, maxDeletedId: StreamId | undefined): void {
     this.rows.touch(this)
     referencesMayCome(this)
-    if (compareIds(lastId, this.#lastId) < 0) {
+    if (compareIds(lastId, this.lastId) < 0) {
       catchUp(this, Infinity)
       for (const group of this.#groups.all()) group.idsMayComeAgain()
     }
-    this.#lastId = lastId
+    this.#last.set(lastId)
     if (entriesAdded !== undefined) {
       this.#entriesAdded = entriesAdded
       for (const group of this.#groups.all()) group.boundPosition(entriesAdded)
@@ -428,7 +429,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
 
   copy(): Stream {
     const copy = Stream.create(this.rows)
-    copy.#lastId = this.#lastId
+    copy.#last.set(this.lastId)
     copy.#maxDeletedId = this.#maxDeletedId
     copy.#entriesAdded = this.#entriesAdded
     copy.#entries.copyFrom(this.#entries)
@@ -469,7 +470,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
       twin.append(id, pairs, bytes, from, to, NODE_LIMITS_DEFAULT)
       step()
     })
-    twin.setId(this.#lastId, this.#entriesAdded, this.#maxDeletedId)
+    twin.setId(this.lastId, this.#entriesAdded, this.#maxDeletedId)
     for (const group of this.#groups.readable()) {
       salvageGroup(group, twin.createGroup(group.name, group.lastDeliveredId, group.entriesRead), step)
     }
@@ -480,7 +481,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
 
   check(inspection: Inspection): void {
     inspection.owns(this.object.id)
-    const entriesWhole = this.#entries.check(inspection, this.#lastId)
+    const entriesWhole = this.#entries.check(inspection, this.lastId)
     this.#nodes.check(inspection, entriesWhole ? this.#entries : undefined)
     inspection.attempt(() => {
       for (const group of this.groups()) group.check(inspection)

@@ -1,0 +1,35 @@
+// The thread that serves clients goes first. V8 wakes four threads to compile and to collect whatever the number of
+// cores, and where those are few they took the main thread's for tens of milliseconds (docs/decisions/0017).
+// Used by: main, store/checkpoint-writer. Only on Linux has each thread a priority of its own.
+
+import { readdirSync } from 'node:fs'
+import { constants, getPriority, setPriority } from 'node:os'
+
+/** Node starts them before all others: one that keeps time and four that work. Those that sync files come later. */
+const V8_THREADS = 5
+/** A third of the main thread's share. No less: it waits for their locks, and writers wait for a late checkpoint. */
+const NICE_STEPS = 5
+const CALLING_THREAD = 0
+
+export function lowerV8Threads(): void {
+  lower(() => laterThreads().slice(0, V8_THREADS))
+}
+
+export function lowerThisThread(): void {
+  lower(() => [CALLING_THREAD])
+}
+
+/** Those that were started after the main thread, the first one first. */
+function laterThreads(): number[] {
+  const ids = readdirSync('/proc/self/task').map(Number)
+  return ids.filter(id => id > process.pid).sort((a, b) => a - b)
+}
+
+function lower(threads: () => number[]): void {
+  if (process.platform !== 'linux') return
+  try {
+    for (const id of threads()) setPriority(id, Math.min(getPriority(id) + NICE_STEPS, constants.priority.PRIORITY_LOW))
+  } catch {
+    // Without /proc, or where a sandbox forbids it, pauses are longer and nothing else.
+  }
+}
