@@ -1,6 +1,6 @@
-// `npm run bench:pending`: what pending entries cost, by how many there are. A server is filled once per size, and all
-// rows of pending-rows.ts for that size are measured on it, one after the other; the two servers take turns. Prints a
-// table, and writes it to --out FILE. --rounds N (3), --sizes N,N,… (1000,100000,1000000).
+// `npm run bench:pending`: what pending entries cost, by how many there are. A server of each kind is filled for each
+// size, and they take turns in short slices, since a shared machine's speed changes within seconds. Prints a table,
+// and writes it to --out FILE. --rounds N (9), --sizes N,N,… (1000,100000,1000000).
 
 import { writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
@@ -14,66 +14,65 @@ import { fill, xautoclaim } from './rows.js'
 const { values } = parseArgs({
   options: { out: { type: 'string' }, rounds: { type: 'string' }, sizes: { type: 'string' } },
 })
-const rounds = Number(values.rounds ?? 3)
+const rounds = Number(values.rounds ?? 9)
 const sizes = values.sizes?.split(',').map(Number) ?? SIZES
 const PEERS: readonly PeerName[] = ['redis', 'millrace']
 const MEMORY = 'memory'
-/** Redis needs seconds for each of these among very many. */
-const LOOPS_MAX = 3
-/** So that the clock of the kernel, 10 ms, does not tell. */
-const OPERATIONS_MIN = 500
+/** Of a slice: so long that the clock of the kernel, 10 ms, does not tell. */
+const SLICE_MS = 400
+/** Slices before those that count, in which the server compiles. */
+const WARM_SLICES = 2
 
-/** Rows of one size; those that look for idle entries behind all others come with a name of their own. */
-function rowsOf(size: number): [string, Row, number][] {
+/** Rows of one size, by their name without it. */
+function rowsOf(size: number): Map<string, Row> {
   const rows = pendingRows.filter(row => row.name.endsWith(`-${size}`) && !row.name.startsWith('xautoclaim-1'))
-  const behind = xautoclaim(size - 100)
-  return [
-    ...rows.map((row): [string, Row, number] => [row.name.slice(0, -`-${size}`.length), row, row.operations]),
-    ['xautoclaim-last', behind, behind.operations],
-  ]
+  const named = rows.map(row => [row.name.slice(0, -`-${size}`.length), row] as const)
+  return new Map([...named, ['xautoclaim-last', xautoclaim(size - 100)]])
 }
 
-/** CPU microseconds per operation by row, and bytes per pending entry. */
-async function measure(name: PeerName, size: number): Promise<Map<string, number>> {
-  const figures = new Map<string, number>()
-  const peer = new Peer(name, 'everysec')
-  try {
-    await peer.start()
-    await fill(peer.port, 1, size)
-    await peer.settle()
-    const before = peer.rssAnonBytes()
-    await deliver(peer.port, size)
-    await peer.settle()
-    figures.set(MEMORY, (peer.rssAnonBytes() - before) / size)
-    for (const [row, { warmUp, measure: run }, operations] of rowsOf(size)) {
-      const slow = name === 'redis' && size > 10_000 && row.startsWith('xautoclaim')
-      const count = slow ? LOOPS_MAX : Math.max(operations, OPERATIONS_MIN)
-      await warmUp(peer.port)
-      await peer.settle()
-      const cpu = peer.cpuSeconds()
-      await run(peer.port, count)
-      figures.set(row, ((peer.cpuSeconds() - cpu) * 1e6) / count)
+/** By row, server and size: CPU microseconds per operation, or bytes per pending entry. */
+const samples = new Map<string, number[]>()
+
+function note(row: string, peer: Peer, size: number, figure: number): void {
+  const key = `${row} ${peer.name} ${size}`
+  samples.set(key, [...(samples.get(key) ?? []), figure])
+}
+
+async function prepare(peer: Peer, size: number): Promise<void> {
+  await peer.start()
+  await fill(peer.port, 1, size)
+  await peer.settle()
+  const before = peer.rssAnonBytes()
+  await deliver(peer.port, size)
+  await peer.settle()
+  note(MEMORY, peer, size, (peer.rssAnonBytes() - before) / size)
+}
+
+/** CPU microseconds per operation. */
+async function slice(peer: Peer, row: Row): Promise<number> {
+  const [cpu, beganMs] = [peer.cpuSeconds(), performance.now()]
+  let done = 0
+  while (performance.now() - beganMs < SLICE_MS) done += (await row.measure(peer.port, 1 + (done >> 1))).operations
+  return ((peer.cpuSeconds() - cpu) * 1e6) / done
+}
+
+const servers = PEERS.flatMap(name => sizes.map(size => ({ peer: new Peer(name, 'everysec'), size, of: rowsOf(size) })))
+try {
+  for (const { peer, size } of servers) await prepare(peer, size)
+  for (const row of servers[0].of.keys()) {
+    process.stderr.write(`${row}\n`)
+    for (let round = -WARM_SLICES; round < rounds; round++) {
+      for (const { peer, size, of } of servers) {
+        const us = await slice(peer, of.get(row)!)
+        if (round >= 0) note(row, peer, size, us)
+      }
     }
-  } finally {
-    await peer.remove()
   }
-  return figures
+} finally {
+  for (const { peer } of servers) await peer.remove()
 }
 
 const median = (some: number[]): number => some.sort((a, b) => a - b)[some.length >> 1]
-
-const samples = new Map<string, number[]>()
-for (let round = 0; round < rounds; round++) {
-  for (const size of sizes) {
-    for (const peer of PEERS) {
-      for (const [row, figure] of await measure(peer, size)) {
-        const key = `${row} ${peer} ${size}`
-        samples.set(key, [...(samples.get(key) ?? []), figure])
-      }
-      process.stderr.write(`round ${round + 1}, ${size} pending, ${peer}\n`)
-    }
-  }
-}
 
 const rows = [...new Set([...samples.keys()].map(key => key.split(' ')[0]))].filter(row => row !== MEMORY)
 const figure = (row: string, peer: string, size: number): number =>

@@ -1,9 +1,11 @@
 // Bits of string values, whole or in pieces: what the bitmap commands ask of a value. Uses: types/string/bits, which
 // knows one Buffer. Used by: bitmap.
+// What goes through a long string throws PageMiss between its parts (string-parts).
 
 import { combineBits, countBits, findBit } from '../types/string/bits.js'
 import type { BitOperation } from '../types/string/bits.js'
 import { PiecedString } from '../types/string/pieced-string.js'
+import { inParts, PIECES_PER_PART } from '../types/string/string-parts.js'
 import type { AnyString } from './string-store.js'
 
 const EMPTY: Buffer = Buffer.alloc(0)
@@ -29,8 +31,32 @@ function eachRun(
   })
 }
 
+/** What `work` gives for the parts of bits [from, to), up to the first that `isLast`. */
+function ofParts(
+  value: AnyString,
+  from: number,
+  to: number,
+  work: (from: number, to: number) => number,
+  isLast?: (result: number) => boolean,
+): number[] {
+  if (!(value instanceof PiecedString)) return [work(from, to)]
+  const bitsOf = (first: number, end: number) => [Math.max(first * 8, from), Math.min(end * 8, to)] as const
+  return inParts(value.rows.misses, {
+    from: Math.floor(from / 8),
+    to: Math.ceil(to / 8),
+    partBytes: PIECES_PER_PART * value.pieceBytes,
+    stateOf: (first, end) => `${bitsOf(first, end).join()} ${value.stateOf(first, end)}`,
+    work: (first, end) => work(...bitsOf(first, end)),
+    isLast,
+  })
+}
+
 /** Number of ones among bits [from, to). */
 export function countIn(value: AnyString, from: number, to: number): number {
+  return ofParts(value, from, to, (first, end) => countInPart(value, first, end)).reduce((sum, n) => sum + n, 0)
+}
+
+function countInPart(value: AnyString, from: number, to: number): number {
   let count = 0
   eachRun(value, from, to, (bytes, first, end) => {
     count += countBits(bytes, first, end)
@@ -41,6 +67,11 @@ export function countIn(value: AnyString, from: number, to: number): number {
 
 /** Number of the first bit equal to `bit` among bits [from, to), or -1. */
 export function findIn(value: AnyString, bit: number, from: number, to: number): number {
+  const find = (first: number, end: number): number => findInPart(value, bit, first, end)
+  return ofParts(value, from, to, find, position => position >= 0).at(-1) ?? -1
+}
+
+function findInPart(value: AnyString, bit: number, from: number, to: number): number {
   let position = -1
   eachRun(value, from, to, (bytes, first, end, at) => {
     const found = findBit(bytes, bit, first, end)
@@ -66,13 +97,23 @@ export function combinedPieces(
   pieceBytes: number,
 ): Buffer[] {
   const wholes = values.map(value => (value instanceof PiecedString ? value : bytesOf(value)))
-  const pieces: Buffer[] = []
-  for (let at = 0; at < length; at += pieceBytes) {
-    const end = Math.min(at + pieceBytes, length)
-    const parts = wholes.map(whole => partOf(whole, at, end))
-    pieces.push(combineBits(operation, parts))
+  const work = (from: number, to: number): Buffer[] => {
+    const pieces: Buffer[] = []
+    for (let at = from; at < to; at += pieceBytes) {
+      const parts = wholes.map(whole => partOf(whole, at, Math.min(at + pieceBytes, to)))
+      pieces.push(combineBits(operation, parts))
+    }
+    return pieces
   }
-  return pieces
+  const stateOf = (from: number, to: number): string | undefined => {
+    // Short strings do not count their changes.
+    if (wholes.some(whole => Buffer.isBuffer(whole) && whole.length > from)) return undefined
+    return [pieceBytes, ...wholes.map(whole => (Buffer.isBuffer(whole) ? '' : whole.stateOf(from, to)))].join()
+  }
+  const long = wholes.find(whole => whole instanceof PiecedString)
+  if (long === undefined) return work(0, length)
+  const partBytes = PIECES_PER_PART * pieceBytes
+  return inParts(long.rows.misses, { from: 0, to: length, partBytes, stateOf, work }).flat()
 }
 
 /** Bytes [from, to) as far as there are any, for reading. */

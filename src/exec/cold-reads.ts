@@ -23,6 +23,8 @@ export interface ColdRead {
   readonly runs: number
   /** Names of the rows fetched for it. */
   readonly arrived: Set<string>
+  /** See PageMisses. */
+  readonly kept: unknown
   /** They are there: the command can be run again. */
   ready: boolean
 }
@@ -52,7 +54,7 @@ export class ColdReads {
     const { keyspace } = this.#host
     this.#hits = keyspace.hits
     this.#misses = keyspace.misses
-    keyspace.rows.misses.arm(cold?.arrived)
+    keyspace.rows.misses.arm(cold?.arrived, cold?.kept)
   }
 
   /** The command has missed something: it waits, and nothing of this run counts. */
@@ -62,10 +64,13 @@ export class ColdReads {
     keyspace.misses = this.#misses
     session.reply.truncate(position)
     const before = session.cold
+    const { kept } = keyspace.rows.misses
+    // One that rests gets on each time; one that keeps its work never needs the rows of the runs before.
+    const rests = miss.rows.length === 0
     const cold: ColdRead = {
       request: before?.request ?? request.detach(),
-      // One that rests gets on each time.
-      runs: (before?.runs ?? 0) + (miss.rows.length > 0 ? 1 : 0),
+      runs: rests && kept !== undefined ? 0 : (before?.runs ?? 0) + (rests ? 0 : 1),
+      kept,
       arrived: before?.arrived ?? new Set(),
       ready: false,
     }

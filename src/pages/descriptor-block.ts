@@ -141,7 +141,7 @@ export class BlockBody<K, P extends Page<K>> {
   nodeFor(key: K): PageNode<K, P> {
     const { nodes } = this
     if (nodes.length === 1) return nodes[0]
-    const { codec } = nodes[0].tree
+    const { codec } = this.block.tree
     if (codec.prefix !== undefined) return nodes[this.#indexByPrefix(key, codec.prefix(key))]
     let low = 0
     let high = nodes.length - 1

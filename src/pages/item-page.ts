@@ -123,6 +123,8 @@ export class ItemPage implements Page<Buffer> {
 
   lowerBound(key: Buffer): number {
     const { count } = this
+    // Asked of the arrays, not of the count: in a large tree both are cache misses, which overlap this way.
+    if (this.#bytes.length === 0 || this.#places.length === 0) return 0
     if (this.#skip > 0) {
       const side = this.#sideOf(key)
       if (side !== 0) return side < 0 ? 0 : count

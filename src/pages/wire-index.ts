@@ -4,25 +4,23 @@
 import { CorruptionError } from '../base/errors.js'
 import { equalIdAt } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
-import { GUESSED_MIN, placeGuess } from './place-guess.js'
+import { IdSearch } from './id-search.js'
 import { EntryCursor } from './wire-entry.js'
 
-/** Unsigned 32-bit halves of an ID. */
-const HALVES = 4
-const TWO_32 = 4294967296
+/** A slot: the four halves of the entry's ID, most significant first, then its offset. */
+const WORDS = 5
+const OFFSET = 4
 
-export class WireIndex {
-  #offsets: Uint32Array
-  /** Four halves per entry, most significant first. */
-  #ids: Uint32Array
+export class WireIndex extends IdSearch {
+  #slots: Uint32Array
   /** Slot of entry 0. */
   #first = 0
   /** Slot behind the last entry. */
   #end = 0
 
   constructor(entriesExpected: number) {
-    this.#offsets = new Uint32Array(entriesExpected)
-    this.#ids = new Uint32Array(entriesExpected * HALVES)
+    super()
+    this.#slots = new Uint32Array(entriesExpected * WORDS)
   }
 
   /**
@@ -48,98 +46,55 @@ export class WireIndex {
   }
 
   push(offset: number, id: StreamId): void {
-    if (this.#end === this.#offsets.length) this.#grow(1)
+    if (this.#end * WORDS === this.#slots.length) this.#grow(1)
     const slot = this.#end
-    const at = slot * HALVES
-    const ids = this.#ids
-    ids[at] = id.msHi
-    ids[at + 1] = id.msLo
-    ids[at + 2] = id.seqHi
-    ids[at + 3] = id.seqLo
-    this.#offsets[slot] = offset
+    const at = slot * WORDS
+    const slots = this.#slots
+    slots[at] = id.msHi
+    slots[at + 1] = id.msLo
+    slots[at + 2] = id.seqHi
+    slots[at + 3] = id.seqLo
+    slots[at + OFFSET] = offset
     this.#end = slot + 1
   }
 
   offsetAt(index: number): number {
-    return this.#offsets[this.#first + index]
+    return this.#slots[(this.#first + index) * WORDS + OFFSET]
   }
 
-  idAt(index: number): StreamId {
-    const at = (this.#first + index) * HALVES
-    const ids = this.#ids
-    return { msHi: ids[at], msLo: ids[at + 1], seqHi: ids[at + 2], seqLo: ids[at + 3] }
+  keyAt(index: number): StreamId {
+    const at = (this.#first + index) * WORDS
+    const slots = this.#slots
+    return { msHi: slots[at], msLo: slots[at + 1], seqHi: slots[at + 2], seqLo: slots[at + 3] }
   }
 
   /** Writes the IDs of entries [from, from + count) as 16 bytes each, `strideBytes` apart, from target[at] on. */
   putIds(from: number, count: number, target: DataView, at: number, strideBytes: number): void {
-    const ids = this.#ids
-    const end = (this.#first + from + count) * HALVES
+    const slots = this.#slots
+    const end = (this.#first + from + count) * WORDS
     let to = at
-    for (let half = (this.#first + from) * HALVES; half < end; half += HALVES) {
-      target.setUint32(to, ids[half])
-      target.setUint32(to + 4, ids[half + 1])
-      target.setUint32(to + 8, ids[half + 2])
-      target.setUint32(to + 12, ids[half + 3])
+    for (let half = (this.#first + from) * WORDS; half < end; half += WORDS) {
+      target.setUint32(to, slots[half])
+      target.setUint32(to + 4, slots[half + 1])
+      target.setUint32(to + 8, slots[half + 2])
+      target.setUint32(to + 12, slots[half + 3])
       to += strideBytes
     }
   }
 
   /** Sign of (the ID of entry `index`) minus `id`. */
   compareAt(index: number, id: StreamId): number {
-    const ids = this.#ids
-    const at = (this.#first + index) * HALVES
-    if (ids[at] !== id.msHi) return ids[at] - id.msHi
-    if (ids[at + 1] !== id.msLo) return ids[at + 1] - id.msLo
-    if (ids[at + 2] !== id.seqHi) return ids[at + 2] - id.seqHi
-    return ids[at + 3] - id.seqLo
+    const slots = this.#slots
+    const at = (this.#first + index) * WORDS
+    if (slots[at] !== id.msHi) return slots[at] - id.msHi
+    if (slots[at + 1] !== id.msLo) return slots[at + 1] - id.msLo
+    if (slots[at + 2] !== id.seqHi) return slots[at + 2] - id.seqHi
+    return slots[at + 3] - id.seqLo
   }
 
   /** Whether entry `index` has the ID that lies encoded in `bytes` at `at`. */
   isAt(index: number, bytes: Uint8Array, at: number): boolean {
-    return equalIdAt(bytes, at, this.#ids, (this.#first + index) * HALVES)
-  }
-
-  /** First entry whose ID is >= `id`; the count when there is none. */
-  lowerBound(id: StreamId): number {
-    let low = 0
-    let high = this.count
-    // Readers that follow a stream ask for what is behind the last entry.
-    if (high > 0 && this.compareAt(high - 1, id) < 0) return high
-    if (high > GUESSED_MIN) {
-      let at = this.#guess(id)
-      if (this.compareAt(at, id) < 0) {
-        low = at + 1
-        for (let step = 1; (at += step) < high; step *= 2) {
-          if (this.compareAt(at, id) >= 0) high = at
-          else low = at + 1
-        }
-      } else {
-        high = at
-        for (let step = 1; (at -= step) >= low; step *= 2) {
-          if (this.compareAt(at, id) < 0) low = at + 1
-          else high = at
-        }
-      }
-    }
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.compareAt(middle, id) < 0) low = middle + 1
-      else high = middle
-    }
-    return low
-  }
-
-  /** By the milliseconds, or by the sequence numbers when all are of one. There are entries. */
-  #guess(id: StreamId): number {
-    const { count } = this
-    const ids = this.#ids
-    const first = this.#first * HALVES
-    const last = (this.#end - 1) * HALVES
-    const firstMs = ids[first] * TWO_32 + ids[first + 1]
-    const lastMs = ids[last] * TWO_32 + ids[last + 1]
-    if (firstMs < lastMs) return placeGuess(firstMs, lastMs, id.msHi * TWO_32 + id.msLo, count)
-    const firstSeq = ids[first + 2] * TWO_32 + ids[first + 3]
-    return placeGuess(firstSeq, ids[last + 2] * TWO_32 + ids[last + 3], id.seqHi * TWO_32 + id.seqLo, count)
+    return equalIdAt(bytes, at, this.#slots, (this.#first + index) * WORDS)
   }
 
   /** First entry that begins at or behind `offset`; the count when there is none. */
@@ -164,7 +119,7 @@ export class WireIndex {
 
   /** Moves all offsets by `delta`, since the bytes moved to another buffer. */
   shift(delta: number): void {
-    for (let slot = this.#first; slot < this.#end; slot++) this.#offsets[slot] += delta
+    for (let slot = this.#first; slot < this.#end; slot++) this.#slots[slot * WORDS + OFFSET] += delta
   }
 
   /** An index of entries [from, to), whose offsets are moved by `delta`. */
@@ -181,23 +136,19 @@ export class WireIndex {
 
   #append(other: WireIndex, from: number, to: number, delta: number): void {
     const entries = to - from
-    if (this.#end + entries > this.#offsets.length) this.#grow(entries)
+    if ((this.#end + entries) * WORDS > this.#slots.length) this.#grow(entries)
     const source = other.#first + from
-    this.#ids.set(other.#ids.subarray(source * HALVES, (source + entries) * HALVES), this.#end * HALVES)
-    for (let i = 0; i < entries; i++) this.#offsets[this.#end + i] = other.#offsets[source + i] + delta
+    this.#slots.set(other.#slots.subarray(source * WORDS, (source + entries) * WORDS), this.#end * WORDS)
+    for (let i = 0; i < entries; i++) this.#slots[(this.#end + i) * WORDS + OFFSET] += delta
     this.#end += entries
   }
 
   /** Makes room for `entries` more, and gives up the slots of entries removed from the front. */
   #grow(entries: number): void {
     const count = this.count
-    const slots = Math.max(8, (count + entries) * 2)
-    const offsets = new Uint32Array(slots)
-    const ids = new Uint32Array(slots * HALVES)
-    offsets.set(this.#offsets.subarray(this.#first, this.#end))
-    ids.set(this.#ids.subarray(this.#first * HALVES, this.#end * HALVES))
-    this.#offsets = offsets
-    this.#ids = ids
+    const slots = new Uint32Array(Math.max(8, (count + entries) * 2) * WORDS)
+    slots.set(this.#slots.subarray(this.#first * WORDS, this.#end * WORDS))
+    this.#slots = slots
     this.#first = 0
     this.#end = count
   }

@@ -83,7 +83,7 @@ export class WirePage implements Page<StreamId> {
   }
 
   keyAt(index: number): StreamId {
-    return this.index().idAt(index)
+    return this.index().keyAt(index)
   }
 
   isAt(index: number, id: StreamId): boolean {
@@ -108,7 +108,7 @@ export class WirePage implements Page<StreamId> {
 
   /** Writes the ID of entry `index` as 16 bytes. */
   idBytesAt(index: number, target: Uint8Array, at: number): void {
-    putId(target, at, this.index().idAt(index))
+    putId(target, at, this.index().keyAt(index))
   }
 
   /** @throws CorruptionError when the page was read from disk and its bytes are no entries */

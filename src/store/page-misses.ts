@@ -45,6 +45,8 @@ export class PageMisses {
   armed = false
   /** It may not miss, but rest(): what it reads is kept for it wherever it is left. */
   mayRest = false
+  /** What the running command has worked out so far, to find it here when it comes back. Only while armed. */
+  kept: unknown = undefined
   /** Misses thrown ever; rows read at once instead, ever. */
   thrown = 0
   readAtOnce = 0
@@ -58,8 +60,9 @@ export class PageMisses {
   #quickReads = 0
 
   /** @param arrived what was fetched for this command (nameOf each): read at once */
-  arm(arrived: ReadonlySet<string> | undefined): void {
+  arm(arrived: ReadonlySet<string> | undefined, kept?: unknown): void {
     this.armed = true
+    this.kept = kept
     this.#arrived = arrived
   }
 

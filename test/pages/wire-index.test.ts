@@ -31,7 +31,7 @@ t.test('a scan finds where entries begin, and their IDs', async t => {
     offsets,
   )
   t.same(
-    [0, 1, 2].map(i => index.idAt(i)),
+    [0, 1, 2].map(i => index.keyAt(i)),
     ids,
   )
 })
@@ -80,7 +80,7 @@ t.test('it agrees with a plain array through pushes, drops, shifts, slices and j
         index = left
       }
     }
-    const held = Array.from({ length: index.count }, (_, i) => ({ offset: index.offsetAt(i), id: index.idAt(i) }))
+    const held = Array.from({ length: index.count }, (_, i) => ({ offset: index.offsetAt(i), id: index.keyAt(i) }))
     t.same(
       held,
       model.map(item => ({ offset: item.offset, id: idOf(item.ms) })),

@@ -2,7 +2,7 @@
 
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -30,6 +30,8 @@ export interface RunningServer {
   readonly ready: string
   /** Everything it printed until now, both streams. */
   output(): string
+  /** Anonymous resident memory. */
+  residentBytes(): number
   /** SIGTERM; resolves when it has exited. Removes a temporary data folder. */
   stop(): Promise<number | null>
   /** SIGKILL; resolves when it has exited. The data folder stays. */
@@ -59,6 +61,8 @@ export async function startServer(options: StartOptions = {}): Promise<RunningSe
     pid: child.pid!,
     ready,
     output: () => text,
+    residentBytes: () =>
+      Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${child.pid}/status`, 'latin1'))![1]) * 1024,
     async stop() {
       await exit('SIGTERM')
       if (options.dir === undefined) rmSync(dir, { recursive: true, force: true })

@@ -2,7 +2,6 @@
 // and range, cut, killed and started again, with memory that stays bounded meanwhile. LARGE_MEMBERS members each
 // (50,000; npm run test:long: 10,000,000) with a cache of LARGE_CACHE_MIB (1; long: 64). LARGE_KINDS: of these alone.
 
-import { readFileSync } from 'node:fs'
 import t from 'tap'
 import type { Test } from 'tap'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
@@ -169,8 +168,7 @@ const start = (dir: string) =>
   })
 
 function checkMemory(t: Test, server: RunningServer, when: string): void {
-  const status = readFileSync(`/proc/${server.pid}/status`, 'latin1')
-  const bytes = Number(/^RssAnon:\s+(\d+) kB/m.exec(status)![1]) * 1024
+  const bytes = server.residentBytes()
   t.ok(bytes < MEMORY_MAX, `${Math.round(bytes / MIB)} MiB resident ${when}, of ${Math.round(MEMORY_MAX / MIB)}`)
 }
 

@@ -1,6 +1,6 @@
 // Streams at sizes that nobody expects, on a server that has little memory and is killed in between: very many groups
 // and consumers, a name of every byte, entries larger than a page, the last possible IDs. STREAM_SIZE groups and
-// consumers (1,500: more than XINFO tells at once).
+// consumers (1,500: more than XINFO tells at once; npm run test:long: 100,000), ten pending entries in each group.
 
 import { rmSync } from 'node:fs'
 import { Redis } from 'ioredis'
@@ -8,11 +8,16 @@ import t from 'tap'
 import { startServer } from '../support/start-server.js'
 
 const SIZE = Number(process.env.STREAM_SIZE ?? 1_500)
+const SMALL = Array.from({ length: 10 }, (_, i) => `2-${i}`)
+/** A server that works, and what stays in memory of a group and of a consumer with their trees. */
+const MEMORY_MAX = 200 * 2 ** 20 + SIZE * 10_000
 const BATCH = 500
 const LAST = '18446744073709551615-18446744073709551615'
 const BEFORE_LAST = '18446744073709551615-18446744073709551614'
 const EVERY_BYTE = Buffer.from(Array.from({ length: 256 }, (_, i) => i))
 const LARGE = Buffer.alloc(300_000, 'x')
+
+t.setTimeout(Math.max(60_000, SIZE * 10))
 
 type Words = (string | number | Buffer)[]
 
@@ -34,7 +39,7 @@ const of = (flat: unknown, name: string): unknown => (flat as unknown[])[(flat a
 const connect = (port: number) => new Redis({ port, host: '127.0.0.1', protocol: 2 })
 
 t.test('all of it is there after kill -9, with next to nothing in memory', async t => {
-  const options = { args: ['--page-cache-bytes', '1mb', '--bind', '127.0.0.1'] }
+  const options = { args: ['--page-cache-bytes', '1mb', '--checkpoint-dirty-bytes', '16mb', '--bind', '127.0.0.1'] }
   let server = await startServer(options)
   let redis = connect(server.port)
   const { dir } = server
@@ -45,7 +50,7 @@ t.test('all of it is there after kill -9, with next to nothing in memory', async
   })
   await all(redis, [
     ['XADD', 's', '1-0', 'large', LARGE],
-    ['XADD', 's', '2-0', 'f', 'v'],
+    ...SMALL.map(id => ['XADD', 's', id, 'f', 'v']),
     ['XADD', 's', BEFORE_LAST, 'f', 'v'],
     ['XADD', 's', LAST, 'f', LARGE],
     ['XGROUP', 'CREATE', 's', EVERY_BYTE, 0],
@@ -54,8 +59,8 @@ t.test('all of it is there after kill -9, with next to nothing in memory', async
   await all(
     redis,
     numbers.flatMap(i => [
-      ['XGROUP', 'CREATE', 's', `g${i}`, 0],
-      ['XREADGROUP', 'GROUP', `g${i}`, 'c', 'COUNT', 2, 'STREAMS', 's', '>'],
+      ['XGROUP', 'CREATE', 's', `g${i}`, '1-0', 'ENTRIESREAD', 1],
+      ['XREADGROUP', 'GROUP', `g${i}`, 'c', 'COUNT', SMALL.length, 'STREAMS', 's', '>'],
     ]),
     false,
   )
@@ -69,8 +74,10 @@ t.test('all of it is there after kill -9, with next to nothing in memory', async
   )
   await all(
     redis,
-    numbers.slice(0, SIZE / 2).map(i => ['XACK', 's', `g${i}`, '1-0', '2-0']),
+    numbers.slice(0, SIZE / 2).map(i => ['XACK', 's', `g${i}`, ...SMALL]),
   )
+  const bytes = server.residentBytes()
+  t.ok(bytes < MEMORY_MAX, `${bytes} bytes resident`)
 
   redis.disconnect()
   await server.kill9()
@@ -80,7 +87,7 @@ t.test('all of it is there after kill -9, with next to nothing in memory', async
   const groups = (await redis.call('XINFO', 'GROUPS', 's')) as unknown[]
   t.equal(groups.length, SIZE + 1)
   t.equal(groups.filter(group => of(group, 'pending') === 0).length, Math.floor(SIZE / 2))
-  t.ok(groups.every(group => of(group, 'lag') === (of(group, 'entries-read') === 4 ? 0 : 2)))
+  t.ok(groups.every(group => of(group, 'lag') === (of(group, 'entries-read') === SMALL.length + 3 ? 0 : 2)))
   const full = (await redis.callBuffer('XINFO', 'STREAM', 's', 'FULL', 'COUNT', 1)) as unknown[]
   const told = full[full.findIndex(word => String(word) === 'groups') + 1] as unknown[][]
   t.equal(told.length, SIZE + 1)
@@ -102,9 +109,9 @@ t.test('all of it is there after kill -9, with next to nothing in memory', async
   const entries = history[0][1]
   t.same(
     entries.map(([id]) => id.toString()),
-    ['1-0', '2-0', BEFORE_LAST, LAST],
+    ['1-0', ...SMALL, BEFORE_LAST, LAST],
   )
-  t.ok(entries[0][1][1].equals(LARGE) && entries[3][1][1].equals(LARGE), 'entries larger than a page')
+  t.ok(entries[0][1][1].equals(LARGE) && entries.at(-1)![1][1].equals(LARGE), 'entries larger than a page')
   t.rejects(redis.xadd('s', '*', 'f', 'v'), { message: /exhausted the last possible ID/ })
   t.same(await redis.call('XNACK', 's', EVERY_BYTE, 'FAIL', 'IDS', 1, LAST), 1)
   const claimed = (await redis.call(
@@ -122,16 +129,20 @@ t.test('all of it is there after kill -9, with next to nothing in memory', async
   )) as [[string, [string][]]]
   t.equal(claimed[0][1][0][0], LAST)
   t.same(
-    await redis.call('XACKDEL', 's', EVERY_BYTE, 'ACKED', 'IDS', 2, '1-0', LAST),
+    await redis.call('XACKDEL', 's', EVERY_BYTE, 'ACKED', 'IDS', 2, '2-0', LAST),
     [2, 2],
     'others have not read it',
   )
-  t.same(await redis.call('XDELEX', 's', 'DELREF', 'IDS', 1, '1-0'), [1])
-  t.equal(of(await redis.call('XINFO', 'STREAM', 's'), 'max-deleted-entry-id'), '1-0')
+  t.same(await redis.call('XDELEX', 's', 'DELREF', 'IDS', 1, '2-0'), [1])
+  t.equal(of(await redis.call('XINFO', 'STREAM', 's'), 'max-deleted-entry-id'), '2-0')
   const left = (await all(
     redis,
     numbers.map(i => ['XPENDING', 's', `g${i}`]),
   )) as [number][]
-  t.same([...new Set(left.map(([pending]) => pending))].sort(), [0, 1], 'the reference went from every group')
+  t.same(
+    [...new Set(left.map(([pending]) => pending))].sort(),
+    [0, SMALL.length - 1],
+    'the reference went from every group',
+  )
   t.equal(await redis.del('s', 'many'), 2)
 })

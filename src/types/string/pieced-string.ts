@@ -16,6 +16,7 @@ import type { Rows } from '../../store/rows.js'
 import type { KeyValue, TypeName, TypeSpec } from '../key-value.js'
 import { PiecesRead } from './pieces-read.js'
 import { checkedPiece, decodeStringHead, encodeStringHead } from './string-head.js'
+import { inParts, PIECES_PER_PART } from './string-parts.js'
 import { PIECE_OBJECT_BYTES, StringPiece } from './string-piece.js'
 import type { PieceOwner } from './string-piece.js'
 
@@ -38,6 +39,8 @@ export class PiecedString extends Row implements KeyValue, PieceOwner {
   readonly object: StoreObject
   readonly rows: Rows
   #contents: Contents | undefined
+  /** How often pieces were changed, by their number. */
+  #changes: Map<number, number> | undefined
 
   private constructor(rows: Rows, id: number, contents: Contents | undefined) {
     super()
@@ -134,6 +137,16 @@ export class PiecedString extends Row implements KeyValue, PieceOwner {
       return false
     })
     return parts
+  }
+
+  /** Differs whenever bytes [from, to), as far as there are any, may differ; among strings too. */
+  stateOf(from: number, to: number): string {
+    const { pieceBytes, length } = this.#loaded
+    let changes = 0
+    for (let number = Math.floor(from / pieceBytes); number * pieceBytes < to; number++) {
+      changes += this.#changes?.get(number) ?? 0
+    }
+    return `${this.object.id} ${Math.min(to, length)} ${changes}`
   }
 
   #each(from: number, to: number, visit: (piece: StringPiece, begin: number) => boolean): void {
@@ -277,6 +290,8 @@ export class PiecedString extends Row implements KeyValue, PieceOwner {
 
   #touch(piece: StringPiece): void {
     piece.touch()
+    this.#changes ??= new Map()
+    this.#changes.set(piece.number, (this.#changes.get(piece.number) ?? 0) + 1)
     // A full cache may have taken it back before it was dirty.
     this.#loaded.pieces[piece.number] = piece
   }
@@ -350,7 +365,14 @@ export class PiecedString extends Row implements KeyValue, PieceOwner {
 
   /** Both have the same bytes in memory, until one changes a piece. */
   copy(): PiecedString {
-    return PiecedString.create(this.rows, this.lend(0, this.length), this.pieceBytes, true)
+    const parts = inParts(this.rows.misses, {
+      from: 0,
+      to: this.length,
+      partBytes: PIECES_PER_PART * this.pieceBytes,
+      stateOf: (from, to) => this.stateOf(from, to),
+      work: (from, to) => this.lend(from, to),
+    })
+    return PiecedString.create(this.rows, parts.flat(), this.pieceBytes, true)
   }
 
   /** Whole or lost. */

@@ -1,0 +1,56 @@
+// Work on all bytes of long strings, a part in each turn: the command rests between two parts and comes back. What it
+// gets is of the moment it ends, since parts whose bytes others changed meanwhile are done again then.
+// Used by: pieced-string (copies), commands/bit-values. Uses: store/page-misses.
+
+import type { PageMisses } from '../../store/page-misses.js'
+
+/** A mebibyte, of pieces of the usual size. */
+export const PIECES_PER_PART = 16
+
+export interface PartsWork<T> {
+  /** Bytes [from, to) are gone through, in parts that end at multiples of `partBytes`. */
+  readonly from: number
+  readonly to: number
+  readonly partBytes: number
+  /** Differs whenever work() of these bytes may; undefined when that cannot be told. */
+  stateOf(from: number, to: number): string | undefined
+  /** Changes nothing. */
+  work(from: number, to: number): T
+  /** No part behind this one is needed. */
+  isLast?(result: T): boolean
+}
+
+interface Part<T> {
+  readonly from: number
+  readonly to: number
+  readonly state: string | undefined
+  readonly result: T
+}
+
+/**
+ * The results of the parts, in order. Once in a command.
+ * @throws PageMiss from a command that may come back; others do all parts in one go
+ */
+export function inParts<T>(misses: PageMisses, task: PartsWork<T>): T[] {
+  const endOf = (from: number): number => Math.min(from - (from % task.partBytes) + task.partBytes, task.to)
+  const done = misses.armed ? ((misses.kept ??= []) as Part<T>[]) : []
+  const last = done.at(-1)
+  const next = last?.to ?? task.from
+  if (misses.armed && endOf(next) < task.to && (last === undefined || task.isLast?.(last.result) !== true)) {
+    const to = endOf(next)
+    done.push({ from: next, to, state: task.stateOf(next, to), result: task.work(next, to) })
+    misses.rest()
+  }
+  const results: T[] = []
+  for (let from = task.from; from < task.to; from = endOf(from)) {
+    const to = endOf(from)
+    const part = done.at(results.length)
+    const holds =
+      part?.state !== undefined && part.from === from && part.to === to && part.state === task.stateOf(from, to)
+    const result = holds ? part.result : task.work(from, to)
+    results.push(result)
+    if (task.isLast?.(result) === true) break
+  }
+  misses.kept = undefined
+  return results
+}
