@@ -138,8 +138,9 @@ class Walk {
       const found = this.#claims.length + this.#deletedIds.length
       for (let i = page.firstAtMost(start, summaryMax); i < page.count; i = page.firstAtMost(i + 1, summaryMax)) {
         if (!this.#isIdle(page, i)) continue
+        // The cursor is the next idle row, so that no call is made only to learn that there is none.
+        if (this.#isFull) return this.#upTo(page.keyAt(i))
         this.#take(node, page, i)
-        if (this.#isFull) return this.#upTo(this.#following(node, page, i))
       }
       // One in which nothing is found had loose bounds; tight ones keep searches away.
       if (start === 0 && found === this.#claims.length + this.#deletedIds.length) {
@@ -168,11 +169,5 @@ class Walk {
     } else if (this.#isIdle(page, index)) {
       this.#claims.push({ row: this.read(page, index), entry: entries.found(), place: { node, index } })
     }
-  }
-
-  #following(node: Node, page: RecordPage, index: number): StreamId | undefined {
-    if (index + 1 < page.count) return page.keyAt(index + 1)
-    const next = this.tree.next(node)
-    return next && this.tree.page(next).keyAt(0)
   }
 }

@@ -26,9 +26,10 @@ function expected(stream: Stream, group: ConsumerGroup, query: LookQuery) {
   const deleted: string[] = []
   let rowsLeft = query.rowsMax
   for (const row of group.pendingRange(query.start, ID_MAX)) {
+    const idle = row.owner === undefined || row.deliveredMs <= query.deliveredMaxMs
+    if (rowsLeft < 0 && !idle) continue
     const full = claims.length + deleted.length >= query.foundMax
     if (full || (rowsLeft <= 0 && !query.goesOn)) return { claims, deleted, next: formatId(row.id) }
-    const idle = row.owner === undefined || row.deliveredMs <= query.deliveredMaxMs
     if (rowsLeft-- > 0 && !stream.has(row.id)) deleted.push(formatId(row.id))
     else if (idle) (stream.has(row.id) ? claims : deleted).push(formatId(row.id))
   }
