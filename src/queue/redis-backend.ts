@@ -5,11 +5,10 @@
 // A command connection of its own: a request that was on the way when the connection broke fails at once (its caller
 // decides what to repeat), and while the server is away requests fail after a few attempts instead of queuing up.
 
-import { Redis } from 'ioredis'
-import type { RedisOptions } from 'ioredis'
+import type { Redis, RedisOptions } from 'ioredis'
+import { openConnection } from '../client/connection.js'
 import { LuaScripts } from '../client/lua-scripts.js'
 import type { ScriptArgument, ScriptCall } from '../client/lua-scripts.js'
-import { doubledMs } from '../client/waiting.js'
 import type { ExpirationPolicy } from './expiration.js'
 import { NEVER, policyFrom, policyText } from './expiration.js'
 import { queuedRecord, storedRecord } from './message-record.js'
@@ -52,14 +51,6 @@ const SCRIPTS = LuaScripts.from<QueueScript>(new URL('../../lua/queue/', import.
 /** Leases that one fetch ends at most; the rest waits for the next one or for the sweep. */
 const RETURNED_PER_FETCH = 100
 const RECORDS_PER_CALL = 1000
-const RECONNECT_FIRST_MS = 20
-const RECONNECT_MAX_MS = 1000
-
-const CONNECTION: RedisOptions = {
-  autoResendUnfulfilledCommands: false,
-  maxRetriesPerRequest: 2,
-  retryStrategy: attempt => doubledMs(attempt, RECONNECT_FIRST_MS, RECONNECT_MAX_MS),
-}
 
 export class RedisBackend implements QueueBackend {
   readonly kind = 'redis'
@@ -68,11 +59,8 @@ export class RedisBackend implements QueueBackend {
 
   /** @param where a client to take the address and the rights from (it stays the caller's), or options of ioredis */
   constructor(where: Redis | RedisOptions) {
-    const options = where instanceof Redis ? where.options : where
-    this.#redis = new Redis({ ...options, ...CONNECTION, lazyConnect: false })
-    // Without a listener ioredis prints; failures reach the caller with the request they ended.
-    this.#redis.on('error', () => undefined)
-    this.#channels = new WakeChannels(() => new Redis({ ...options, ...CONNECTION, maxRetriesPerRequest: null }))
+    this.#redis = openConnection(where, { lazyConnect: false })
+    this.#channels = new WakeChannels(() => openConnection(where, { maxRetriesPerRequest: null }))
   }
 
   async declareStorage(storage: string): Promise<boolean> {

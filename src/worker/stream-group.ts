@@ -5,10 +5,9 @@
 // when a connection broke fails at once: a read that was lost is made good by the claim, an acknowledgement is
 // repeated.
 
-import { Redis } from 'ioredis'
-import type { RedisOptions } from 'ioredis'
+import type { Redis, RedisOptions } from 'ioredis'
+import { openConnection } from '../client/connection.js'
 import type { ScriptArgument } from '../client/lua-scripts.js'
-import { doubledMs } from '../client/waiting.js'
 import { WORKER_SCRIPTS } from './worker-scripts.js'
 import type { WorkerScript } from './worker-scripts.js'
 
@@ -35,15 +34,8 @@ export interface Letter {
   readonly words: readonly ScriptArgument[]
 }
 
-const RECONNECT_FIRST_MS = 20
-const RECONNECT_MAX_MS = 1000
-const CONNECTION: RedisOptions = {
-  autoResendUnfulfilledCommands: false,
-  maxRetriesPerRequest: 2,
-  retryStrategy: attempt => doubledMs(attempt, RECONNECT_FIRST_MS, RECONNECT_MAX_MS),
-  // Replies are read here as RESP2 arrays.
-  protocol: 2,
-}
+/** Replies are read here as RESP2 arrays. */
+const CONNECTION: RedisOptions = { protocol: 2 }
 const EXISTS_BATCH = 100
 
 export class StreamGroup {
@@ -62,12 +54,9 @@ export class StreamGroup {
     /** Whether reads try to claim as well. */
     readClaims = true,
   ) {
-    const options = where instanceof Redis ? where.options : where
     if (!readClaims) this.#readClaims = false
-    this.redis = new Redis({ ...options, ...CONNECTION })
-    this.#reader = new Redis({ ...options, ...CONNECTION })
-    // Without a listener ioredis prints; failures reach the caller with the request they ended.
-    for (const client of [this.redis, this.#reader]) client.on('error', () => undefined)
+    this.redis = openConnection(where, CONNECTION)
+    this.#reader = openConnection(where, CONNECTION)
     this.#reader.on('close', () => (this.#readerId = undefined))
   }
 

@@ -40,7 +40,7 @@ t.test(
     const other = makeBig(store, 10)
     await store.checkpoint()
     store.drop(big.object, [big.tree])
-    t.throws(() => store.drop(big.object, []), /dropped twice/)
+    t.throws(() => store.drop(big.object, []), /dropped once/)
     await store.checkpoint()
     t.equal(store.figures().retiredObjects, 1, 'the object went with its two rows, the tree is still there')
     t.equal(rowsOf(store, big), PAGES + 3 - 2000, 'one checkpoint deletes a slice')

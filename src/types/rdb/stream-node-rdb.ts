@@ -50,7 +50,6 @@ export function readNode(reader: RdbReader, stream: Stream, firstId: StreamId, p
   const masterFields = master.bytes.latin1Slice()
   reader.spend(masterFields.length)
   const node: OpenNode = { firstId, lastId: firstId, live, deleted, bytes: packed.length, masterFields }
-  stream.adoptNode(node)
   let liveFound = 0
   let deletedFound = 0
   while (!listpack.atEnd) {
@@ -77,6 +76,7 @@ export function readNode(reader: RdbReader, stream: Stream, firstId: StreamId, p
   }
   listpack.end()
   if (liveFound !== live || deletedFound !== deleted) throw new PayloadError('stream node with wrong counts')
+  stream.adoptNode(node)
 }
 
 function readMaster(listpack: ListpackReader): Master {

@@ -187,16 +187,13 @@ export class Stream extends Row implements KeyValue, GroupStream {
     return this.#nodes.all()
   }
 
-  /**
-   * Begins a macro node as another server packed it, for RESTORE: adoptEntry() brings the `live` entries it counts. Its
-   * first ID must be above those of all nodes and entries.
-   */
+  /** A macro node as another server packed it, for RESTORE: it counts what adoptEntry() brought since the last one. */
   adoptNode(node: OpenNode): void {
     this.rows.touch(this)
     this.#nodes.adopt(node)
   }
 
-  /** As append(), of an entry that the node adopted last counts already. Leaves entriesAdded to setId(). */
+  /** As append(), of an entry that the node adopted next counts. Leaves entriesAdded to setId(). */
   adoptEntry(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     assert(compareIds(id, this.lastId) > 0, 'an ID is above the last one')
     this.rows.touch(this)

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { compareIds, formatId, idOf, ID_MIN, nextId, parseId } from '../../../src/base/stream-id.js'
+import { compareIds, formatId, idOf, nextId, parseId } from '../../../src/base/stream-id.js'
 import type { StreamId } from '../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../src/store/memory-rows.js'
 import type { NodeLimits } from '../../../src/types/stream/macro-nodes.js'
@@ -35,7 +35,7 @@ class Pair {
   /** Does one random operation on both and compares what is to be seen. */
   async step(t: Test): Promise<void> {
     const choice = this.random.fraction()
-    if (choice < 0.7 || this.stream.lastId === ID_MIN) await this.#append(t)
+    if (choice < 0.7 || this.ids.length === 0) await this.#append(t)
     else if (choice < 0.85) await this.#delete(t)
     else if (choice < 0.9) await this.configure()
     else await this.#trim(t)
