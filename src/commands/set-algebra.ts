@@ -1,6 +1,7 @@
 // SINTER, SUNION, SDIFF, what stores their results, and SINTERCARD.
 
 import { ReplyError, replyErrors } from '../base/errors.js'
+import { int64Of } from '../base/numbers.js'
 import { SetValue } from '../types/set/set-value.js'
 import type { Args } from './args.js'
 import type { CommandContext } from './context.js'
@@ -62,6 +63,15 @@ function subtract(sets: Sets, take: (member: string) => boolean): void {
   for (const member of left) if (take(member)) return
 }
 
+/** Where the other sets are small Redis takes their members out of a copy of the first, which stays what it became. */
+function leavesHashtable(sets: Sets, integersMax: number): boolean {
+  const [first] = sets
+  const present = sets.filter(set => set !== undefined)
+  const members = present.reduce((sum, set) => sum + set.count, 0)
+  if (first === undefined || Math.floor((first.count * present.length) / 2) <= members) return false
+  return first.count > integersMax || first.some(member => int64Of(member) === undefined)
+}
+
 function replyResult(ctx: CommandContext, operation: Operation, keys: readonly string[]): void {
   const members: string[] = []
   operation(setsAt(ctx, keys), member => {
@@ -74,7 +84,7 @@ function replyResult(ctx: CommandContext, operation: Operation, keys: readonly s
 
 function storeResult(ctx: CommandContext, name: string, operation: Operation, to: string, keys: readonly string[]) {
   const sets = setsAt(ctx, keys)
-  const most = integersMax(ctx)
+  const most = operation === subtract && leavesHashtable(sets, integersMax(ctx)) ? 0 : integersMax(ctx)
   let result: SetValue | undefined
   operation(sets, member => {
     result ??= SetValue.create(ctx.keyspace.rows)

@@ -40,7 +40,6 @@ export class WakeChannels {
   #connection(): Redis {
     if (this.#redis !== undefined) return this.#redis
     const redis = (this.#redis = this.connect())
-    redis.on('error', () => undefined)
     redis.on('message', (channel: string, text: string) => {
       for (const hear of this.#listeners.get(channel) ?? []) hear(text)
     })

@@ -55,9 +55,7 @@ for (const protocol of [2, 3] as const) {
           `SEED=${rng.seed}, run seed ${runSeed}\n${listing(short.commands)}\n` +
             `redis: ${short.difference.reference}\nours:  ${short.difference.ours}`,
         )
-        return
-      }
-      t.pass(`${RUN} commands of run seed ${runSeed}`)
+      } else t.pass(`${RUN} commands of run seed ${runSeed}`)
     }
   })
 }

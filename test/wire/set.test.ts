@@ -212,3 +212,12 @@ t.test('COMMAND INFO tells of the set commands what redis-server tells', needsRe
     names.split(' ').map(name => `COMMAND INFO ${name}`),
   )
 })
+
+t.test(
+  'integers that SDIFFSTORE leaves of a mixed set have the encoding they have in redis-server',
+  needsRedis,
+  async t => {
+    const stored = (others: string) => [`SDIFFSTORE left mixed ${others}`, 'OBJECT ENCODING left']
+    await answersAlike(t, ['SADD mixed a 1 2 3 4 5 6 7 8 9', 'SADD few a', ...stored('few'), ...stored('few few')])
+  },
+)

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { compareIds, formatId, idOf, nextId, parseId } from '../../../src/base/stream-id.js'
+import { compareIds, formatId, idOf, ID_MIN, nextId, parseId } from '../../../src/base/stream-id.js'
 import type { StreamId } from '../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../src/store/memory-rows.js'
 import type { NodeLimits } from '../../../src/types/stream/macro-nodes.js'
