@@ -1,5 +1,6 @@
 // The sockets of all clients on Node's own event loop, without Node's streams: what arrives in one turn of the loop is
 // received into one buffer and told in one call, after all sockets were looked at.
+// What would make the turn long waits for the next (docs/decisions/0017).
 //
 // Life of a socket: Add, any number of Watch, Close; its slot is used again only in a later turn, so that what was
 // received before its end cannot be taken for its successor's.

@@ -131,7 +131,7 @@ export class MacroNodes {
     if (this.open !== undefined) yield this.open
   }
 
-  /** Begins `node`, which counts entries that are appended without being counted. Its first ID is above all others. */
+  /** Goes on with a copy of `node`, whose entries are counted in it already. Its first ID is above all others. */
   adopt(node: OpenNode): void {
     if (this.open !== undefined) this.#close(this.open)
     this.open = new GrowingNode(node)

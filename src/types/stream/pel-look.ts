@@ -32,7 +32,7 @@ export interface Look {
   readonly claims: readonly (Claimable<WireSlice> & Located)[]
   /** Rows whose entry is not there: all that were looked at one by one, behind those the idle ones. */
   readonly deletedIds: readonly StreamId[]
-  /** The first row that was not looked at; undefined at the end. */
+  /** The first row that was not looked at, behind `rowsMax` the first idle one; undefined at the end. */
   readonly next: StreamId | undefined
 }
 
