@@ -81,12 +81,14 @@ function isAlive(owner: Owner): boolean {
   return owner.start === startOf(owner.pid)
 }
 
-/** When the process started, in the kernel's ticks; empty where there is no /proc. */
+/** When the process started, in the kernel's ticks; empty when it has ended, and where there is no /proc. */
 function startOf(pid: number): string {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
     // The second field is the program's name in parentheses and may contain anything; the start is the 22nd.
-    return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19]
+    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+    // One that was killed stays listed until its parent asks for it, which in a container may be never.
+    return fields[0] === 'Z' ? '' : fields[19]
   } catch {
     return ''
   }

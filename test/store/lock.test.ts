@@ -38,6 +38,9 @@ t.test('a killed server leaves no lock behind', async t => {
   t.throws(() => new FolderLock(path), new UsageError(`The data folder ${path} is in use by the process ${child.pid}.`))
   const ended = once(child, 'exit')
   child.kill('SIGKILL')
+  // Without a turn of the event loop nobody asks for its exit status.
+  while (!/^State:\s+Z[^]*^Threads:\s+1$/m.test(readFileSync(`/proc/${child.pid}/status`, 'latin1')));
+  t.notOk(FolderLock.isHeld(path), 'not even while it is a zombie')
   await ended
   t.doesNotThrow(() => new FolderLock(path).release())
 })
