@@ -1,12 +1,13 @@
 #include "heap_trim.h"
 
 #ifdef __GLIBC__
-#include <malloc.h>
+#include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
 #endif
 
 #include <chrono>
+#include <cstdio>
 #include <cstdlib>
 
 namespace millrace {
@@ -19,7 +20,6 @@ constexpr size_t kOverhead = 16;
 constexpr size_t kSizes[] = {(1 << 20) - kOverhead, (128 << 10) - kOverhead, (32 << 10) - kOverhead};
 constexpr size_t kLevels = sizeof(kSizes) / sizeof(kSizes[0]);
 constexpr size_t kPagesMax = 256;
-constexpr size_t kEmptyMax = 16;
 
 // The pages that lie in the piece as a whole, given back. The first one of them stays where it holds the piece's own
 // beginning, and so does the last one: the allocator writes both.
@@ -38,13 +38,15 @@ uint64_t GiveBack(void* piece, size_t size) {
   return count * page;
 }
 
-// The lowest bits of the size that glibc keeps before a piece say where it is from; malloc_usable_size goes by them.
-// By way of an integer: what lies before an object is none of the compiler's business.
-size_t Origin(const void* piece) {
-  return *reinterpret_cast<const size_t*>(reinterpret_cast<uintptr_t>(piece) - sizeof(size_t)) & 7;
+// Pages that the process may write to, resident or not; -1 where the system does not tell. They become more however
+// the allocator asks for memory. The program break does not do for that: it stands still once a mapping is in its way.
+long DataPages() {
+  static const int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+  char text[160] = {};
+  long pages = -1;
+  if (pread(fd, text, sizeof(text) - 1, 0) > 0) sscanf(text, "%*s %*s %*s %*s %*s %ld", &pages);
+  return pages;
 }
-bool IsMapping(const void* piece) { return (Origin(piece) & 2) != 0; }
-bool IsOfMainHeap(const void* piece) { return (Origin(piece) & 4) == 0; }
 
 }  // namespace
 
@@ -58,16 +60,11 @@ bool HeapPass::Some(uint64_t bytes_max, uint64_t us_max) {
   if (!active_) {
     active_ = true;
     level_ = 0;
-    empty_ = 0;
     given_ = 0;
   }
-  heap_end_ = sbrk(0);
   do {
     if (level_ < kLevels) {
-      if (!TakeOne(bytes_max)) {
-        level_++;
-        empty_ = 0;
-      }
+      if (!TakeOne(bytes_max)) level_++;
     } else if (!pieces_.empty()) {
       free(pieces_.back());
       pieces_.pop_back();
@@ -83,24 +80,17 @@ bool HeapPass::Some(uint64_t bytes_max, uint64_t us_max) {
 // False when there is no other of this size.
 bool HeapPass::TakeOne(uint64_t bytes_max) {
   const size_t size = kSizes[level_];
-  if (given_ >= bytes_max) return false;
+  const long pages = DataPages();
+  if (given_ >= bytes_max || pages < 0) return false;
   void* piece = malloc(size);
-  if (piece == nullptr) return false;
-  if (IsBeyond(piece)) {
+  // If it was another thread that asked the system just now, the next size takes what is left of this one.
+  if (piece == nullptr || DataPages() > pages) {
     free(piece);
     return false;
   }
   pieces_.push_back(piece);
-  const uint64_t given = GiveBack(piece, size);
-  given_ += given;
-  empty_ = given > 0 ? 0 : empty_ + 1;
-  return IsOfMainHeap(piece) || empty_ < kEmptyMax;
-}
-
-// Whether the allocator had to ask the system for it. The heaps of other threads do not show: there, pieces that have
-// nothing to give are a sign of it.
-bool HeapPass::IsBeyond(const void* piece) const {
-  return IsMapping(piece) || (IsOfMainHeap(piece) && sbrk(0) > heap_end_);
+  given_ += GiveBack(piece, size);
+  return true;
 }
 
 #else
@@ -109,7 +99,6 @@ bool HeapPass::IsBeyond(const void* piece) const {
 HeapPass::~HeapPass() = default;
 bool HeapPass::Some(uint64_t, uint64_t) { return false; }
 bool HeapPass::TakeOne(uint64_t) { return false; }
-bool HeapPass::IsBeyond(const void*) const { return false; }
 
 #endif
 

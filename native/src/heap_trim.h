@@ -26,15 +26,11 @@ class HeapPass {
 
  private:
   bool TakeOne(uint64_t bytes_max);
-  bool IsBeyond(const void* piece) const;
 
   std::vector<void*> pieces_;
   size_t level_ = 0;
   bool active_ = false;
-  // Pieces one after another that had nothing to give: the allocator has gone over to memory that was never used.
-  size_t empty_ = 0;
   uint64_t given_ = 0;
-  void* heap_end_ = nullptr;
 };
 
 }  // namespace millrace

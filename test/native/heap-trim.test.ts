@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { addon } from '../../src/native/addon.js'
 
 const DOOR = fileURLToPath(new URL('../../src/native/heap-trim.ts', import.meta.url))
@@ -28,14 +28,14 @@ ${PIECES}
   t.ok(after < before - 60 * 1024 * 1024, `${before} bytes resident, then ${after}`)
 })
 
-t.test('a pass gives it back in slices, no more than is asked for, and can be made again', async t => {
+async function passInSlices(t: Test, env: NodeJS.ProcessEnv): Promise<unknown> {
   if (addon?.trimHeapSome === undefined) return t.pass('the addon was not built')
   const program = `
     const { trimHeapSome } = await import(${JSON.stringify(DOOR)})
     ${PIECES}
     const pass = bytesMax => {
       let slices = 1
-      while (trimHeapSome(bytesMax, 0)) slices++
+      while (trimHeapSome(bytesMax, 0)) if (++slices > 20_000) throw new Error('the pass does not end')
       return [slices, process.memoryUsage.rss()]
     }
     const before = process.memoryUsage.rss()
@@ -46,12 +46,29 @@ t.test('a pass gives it back in slices, no more than is asked for, and can be ma
     const whole = all1 && more.every(piece => piece[15999] === 2)
     console.log(JSON.stringify({ before, half, all, again, whole }))`
   const args = ['--expose-gc', '--import', 'tsx', '--input-type=module', '-e', program]
-  const { before, half, all, again, whole } = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }))
+  const { before, half, all, again, whole } = JSON.parse(
+    execFileSync(process.execPath, args, { encoding: 'utf8', env }),
+  )
   t.ok(half[0] > 50 && all[0] > 50, 'a slice is a piece at least')
   t.ok(half[1] < before - 30e6 && half[1] > before - 90e6, `${before} bytes resident, then ${half[1]}`)
   t.ok(all[1] < before - 110e6, `and ${all[1]}`)
   t.ok(again[1] < all[1] + 10e6)
-  t.ok(whole)
+  return t.ok(whole)
+}
+
+t.test('a pass gives it back in slices, no more than is asked for, and can be made again', t =>
+  passInSlices(t, process.env),
+)
+
+// V8 puts its code there in about one start of a hundred.
+t.test('so it does when a mapping lies behind the program break, and the heap grows elsewhere', t => {
+  const wall = `${t.testdir()}/wall.so`
+  const input = `
+    #include <sys/mman.h>
+    #include <unistd.h>
+    void* wall = mmap((void*)(((long)sbrk(0) | 0xffff) + 1), 1, 0, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0);`
+  execFileSync('c++', ['-shared', '-fPIC', '-xc++', '-o', wall, '-'], { input })
+  return passInSlices(t, { ...process.env, LD_PRELOAD: wall })
 })
 
 t.test('a pass of another thread is its own', async t => {
