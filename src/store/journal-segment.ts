@@ -122,11 +122,15 @@ export const systemFiles: JournalFiles = {
       closeSync(fd)
     }
   },
-  close: closeSync,
+  close: closeLater,
   remove(path) {
-    // Freeing the blocks of a large file takes long, and is done by whoever closes it last: a thread of the pool.
     const fd = openSync(path, 'r')
     unlinkSync(path)
-    close(fd, () => undefined)
+    closeLater(fd)
   },
+}
+
+/** Whoever closes a deleted file last frees its blocks, which may take 100 ms: that must be a thread of the pool. */
+function closeLater(fd: number): void {
+  close(fd, () => undefined)
 }
