@@ -1,11 +1,11 @@
 // The large form of a sorted set: two trees of pages, one by the hash of the member for look-ups and scans, one by
 // (score, member) for ranges and ranks. Every operation costs O(log n) for each member it gives or changes.
 // Used by: zset-value. Uses: pages, hashed/field-tree, score-key.
-// Invariants: (1) both trees hold the same members with the same scores; (2) what may fail, reading pages, comes before
-// the first change of either tree.
+// Invariants: (1) both trees hold the same members with the same scores, that by member also the leftovers;
+// (2) what may fail, reading pages, comes before the first change that a client could see.
 
 import { assert } from '../../base/assert.js'
-import { CorruptionError } from '../../base/errors.js'
+import { CorruptionError, unlessDamaged } from '../../base/errors.js'
 import { ByteReader } from '../../pages/byte-reader.js'
 import { ByteWriter } from '../../pages/byte-writer.js'
 import { itemCodec } from '../../pages/item-page.js'
@@ -25,9 +25,10 @@ import type { Content } from '../hashed/fields.js'
 import { TreeRead } from '../long-read.js'
 import type { LongRead } from '../long-read.js'
 import { copyPages } from '../stream/tree-copy.js'
+import { Leftovers } from './leftovers.js'
 import { keyAboveScore, memberIn, scoreIn, scoreKey, SCORE_BYTES } from './score-key.js'
 import { ZSET_FORM } from './scored-members.js'
-import type { ScoredMembers, VisitMember } from './scored-members.js'
+import type { ScoredMembers, VisitMember, ZsetForm } from './scored-members.js'
 
 const CODEC = itemCodec(PAGE_KIND.scores)
 const NO_BYTES = Buffer.alloc(0)
@@ -38,13 +39,18 @@ const newKeys = new KeyBuffer()
 const MINUS_ZERO = Buffer.from([1])
 /** With this behind it, a member becomes the next one in the order of members. */
 const LOWEST_CHARACTER = '\0'
+/** A removal of more members than this leaves them behind: each may be another page to read and to keep. */
+const REMOVED_AT_ONCE_MAX = 1024
+/** Looked at for each member that is written: a round of the sweep takes an eighth as many writes as there are. */
+const SWEPT_PER_WRITE = 8
 
 export class ScoreTree implements ScoredMembers, Trees {
-  readonly form = ZSET_FORM.tree
   readonly #byMember: FieldTree
   readonly #byScore: OrderedPages<Buffer, ItemPage>
+  #leftovers: Leftovers | undefined
 
-  private constructor(byMember: FieldTree, byScore: OrderedPages<Buffer, ItemPage>) {
+  private constructor(byMember: FieldTree, byScore: OrderedPages<Buffer, ItemPage>, leftovers?: Leftovers) {
+    this.#leftovers = leftovers
     this.#byMember = byMember
     this.#byScore = byScore
   }
@@ -55,22 +61,35 @@ export class ScoreTree implements ScoredMembers, Trees {
   }
 
   /** @param bytes what encode() gave. @throws CorruptionError */
-  static decode(rows: Rows, owner: StoreObject, touchHead: () => void, bytes: Buffer, what: string): ScoreTree {
+  static decode(
+    rows: Rows,
+    owner: StoreObject,
+    touchHead: () => void,
+    bytes: Buffer,
+    what: string,
+    form: ZsetForm = ZSET_FORM.tree,
+  ): ScoreTree {
     const reader = new ByteReader(bytes, what)
     const byMember = FieldTree.decode(rows, owner, touchHead, reader.sized())
     const byScore = new OrderedPages(rows, owner, CODEC, touchHead, reader.sized())
+    const leftovers = form === ZSET_FORM.tree ? undefined : Leftovers.decode(reader.sized(), what)
     reader.end()
-    if (byMember.count !== byScore.count) {
+    if (leftovers === undefined ? byMember.count !== byScore.count : byMember.count < byScore.count) {
       throw new CorruptionError(`${what} has ${byMember.count} members and ${byScore.count} scores`)
     }
-    return new ScoreTree(byMember, byScore)
+    return new ScoreTree(byMember, byScore, leftovers)
   }
 
   /** New trees with the members of `other`, page by page. */
   static copyOf(other: ScoreTree, rows: Rows, owner: StoreObject, touchHead: () => void): ScoreTree {
     const byScore = new OrderedPages(rows, owner, CODEC, touchHead)
     copyPages(CODEC, other.#byScore, byScore)
-    return new ScoreTree(FieldTree.copyOf(other.#byMember, rows, owner, touchHead), byScore)
+    const leftovers = other.#leftovers && Leftovers.decode(other.#leftovers.encode(), 'a copy')
+    return new ScoreTree(FieldTree.copyOf(other.#byMember, rows, owner, touchHead), byScore, leftovers)
+  }
+
+  get form(): ZsetForm {
+    return this.#leftovers === undefined ? ZSET_FORM.tree : ZSET_FORM.treeWithLeftovers
   }
 
   get count(): number {
@@ -96,7 +115,10 @@ export class ScoreTree implements ScoredMembers, Trees {
 
   /** Visits the members that one of the trees can tell with their scores, some of them twice. */
   eachWhole(visit: VisitMember): void {
-    this.#byMember.eachWhole((member, content) => visit(member, scoreFrom(content)))
+    this.#byMember.eachWhole((member, content) => {
+      const score = scoreFrom(content)
+      if (this.#leftovers?.mayHave(score) !== true) visit(member, score)
+    })
     for (const page of wholePages(this.#byScore)) {
       for (let i = 0; i < page.count; i++) visit(memberIn(page.keyAt(i)), scoreAt(page, i))
     }
@@ -120,10 +142,30 @@ export class ScoreTree implements ScoredMembers, Trees {
   }
 
   scoreOf(member: string): number | undefined {
-    return this.#byMember.numberOf(member)
+    const score = this.#byMember.numberOf(member)
+    return score === undefined || this.#isLeftover(member, score) ? undefined : score
+  }
+
+  #isLeftover(member: string, score: number): boolean {
+    if (this.#leftovers?.mayHave(score) !== true) return false
+    return this.#byScore.find(scoreKey(score, member, oldKeys)) === undefined
+  }
+
+  /** Before a write, whose caller has touched the head. */
+  #sweep(leftovers: Leftovers): void {
+    const found: string[] = []
+    // Damage elsewhere in the set is no reason to refuse this write.
+    const look = () =>
+      this.#byMember.scan(leftovers.cursor, SWEPT_PER_WRITE, (member, content) => {
+        if (this.#isLeftover(member, scoreFrom(content))) found.push(member)
+      })
+    leftovers.cursor = unlessDamaged(look, leftovers.cursor)
+    for (const member of found) this.#byMember.delete(member)
+    if (this.#byMember.count === this.count) this.#leftovers = undefined
   }
 
   set(member: string, score: number, old: number | undefined): void {
+    if (this.#leftovers !== undefined) this.#sweep(this.#leftovers)
     const tree = this.#byScore
     // The member's page in the other tree was read by who asked for `old`.
     const from = old === undefined ? undefined : this.#positionOf(scoreKey(old, member, oldKeys))
@@ -140,6 +182,7 @@ export class ScoreTree implements ScoredMembers, Trees {
   }
 
   delete(member: string, score: number): void {
+    if (this.#leftovers !== undefined) this.#sweep(this.#leftovers)
     this.#removeAt(this.#positionOf(scoreKey(score, member, oldKeys)))
     this.#byMember.delete(member)
   }
@@ -207,31 +250,43 @@ export class ScoreTree implements ScoredMembers, Trees {
 
   removeRange(from: number, to: number): void {
     const members: string[] = []
-    this.each(from, to, member => void members.push(member))
+    if (this.#leftovers !== undefined) this.#sweep(this.#leftovers)
+    if (to - from <= REMOVED_AT_ONCE_MAX) this.each(from, to, member => void members.push(member))
+    else {
+      const leftovers = (this.#leftovers ??= new Leftovers())
+      for (const rank of [from, to - 1]) this.each(rank, rank + 1, (_, score) => leftovers.include(score))
+    }
     const tree = this.#byScore
     for (let left = to - from; left > 0;) {
       const start = tree.at(from)
       assert(start !== undefined, 'a range lies within the count')
       const { node, index } = start
       const taken = Math.min(left, node.count - index)
-      tree.willChange(node).removeRange(index, index + taken)
-      tree.changed(node)
+      if (taken === node.count) tree.removeNode(node)
+      else {
+        tree.willChange(node).removeRange(index, index + taken)
+        tree.changed(node)
+      }
       left -= taken
     }
     for (const member of members) this.#byMember.delete(member)
   }
 
   scan(cursor: number, count: number, visit: VisitMember): number {
-    return this.#byMember.scan(cursor, count, (member, content) => visit(member, scoreFrom(content)))
+    return this.#byMember.scan(cursor, count, (member, content) => {
+      const score = scoreFrom(content)
+      if (!this.#isLeftover(member, score)) visit(member, score)
+    })
   }
 
-  /** Each tree's root behind its length: by member (docs/format/hash.md), then by score. */
+  /** Each tree's root behind its length: by member (docs/format/hash.md), then by score; then the leftovers. */
   encode(): Buffer {
     const byMember = this.#byMember.encode()
     const byScore = this.#byScore.encodeRoot()
     const writer = new ByteWriter(16 + byMember.length + byScore.length)
     writer.sized(byMember)
     writer.sized(byScore)
+    if (this.#leftovers !== undefined) writer.sized(this.#leftovers.encode())
     return writer.done()
   }
 

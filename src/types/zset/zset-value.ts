@@ -177,7 +177,9 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
   }
 
   protected decode(form: number, bytes: Buffer, what: string): ScoredMembers {
-    if (form === ZSET_FORM.tree) return ScoreTree.decode(this.rows, this.object, this.touchHead, bytes, what)
+    if (form === ZSET_FORM.tree || form === ZSET_FORM.treeWithLeftovers) {
+      return ScoreTree.decode(this.rows, this.object, this.touchHead, bytes, what, form)
+    }
     if (form === ZSET_FORM.packed || form === ZSET_FORM.listpack) return PackedScores.decode(form, bytes, what)
     throw new CorruptionError(`${what} has the unknown form ${form}`)
   }

@@ -1,0 +1,44 @@
+// Members that a large removal has left behind in a sorted set's tree by member. They lie all over that tree: to take
+// them out at once would read all of it, hold others meanwhile, and keep all of it in memory until a checkpoint. So
+// the tree by score alone says who is a member among the scores that were removed, and later writes sweep up.
+// Used by: score-tree. Bytes: docs/format/zset.md.
+
+import { CorruptionError } from '../../base/errors.js'
+
+export const LEFTOVERS = { LOWEST: 0, HIGHEST: 8, CURSOR: 16, BYTES: 24 } as const
+
+export class Leftovers {
+  #lowest = Infinity
+  #highest = -Infinity
+  /** Where the sweep goes on: a cursor of the tree by member. */
+  cursor = 0
+
+  /** @throws CorruptionError */
+  static decode(bytes: Buffer, what: string): Leftovers {
+    if (bytes.length !== LEFTOVERS.BYTES) throw new CorruptionError(`${what} has leftovers of ${bytes.length} bytes`)
+    const leftovers = new Leftovers()
+    leftovers.include(bytes.readDoubleBE(LEFTOVERS.LOWEST))
+    leftovers.include(bytes.readDoubleBE(LEFTOVERS.HIGHEST))
+    leftovers.cursor = Number(bytes.readBigUInt64BE(LEFTOVERS.CURSOR))
+    return leftovers
+  }
+
+  /** Widens the range of their scores. */
+  include(score: number): void {
+    this.#lowest = Math.min(this.#lowest, score)
+    this.#highest = Math.max(this.#highest, score)
+  }
+
+  /** False when whoever has this score is a member for certain. */
+  mayHave(score: number): boolean {
+    return score >= this.#lowest && score <= this.#highest
+  }
+
+  encode(): Buffer {
+    const bytes = Buffer.allocUnsafe(LEFTOVERS.BYTES)
+    bytes.writeDoubleBE(this.#lowest, LEFTOVERS.LOWEST)
+    bytes.writeDoubleBE(this.#highest, LEFTOVERS.HIGHEST)
+    bytes.writeBigUInt64BE(BigInt(this.cursor), LEFTOVERS.CURSOR)
+    return bytes
+  }
+}
