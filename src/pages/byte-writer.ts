@@ -29,7 +29,7 @@ export class ByteWriter {
     this.#reserve(VARINT_BYTES_MAX)
     let rest = value
     while (rest >= 128) {
-      this.#bytes[this.#used++] = (rest % 128) | 128
+      this.#bytes[this.#used++] = (rest & 127) | 128
       rest = Math.floor(rest / 128)
     }
     this.#bytes[this.#used++] = rest
@@ -46,7 +46,7 @@ export class ByteWriter {
   sized(bytes: Buffer): void {
     this.varint(bytes.length)
     this.#reserve(bytes.length)
-    bytes.copy(this.#bytes, this.#used)
+    this.#bytes.set(bytes, this.#used)
     this.#used += bytes.length
   }
 

@@ -112,9 +112,11 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
 export const DESCRIPTOR_BYTES_EXPECTED = 40
 
 export function writeDescriptor<K, P extends Page<K>>(writer: ByteWriter, node: PageNode<K, P>): void {
+  // The last page of a stream may be ahead of its node, and after a failed checkpoint its block comes before the root.
+  const { count, bodyBytes } = node.dirtyEpoch === 0 ? node : (node.resident ?? node)
   writer.varint(node.pageNo)
-  writer.varint(node.count)
-  writer.varint(node.bodyBytes)
+  writer.varint(count)
+  writer.varint(bodyBytes)
   writer.varint(node.summary)
   writer.sized(node.tree.codec.encodeKey(node.firstKey))
 }

@@ -64,6 +64,7 @@ export interface PageCodec<K, P extends Page<K>> {
    * these numbers, which lie side by side, and at the keys only where they are equal. Undefined: at the keys alone.
    */
   prefix?(key: K): number
+  /** Good until the next call. */
   encodeKey(key: K): Buffer
   /** @throws CorruptionError when these bytes are no key */
   decodeKey(bytes: Buffer): K

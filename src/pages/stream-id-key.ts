@@ -4,6 +4,7 @@ import { CorruptionError } from '../base/errors.js'
 import { compareIds, getId, putId, STREAM_ID_BYTES, type StreamId } from '../base/stream-id.js'
 
 const TWO_32 = 4294967296
+const encoded = Buffer.alloc(STREAM_ID_BYTES)
 
 export const streamIdKey = {
   compare: compareIds,
@@ -12,9 +13,8 @@ export const streamIdKey = {
     return id.msHi * TWO_32 + id.msLo
   },
   encodeKey(id: StreamId): Buffer {
-    const bytes = Buffer.allocUnsafe(STREAM_ID_BYTES)
-    putId(bytes, 0, id)
-    return bytes
+    putId(encoded, 0, id)
+    return encoded
   },
   decodeKey(bytes: Buffer): StreamId {
     if (bytes.length !== STREAM_ID_BYTES) throw new CorruptionError(`a key of ${bytes.length} bytes is no stream ID`)

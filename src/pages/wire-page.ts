@@ -59,6 +59,11 @@ export class WirePage implements Page<StreamId> {
     return this.used - this.start + ENTRY_HEADER_BYTES_MAX + fieldBytes <= WIRE_BODY_BYTES_MAX
   }
 
+  /** Whether it also fits without the page taking more memory. */
+  hasRoom(fieldBytes: number): boolean {
+    return this.used + ENTRY_HEADER_BYTES_MAX + fieldBytes <= this.bytes.length && this.fits(fieldBytes)
+  }
+
   /** Makes room for a full page at once, so that it is not copied from buffer to buffer while it grows. */
   reserve(): void {
     if (this.bytes.length < WIRE_BODY_BYTES_MAX) this.#grow(WIRE_BODY_BYTES_MAX - this.bodyBytes)

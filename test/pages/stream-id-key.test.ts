@@ -5,7 +5,7 @@ import { streamIdKey } from '../../src/pages/stream-id-key.js'
 
 t.test('the order of the bytes is that of the IDs', async t => {
   const ids = [ID_MIN, idOf(0, 1), idOf(1), idOf(1, 2 ** 32), idOf(2 ** 32), idOf(2 ** 48, 5), ID_MAX]
-  const keys = ids.map(id => streamIdKey.encodeKey(id))
+  const keys = ids.map(id => Buffer.from(streamIdKey.encodeKey(id)))
   for (let i = 1; i < ids.length; i++) {
     t.ok(Buffer.compare(keys[i - 1], keys[i]) < 0)
     t.ok(streamIdKey.compare(ids[i - 1], ids[i]) < 0)

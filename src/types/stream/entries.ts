@@ -1,4 +1,9 @@
 // The entries of a stream: an ordered tree of wire pages, and the slices of them that answer reads. Used by: stream.
+//
+// Appends go straight to the last page while it has room, and the tree is told when somebody next looks at it: among
+// many streams each of the ten objects on the way through the tree would be a miss of the processor's cache. This rests
+// on the head being touched before an append: a checkpoint then encodes the root, and so looks at the tree, before the
+// page can be clean or change in a later epoch.
 
 import { assert } from '../../base/assert.js'
 import { compareIds, formatId, ID_MAX, nextId } from '../../base/stream-id.js'
@@ -25,15 +30,25 @@ export { EntryRun } from './entry-run.js'
 export type { WireSlice } from './entry-run.js'
 
 export class Entries {
-  readonly #tree: OrderedPages<StreamId, WirePage>
+  readonly #pages: OrderedPages<StreamId, WirePage>
+  /** The last page, dirty and not pinned, and how many of its entries the tree does not know of. */
+  #tail: WirePage | undefined = undefined
+  #untold = 0
 
   /** @param onChange called before the root changes */
   constructor(rows: Rows, object: StoreObject, onChange: () => void, root?: Buffer) {
-    this.#tree = new OrderedPages(rows, object, wireCodec, onChange, root)
+    this.#pages = new OrderedPages(rows, object, wireCodec, onChange, root)
+  }
+
+  get #tree(): OrderedPages<StreamId, WirePage> {
+    if (this.#untold > 0) this.#pages.changed(this.#pages.last()!)
+    this.#tail = undefined
+    this.#untold = 0
+    return this.#pages
   }
 
   get count(): number {
-    return this.#tree.count
+    return this.#pages.count + this.#untold
   }
 
   get treeId(): number {
@@ -88,6 +103,13 @@ export class Entries {
 
   /** `id` is above all others; `pairs` fields and values are RESP bulk strings in fields[from, to). */
   append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
+    const tail = this.#tail
+    if (tail === undefined || !tail.hasRoom(to - from)) return this.#appendInTree(id, pairs, fields, from, to)
+    tail.append(id, pairs, fields, from, to)
+    this.#untold++
+  }
+
+  #appendInTree(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     const tree = this.#tree
     let node = tree.last()
     if (node === undefined) {
@@ -99,6 +121,7 @@ export class Entries {
     }
     tree.willChange(node).append(id, pairs, fields, from, to)
     tree.changed(node)
+    this.#tail = node.resident
   }
 
   get(id: StreamId): EntryRun | undefined {

@@ -65,7 +65,7 @@ let lastFields = ''
 
 /** The open node as it is kept. */
 class GrowingNode extends LastId implements OpenNode {
-  readonly firstId: StreamId
+  readonly #first = new LastId()
   readonly masterFields: string
   live: number
   deleted: number
@@ -74,11 +74,15 @@ class GrowingNode extends LastId implements OpenNode {
   constructor(node: OpenNode) {
     super()
     this.set(node.lastId)
-    this.firstId = node.firstId
+    this.#first.set(node.firstId)
     this.masterFields = node.masterFields
     this.live = node.live
     this.deleted = node.deleted
     this.bytes = node.bytes
+  }
+
+  get firstId(): StreamId {
+    return this.#first.get()
   }
 
   get lastId(): StreamId {
@@ -186,7 +190,8 @@ export class MacroNodes {
       return
     }
     let elements = pairs + 3
-    let bytes = FLAGS_BYTES + msDifferenceBytes(id, open.firstId) + seqDifferenceBytes(id, open.firstId)
+    const { firstId } = open
+    let bytes = FLAGS_BYTES + msDifferenceBytes(id, firstId) + seqDifferenceBytes(id, firstId)
     bytes += measure.valueBytes
     if (!measure.sameFields) {
       elements += pairs + 1

@@ -65,7 +65,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
   #firstId: StreamId | undefined
   readonly #entries: Entries
   readonly #nodes: MacroNodes
-  readonly #groups: Groups
+  #usedGroups: Groups | undefined
   #dropped: DroppedReferences | undefined
   /** Undefined while nobody asked for it: most streams go without. */
   #idempotence: Idempotence | undefined
@@ -79,12 +79,12 @@ export class Stream extends Row implements KeyValue, GroupStream {
     const touch = () => rows.touch(this)
     this.#entries = new Entries(rows, object, touch, head?.entriesRoot)
     this.#nodes = new MacroNodes(rows, object, touch, head?.closedRoot, head?.openNode)
-    this.#groups = new Groups(this, head?.groupCount ?? 0)
     if (head?.idempotence !== undefined) {
       this.#idempotence = new Idempotence(rows, object, touch, head.idempotence)
     }
     rows.cache.heldBytes += STREAM_BYTES
     if (head !== undefined) {
+      if (head.groupCount > 0) this.#usedGroups = new Groups(this, head.groupCount)
       this.#last.set(head.lastId)
       this.#maxDeletedId = head.maxDeletedId
       this.#entriesAdded = head.entriesAdded
@@ -173,13 +173,10 @@ export class Stream extends Row implements KeyValue, GroupStream {
    * The ID must be above lastId (asserted).
    */
   append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number, limits: NodeLimits): void {
-    assert(compareIds(id, this.lastId) > 0, 'an ID is above the last one')
     this.rows.touch(this)
     this.#nodes.append(id, pairs, fields, from, limits, this.#entries)
-    this.#entries.append(id, pairs, fields, from, to)
-    this.#last.set(id)
+    this.adoptEntry(id, pairs, fields, from, to)
     this.#entriesAdded = addCounts(this.#entriesAdded, 1)
-    if (this.length === 1) this.#firstId = id
   }
 
   /** All macro nodes, ascending. The stream must not change meanwhile. */
@@ -199,7 +196,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
     this.rows.touch(this)
     this.#entries.append(id, pairs, fields, from, to)
     this.#last.set(id)
-    if (this.length === 1) this.#firstId = id
+    if (this.#firstId === ID_MIN) this.#firstId = id
   }
 
   has(id: StreamId): boolean {
@@ -343,8 +340,12 @@ export class Stream extends Row implements KeyValue, GroupStream {
     return this.#idempotence?.used ?? false
   }
 
+  get #groups(): Groups {
+    return (this.#usedGroups ??= new Groups(this, 0))
+  }
+
   get groupCount(): number {
-    return this.#groups.size
+    return this.#usedGroups?.size ?? 0
   }
 
   group(name: string): ConsumerGroup | undefined {

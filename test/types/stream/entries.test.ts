@@ -95,3 +95,15 @@ t.test('first and last follow what is dropped', async t => {
   t.equal(entries.first(), undefined)
   t.equal(entries.last(), undefined)
 })
+
+t.test('appends that the tree was not told of are stored, also when the root is encoded last', async t => {
+  const rows = new MemoryRows()
+  const object = new StoreObject(rows.newId())
+  const entries = new Entries(rows, object, () => undefined)
+  const fields = wireOf(['f', 'x'.repeat(100)])
+  for (let i = 1; i <= 3000; i++) entries.append(idOf(2 * i), 1, fields, 0, fields.length)
+  t.equal(entries.count, 3000)
+  rows.flush()
+  const stored = new Entries(rows, object, () => undefined, entries.encodeRoot())
+  t.equal(textOf(stored.range(ID_MIN, ID_MAX, Infinity)), wires(2, 6000))
+})
