@@ -6,15 +6,14 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 /** What may gather while the heap is small: memory that is spent for fewer collections. */
 const GARBAGE_BYTES = 32 * 1024 * 1024
-/** From here on V8's own judgement is good enough. */
-const HEAP_BYTES_MAX = 64 * 1024 * 1024
+/** V8 itself goes down to 10 for a large heap that does not grow, and marks all of it for each 30 MB of pages. */
+const PERCENT_MIN = 100
 const HEAP_BYTES_MIN = 8 * 1024 * 1024
 const LOOK_MS = 1000
 
-/** Value of V8's heap-growing-percent for a heap of that size; 0 leaves it to V8. */
+/** Value of V8's heap-growing-percent for a heap of that size. */
 export function growingPercent(heapBytes: number): number {
-  if (heapBytes > HEAP_BYTES_MAX) return 0
-  return Math.round((100 * GARBAGE_BYTES) / Math.max(heapBytes, HEAP_BYTES_MIN))
+  return Math.max(Math.round((100 * GARBAGE_BYTES) / Math.max(heapBytes, HEAP_BYTES_MIN)), PERCENT_MIN)
 }
 
 export class HeapGrowth {

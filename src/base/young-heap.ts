@@ -11,10 +11,17 @@
 // of what is made stays, at a fifth, so that the next turn does not meet a full one (the longest pauses are a third
 // shorter, for 2.6 µs of collections an append to 100,000 new streams instead of 2.1). Otherwise nearly nothing is
 // copied, and V8's own part is right.
+//
+// After a collection of the whole heap another thread goes through all buffers, and the next collection of new objects
+// waits for it: 30 to 45 ms with 200,000 of them. So beside a large heap the space is larger, but collected at as many
+// bytes as before, except in those moments.
 
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 
 const HALF_BYTES = 4 * 1024 * 1024
+const LARGE_HEAP_BYTES = 64 * 1024 * 1024
+const HALF_BYTES_LARGE = 16 * 1024 * 1024
+const SWEEP_MS = 100
 const LOOK_MS = 250
 /** While it is to grow: no more than its size may be made and kept meanwhile, or it grows too far. */
 const GROWING_LOOK_MS = 100
@@ -27,8 +34,9 @@ const STAYING_BYTES = 1024 * 1024
 const STAYING_LOOKS = 8
 
 /** Value of V8's semi-space-growth-factor for halves of that size. */
-export function growthFactor(halfBytes: number): number {
-  return Math.max(1, Math.floor(HALF_BYTES / Math.max(halfBytes, 1)))
+export function growthFactor(halfBytes: number, oldBytes = 0): number {
+  const wantedBytes = oldBytes < LARGE_HEAP_BYTES ? HALF_BYTES : HALF_BYTES_LARGE
+  return Math.max(1, Math.floor(wantedBytes / Math.max(halfBytes, 1)))
 }
 
 export interface HeapSizes {
@@ -49,6 +57,8 @@ function heapSizes(): HeapSizes {
 export class YoungHeap {
   readonly #setFlag: (flag: string) => void
   readonly #sizes: () => HeapSizes
+  /** Only a collection of the whole heap finds that what is registered has gone. */
+  readonly #collections = new FinalizationRegistry<undefined>(() => this.collected())
   #factor = 0
   #oldBytes: number
   #trigger = TRIGGER_PERCENT
@@ -65,27 +75,43 @@ export class YoungHeap {
   /** Returns milliseconds until the next look. */
   look(): number {
     const { halfBytes, oldBytes } = this.#sizes()
-    this.#setTrigger(oldBytes - this.#oldBytes)
+    if (oldBytes - this.#oldBytes >= STAYING_BYTES) this.#stayingLooks = STAYING_LOOKS
+    else if (this.#stayingLooks > 0) this.#stayingLooks--
+    const percent = this.#stayingLooks > 0 ? TRIGGER_STAYING_PERCENT : TRIGGER_PERCENT
+    this.#setTrigger(Math.ceil(percent * Math.min(HALF_BYTES / halfBytes, 1)))
     this.#oldBytes = oldBytes
-    const factor = growthFactor(halfBytes)
+    const factor = growthFactor(halfBytes, oldBytes)
     if (factor !== this.#factor) this.#setFlag(`--semi-space-growth-factor=${factor}`)
     this.#factor = factor
     return factor === 1 ? LOOK_MS : GROWING_LOOK_MS
   }
 
-  #setTrigger(grownBytes: number): void {
-    if (grownBytes >= STAYING_BYTES) this.#stayingLooks = STAYING_LOOKS
-    else if (this.#stayingLooks > 0) this.#stayingLooks--
-    const trigger = this.#stayingLooks > 0 ? TRIGGER_STAYING_PERCENT : TRIGGER_PERCENT
+  #setTrigger(trigger: number): void {
     if (trigger !== this.#trigger) this.#setFlag(`--minor-gc-task-trigger=${trigger}`)
     this.#trigger = trigger
   }
 
+  /** The whole heap was collected just now. */
+  collected(): void {
+    if (this.#timer === undefined) return
+    this.#collections.register({}, undefined)
+    if (this.#oldBytes < LARGE_HEAP_BYTES) return
+    this.#setTrigger(100)
+    this.#lookIn(SWEEP_MS)
+  }
+
+  #lookIn(ms: number): void {
+    clearTimeout(this.#timer)
+    this.#timer = setTimeout(() => this.#lookIn(this.look()), ms).unref()
+  }
+
   start(): void {
-    this.#timer = setTimeout(() => this.start(), this.look()).unref()
+    this.#collections.register({}, undefined)
+    this.#lookIn(this.look())
   }
 
   stop(): void {
     clearTimeout(this.#timer)
+    this.#timer = undefined
   }
 }

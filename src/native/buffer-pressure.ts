@@ -13,18 +13,26 @@ const IS_KNOWN_V8 = process.versions.v8.startsWith('11.')
 export class BufferPressure {
   readonly #adjust: ((bytes: number) => number) | undefined
   #lowBytes = Infinity
+  /** Growth that has left the account, and that V8 was not told of yet. */
+  #untoldBytes = 0
 
   /** @param adjust adds to V8's account and returns it */
   constructor(adjust = IS_KNOWN_V8 ? addon?.adjustExternalMemory : undefined) {
     this.#adjust = adjust
   }
 
-  /** After each turn. */
-  look(): void {
+  /** After each turn. @param heapBytes of objects that stay, about: the more to mark, the less often it pays */
+  look(heapBytes = 0): void {
     if (this.#adjust === undefined) return
     const grownBytes = this.#adjust(0) - this.#lowBytes
     if (grownBytes < 0) this.#lowBytes = this.#adjust(0)
     if (grownBytes < GROWTH_BYTES_MAX) return
+    this.#untoldBytes += grownBytes
+    if (this.#untoldBytes < heapBytes) {
+      this.#lowBytes = this.#adjust(-grownBytes)
+      return
+    }
+    this.#untoldBytes = 0
     this.#adjust(V8_LIMIT_BYTES)
     this.#lowBytes = this.#adjust(-V8_LIMIT_BYTES - grownBytes)
   }

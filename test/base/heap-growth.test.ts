@@ -8,8 +8,7 @@ t.test('a small heap may gather as much garbage as a larger one', async t => {
   t.equal(growingPercent(1), 400)
   t.equal(growingPercent(8 * MIB), 400)
   t.equal(growingPercent(16 * MIB), 200)
-  t.equal(growingPercent(64 * MIB), 50)
-  t.equal(growingPercent(64 * MIB + 1), 0, "beyond it V8's own rule")
+  t.equal(growingPercent(1000 * MIB), 100, 'a large one as much as it holds')
 })
 
 t.test('the flag follows the heap and is set only when it changes', async t => {
@@ -23,7 +22,7 @@ t.test('the flag follows the heap and is set only when it changes', async t => {
   growth.look()
   heapBytes = 100 * MIB
   growth.look()
-  t.same(flags, ['--heap-growing-percent=200', '--heap-growing-percent=0'])
+  t.same(flags, ['--heap-growing-percent=200', '--heap-growing-percent=100'])
   growth.start()
   growth.stop()
   t.equal(flags.length, 2)

@@ -104,3 +104,21 @@ t.test('V8 reads the flag each time the space grows', async t => {
   t.equal(still, before)
   t.ok(after > before, `${before} to ${after} bytes`)
 })
+
+t.test('beside a large heap the space is larger, and used up only after a collection of the whole', async t => {
+  t.equal(growthFactor(4 * MIB, 64 * MIB), 4)
+  const flags: string[] = []
+  const young = new YoungHeap(
+    flag => flags.push(flag),
+    () => ({ halfBytes: 16 * MIB, oldBytes: 200 * MIB }),
+  )
+  young.start()
+  young.collected()
+  young.look()
+  young.stop()
+  young.collected()
+  t.same(
+    flags.filter(flag => flag.includes('trigger')).map(flag => flag.split('=')[1]),
+    ['20', '100', '20'],
+  )
+})

@@ -4,7 +4,7 @@ import { BufferPressure } from '../../src/native/buffer-pressure.js'
 const MIB = 1 << 20
 
 /** How often an account like V8's is beyond its limit while buffers come and go by so many MiB a turn. */
-function reportsOf(turns: readonly number[]): number {
+function reportsOf(turns: readonly number[], heapBytes = 0): number {
   let [bytes, lowBytes, reports] = [0, 0, 0]
   const adjust = (delta: number): number => {
     bytes += delta
@@ -15,13 +15,14 @@ function reportsOf(turns: readonly number[]): number {
   const pressure = new BufferPressure(adjust)
   for (const mib of [0, ...turns]) {
     adjust(mib * MIB)
-    pressure.look()
+    pressure.look(heapBytes)
   }
   return reports
 }
 
 t.test('V8 is told once for each 48 MiB of growth, and not of buffers that go as they come', async t => {
   t.equal(reportsOf(Array<number>(200).fill(1)), 4)
+  t.equal(reportsOf(Array<number>(200).fill(1), 150 * MIB), 1, 'less often beside a large heap')
   t.equal(reportsOf([40, -40, 40, -40, 40]), 0)
   t.equal(reportsOf([-100, 25, 25]), 1, 'growth counts from the lowest')
 })
