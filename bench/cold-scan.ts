@@ -1,4 +1,4 @@
-// Reads through the cold streams of fairness-rows again and again, with so many clients, until it is killed: in a
+// Reads through the cold streams of fairness.ts again and again, with so many clients, until it is killed: in a
 // process of its own, which must not keep the measuring one from looking at its clock. Arguments: port, clients.
 
 import { pathToFileURL } from 'node:url'

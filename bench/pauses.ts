@@ -1,6 +1,6 @@
 // npm run bench:pauses [-- --seconds N --streams N]: what clients wait for while a server is busy with others, under as
 // many writes as it takes: a client that asks PING now and then, on redis-server and on Millrace by turns, and what
-// Millrace itself says of its event loop and its pauses. What readers of cold data do to others: rows cold-fairness.
+// Millrace itself says of its event loop and its pauses. What readers of cold data do to others: fairness.ts.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -187,6 +187,11 @@ const durability = {
     100_000,
     'Records to replay after a crash that start a checkpoint, if it is cheap to write beside that. 0: never.',
   ),
+  'scan-share-percent': option(
+    integer(1, 100),
+    10,
+    'Of the main thread, for cold ranges and long replies while other clients are being served. 100: no limit.',
+  ),
   'reply-stall-timeout': option(
     integer(0, INT32_MAX),
     60,

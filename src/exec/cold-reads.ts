@@ -59,7 +59,7 @@ export class ColdReads {
 
   /** The command has missed something: it waits, and nothing of this run counts. */
   missed(session: ClientSession, request: Request, miss: PageMiss, position: number): void {
-    const { keyspace, shares } = this.#host
+    const { keyspace } = this.#host
     keyspace.hits = this.#hits
     keyspace.misses = this.#misses
     session.reply.truncate(position)
@@ -77,8 +77,8 @@ export class ColdReads {
     session.cold = cold
     this.waiting++
     const arrival = new Arrival(this.#host, session, cold, miss.rows, () => this.waiting--)
-    if (miss.atOnce) shares.add(arrival.work)
-    else void keyspace.rows.fetch(miss.rows).then(() => shares.add(arrival.work))
+    if (miss.atOnce) arrival.queue()
+    else void keyspace.rows.fetch(miss.rows).then(() => arrival.queue())
   }
 }
 
@@ -98,12 +98,18 @@ class Arrival {
     this.#rows = host.keyspace.rows
   }
 
-  readonly work = (isOver: () => boolean): void => {
+  /** Who reads ahead reads a range; a look-up of one row never stands back. */
+  queue(): void {
+    if (this.refs.length > 1) this.host.shares.addScan(this.#work, this.session)
+    else this.host.shares.add(this.#work)
+  }
+
+  readonly #work = (isOver: () => boolean): void => {
     const { session, cold, refs, host } = this
     if (session.cold !== cold) return this.onEnd()
     while (this.#next < refs.length && !host.held && host.keyspace.rows === this.#rows) {
       load(refs[this.#next++])
-      if (isOver()) return host.shares.add(this.work)
+      if (isOver()) return this.queue()
     }
     for (const row of refs) cold.arrived.add(nameOf(row))
     cold.ready = true

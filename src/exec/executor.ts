@@ -126,7 +126,10 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
       deadlines: this.deadlines,
       streamed: session => this.#streamed(session),
     })
-    this.tick = new Tick(parts.commit, () => this.tracking.endTick())
+    this.tick = new Tick(parts.commit, sessions => {
+      this.tracking.endTick()
+      this.shares.pace.served(sessions)
+    })
     this.monitors = new Monitors(parts.clock)
     this.#transactions = new Transactions(this, parts.stats)
     this.busyClients = new BusyClients(this)
@@ -168,10 +171,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
 
   execute(session: ClientSession, request: Request): void {
     if (this.dead) return
-    if (this.busyClients.active) {
-      this.busyClients.execute(session, request)
-      return
-    }
+    if (this.busyClients.active) return this.busyClients.execute(session, request)
     if (!this.tick.begun) this.#beginTick()
     if (this.#clientMemory.over) this.#clientMemory.enforce()
     if (session.closing) return

@@ -116,7 +116,7 @@ export class RunningReply {
   #schedule(): void {
     if (this.#scheduled) return
     this.#scheduled = true
-    this.host.shares.add(this.#work)
+    this.host.shares.addScan(this.#work, this.session)
   }
 
   readonly #work = (isOver: () => boolean): void => {
@@ -154,7 +154,7 @@ export class RunningReply {
 
   #continueAfter(fetched: Promise<void>): void {
     this.#scheduled = true
-    void fetched.then(() => this.host.shares.add(this.#work))
+    void fetched.then(() => this.host.shares.addScan(this.#work, this.session))
   }
 
   #finish(): void {

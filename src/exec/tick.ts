@@ -14,7 +14,7 @@ export type Commit = (done: (fault?: string) => void, clients: number) => void
 
 export class Tick {
   readonly #commit: Commit
-  readonly #beforeOutput: () => void
+  readonly #beforeOutput: (sessions: readonly ClientSession[]) => void
   readonly #run = (): void => this.endIfDue()
   #scheduled = false
   /** What arrived in a turn of the event loop is being handled: the tick ends with it. */
@@ -25,7 +25,7 @@ export class Tick {
   begun = false
 
   /** @param beforeOutput may add to it; called at the end of each tick */
-  constructor(commit: Commit, beforeOutput: () => void = () => undefined) {
+  constructor(commit: Commit, beforeOutput: (sessions: readonly ClientSession[]) => void = () => undefined) {
     this.#commit = commit
     this.#beforeOutput = beforeOutput
   }
@@ -72,7 +72,7 @@ export class Tick {
       this.#resumable = []
       for (const session of resumable) session.goOn()
     }
-    this.#beforeOutput()
+    this.#beforeOutput(this.#output)
     this.#scheduled = false
     this.begun = false
     this.flush()

@@ -6,22 +6,28 @@
 // runs in each turn, whatever it takes; (3) it runs between commands.
 
 import type { Clock } from '../base/clock.js'
+import { ScanPace } from './scan-pace.js'
 
 /** What others may be kept waiting for in a turn; beside it a turn of the loop itself costs little. */
-const SHARE_US = 100
+const SHARE_US = 50
+const REST_MS = 1
 
 /** Does a piece, more of it until isOver() says so, and adds itself again when there is more to do. */
 export type Work = (isOver: () => boolean) => void
 
 export class TurnShares {
+  readonly pace: ScanPace
   readonly #clock: Clock
   readonly #afterwards: () => void
   readonly #works: Work[] = []
+  readonly #resting: (() => void)[] = []
+  readonly #wake = (): void => this.#resting.splice(0).forEach(again => again())
   #scheduled = false
   readonly #turn = (): void => this.#run()
 
   /** @param afterwards called at the end of each share: what was answered in it may leave */
   constructor(clock: Clock, afterwards: () => void) {
+    this.pace = new ScanPace(clock)
     this.#clock = clock
     this.#afterwards = afterwards
   }
@@ -29,6 +35,19 @@ export class TurnShares {
   add(work: Work): void {
     this.#works.push(work)
     this.#schedule()
+  }
+
+  /** As add(), of a piece of a scan by `client`: it comes when the pace allows. */
+  addScan(work: Work, client: object): void {
+    if (this.pace.mustRest) {
+      if (this.#resting.push(() => this.addScan(work, client)) === 1) setTimeout(this.#wake, REST_MS)
+      return
+    }
+    this.add(isOver => {
+      const fromUs = this.#clock.monotonicUs()
+      work(isOver)
+      this.pace.scanned(client, fromUs)
+    })
   }
 
   // An immediate: the loop asks the sockets before it runs the next one.

@@ -330,7 +330,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     const page = decodePageOf(node, this.rows.read(Table.Pages, node.rowKey()), node.count, node.bodyBytes)
     node.resident = page
     node.cachedBytes = page.memoryBytes
-    this.rows.cache.admit(node)
+    this.rows.cache.admitRead(node)
     return page
   }
 

@@ -3,6 +3,9 @@
 //
 // Eviction is a clock with a second chance: one hand walks the items, roughly in the order of their admission (the last
 // one takes the place of one that goes); what was used since the hand passed it last is skipped once.
+// Pages that are read into a full cache are on probation (as in 2Q): they go in the order in which they came, a few MiB
+// later, and stay only when they are read again soon. So a scan drives out nothing, and its buffers die young, which
+// spares V8 the marking of its whole heap several times a second.
 // Invariants: (1) bytesUsed is the sum of the sizes of all items; items[i].cacheSlot is i; (2) an item used in the
 // present tick is never evicted, so a command may hold a page it has just loaded and change it after touch(); a tick
 // ends with the server's tick or when a quarter of the budget was admitted within it, so that one huge command stays
@@ -18,6 +21,9 @@ const STEPS_PER_ADMISSION = 64
 const STEPS_PER_TICK = 1024
 /** When all is dirty a tick's steps are in vain: the next tries wait up to so many ticks. */
 const TICKS_OF_REST_MAX = 256
+/** What is on probation: what several readers have asked for ahead, or this share of a small cache. */
+const PROBATION_BYTES_MAX = 4 << 20
+const PROBATION_SHARE_MAX = 1 / 4
 
 export class ClockCache implements PageCache {
   tick = 1
@@ -36,6 +42,11 @@ export class ClockCache implements PageCache {
   #restAfterFailure = 1
   /** False once shed() has met nothing but dirty items and no other has come since. */
   #maySomeGo = true
+  /** The oldest first. They are among #items, unless they have gone meanwhile. */
+  readonly #probation: { readonly item: Evictable; readonly bytes: number }[] = []
+  #probationBytes = 0
+  /** Since `soonTick` between a half and a whole budget was read; `nextTick` takes its place after `bytes` more. */
+  readonly #reads = { soonTick: 1, nextTick: 1, bytes: 0 }
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
@@ -64,6 +75,34 @@ export class ClockCache implements PageCache {
     this.#admittedBytes += item.cachedBytes
     if (this.#admittedItems >= ITEMS_PER_TICK_MIN && this.#admittedBytes * 4 >= this.#bytesMax) this.advance()
     else if (this.bytesUsed > this.#bytesMax) this.#evict(STEPS_PER_ADMISSION)
+  }
+
+  admitRead(item: Evictable): void {
+    const bytes = item.cachedBytes
+    const roomBytes = Math.min(PROBATION_BYTES_MAX, this.#bytesMax * PROBATION_SHARE_MAX)
+    if (this.bytesUsed + bytes + roomBytes > this.#bytesMax && item.usedTick < this.#reads.soonTick) {
+      this.#probationBytes += bytes
+      while (this.#probationBytes > roomBytes && this.#probation.length > 0) this.#endProbation()
+      this.#probation.push({ item, bytes })
+    }
+    this.#countRead(bytes)
+    this.admit(item)
+  }
+
+  /** One that is dirty or in use has passed it. */
+  #endProbation(): void {
+    const { item, bytes } = this.#probation.shift()!
+    this.#probationBytes -= bytes
+    if (item.cacheSlot >= 0) this.#evictOne(item)
+  }
+
+  #countRead(bytes: number): void {
+    const reads = this.#reads
+    reads.bytes -= bytes
+    if (reads.bytes > 0) return
+    reads.bytes = this.#bytesMax / 2
+    reads.soonTick = reads.nextTick
+    reads.nextTick = this.tick
   }
 
   resized(item: Evictable, delta: number): void {

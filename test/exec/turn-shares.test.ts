@@ -13,7 +13,7 @@ t.test('works come by turns, each as long as the share lasts, and others have th
       while (pieces > 0) {
         log.push(name)
         pieces--
-        clock.advance(0.04)
+        clock.advance(0.02)
         if (isOver()) break
       }
       if (pieces > 0) add(name, pieces)
@@ -58,4 +58,23 @@ t.test('a work runs once in a turn, however short it is, and one runs in each, h
   t.equal(long, 2)
   for (let i = 0; i < 3; i++) await turn()
   t.equal(long, 4, 'both ended')
+})
+
+t.test('a scan that has had its share rests, other work does not, and the scan goes on later', async t => {
+  const clock = new FakeClock(1000)
+  const shares = new TurnShares(clock, () => undefined)
+  shares.pace.percent = 10
+  const client = {}
+  const log: string[] = []
+  shares.addScan(() => clock.advance(50), client)
+  await turn()
+  shares.pace.served([{}])
+  const scanned = new Promise(resolve => shares.addScan(() => resolve(log.push('scan')), client))
+  shares.add(() => log.push('other'))
+  await new Promise(resolve => setTimeout(resolve, 10))
+  await turn()
+  t.same(log, ['other'])
+  clock.advance(50)
+  await scanned
+  t.same(log, ['other', 'scan'])
 })

@@ -91,3 +91,24 @@ t.test('forgetting and resizing keep the sum right; a smaller budget evicts', as
   t.equal(cache.evictAll(), 1)
   t.equal(cache.bytesUsed, 0)
 })
+
+t.test('a scan drives out nothing, and what is read again soon stays', async t => {
+  const cache = new ClockCache(10_000)
+  const read = (item: Item): Item => {
+    item.resident = true
+    cache.admitRead(item)
+    cache.advance()
+    return item
+  }
+  const scan = (count: number) => Array.from({ length: count }, () => read(new Item(100)))
+  const before = scan(70)
+  const scanned = scan(1000)
+  t.ok(before.every(item => item.resident))
+  t.ok(cache.bytesUsed <= 10_000)
+  const [long, lately] = [scanned[100], scanned[970]]
+  t.same([long.resident, lately.resident], [false, false])
+  cache.bytesMax += 100
+  for (const item of [long, lately]) read(item)
+  scan(100)
+  t.same([long.resident, lately.resident], [false, true])
+})
