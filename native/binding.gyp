@@ -11,6 +11,7 @@
         "src/file_lock.cc",
         "src/heap_trim.cc",
         "src/heap_trim_door.cc",
+        "src/journal_index.cc",
         "src/journal_write.cc",
         "src/lua_cjson.cc",
         "src/lua_cmsgpack.cc",

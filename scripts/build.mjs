@@ -1,16 +1,19 @@
-// npm run build: compiles src/ into dist/, and joins the server's modules into the program dist/millrace.js, which
-// starts in half the time (docs/decisions/0016).
+// npm run build: compiles src/ into dist/, and joins the server's modules into one function with its bytecode, which
+// dist/millrace.js runs (docs/decisions/0016 and 0018).
 
 import { spawnSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { isAbsolute, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { setFlagsFromString } from 'node:v8'
+import { Script } from 'node:vm'
 import { rollup } from 'rollup'
 import { withPlainMembers } from './plain-members.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const dist = join(root, 'dist')
-/** Subcommands are loaded when they are asked for, and throw errors that the program must know by their classes. */
+/** Those that src/millrace.ts hands in. */
 const APART = ['tools.js', 'base/errors.js'].map(path => join(dist, path))
 
 const compiler = createRequire(import.meta.url).resolve('typescript/bin/tsc')
@@ -21,7 +24,7 @@ if (compiled.status !== 0) process.exit(1)
 const ownPlaces = {
   name: 'own-places',
   resolveImportMeta: (property, { moduleId }) =>
-    property === 'url' ? `new URL('./${relative(dist, moduleId)}', import.meta.url).href` : null,
+    property === 'url' ? `new URL('./${relative(dist, moduleId)}', programUrl).href` : null,
 }
 
 let modules = 0
@@ -33,4 +36,14 @@ const program = await rollup({
   treeshake: false,
   plugins: [ownPlaces, plainMembers],
 })
-await program.write({ file: join(dist, 'millrace.js') })
+const { output } = await program.generate({ format: 'cjs', banner: '(function (require, programUrl) {', footer: '})' })
+// With one character beyond ASCII all of it would have to be decoded, and take two bytes each.
+const escaped = character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
+const code = output[0].code.replace(/^#!.*/m, '').replace(/[\u0080-\uffff]/g, escaped)
+const filename = join(dist, 'program.js')
+// Every function, not only the outermost. Bytecode is marked with the flags of the moment when it is taken out.
+setFlagsFromString('--no-lazy')
+const script = new Script(code, { filename })
+setFlagsFromString('--lazy')
+writeFileSync(filename, code)
+writeFileSync(`${filename}.v8`, script.createCachedData())

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdint>
 #include <string>
@@ -15,6 +16,7 @@
 #include "door.h"
 #include "file_lock.h"
 #include "heap_trim_door.h"
+#include "journal_index.h"
 #include "journal_write.h"
 #include "lua_door.h"
 #include "page_items.h"
@@ -76,6 +78,24 @@ napi_value WriteRecords(napi_env env, napi_callback_info info) {
   if (!args.Integer(2, &length) || !args.Integer(3, &offset)) return Number(env, -EINVAL);
   if (length < 0 || static_cast<uint64_t>(length) > capacity || offset < 0) return Number(env, -EINVAL);
   return Number(env, millrace::WriteRecords(static_cast<int>(fd), bytes, static_cast<size_t>(length), offset));
+}
+
+// indexRecords(bytes, from, firstSequence): an ArrayBuffer of IndexedRecords, or undefined
+napi_value IndexRecords(napi_env env, napi_callback_info info) {
+  const Arguments args(env, info);
+  uint8_t* bytes = nullptr;
+  size_t length = 0;
+  int64_t from = 0;
+  int64_t first = 0;
+  if (!args.Bytes(0, &bytes, &length) || !args.Integer(1, &from) || !args.Integer(2, &first)) return nullptr;
+  const auto skipped = static_cast<size_t>(from);
+  if (skipped > length) return nullptr;
+  const auto index = millrace::IndexRecords(bytes + skipped, length - skipped, static_cast<uint64_t>(first));
+  void* data = nullptr;
+  napi_value result = nullptr;
+  if (napi_create_arraybuffer(env, index.size() * sizeof(index[0]), &data, &result) != napi_ok) return nullptr;
+  std::copy(index.begin(), index.end(), static_cast<millrace::IndexedRecord*>(data));
+  return result;
 }
 
 // sendPieces(fd, pieces): bytes sent, or -errno
@@ -230,6 +250,24 @@ napi_value CanMap(napi_env env, napi_callback_info info) {
   return result;
 }
 
+// mapFile(fd, bytes): a Buffer that cannot be written to, or undefined unless all of it could be brought into memory
+napi_value MapFile(napi_env env, napi_callback_info info) {
+  const Arguments args(env, info);
+  int64_t fd = 0;
+  int64_t bytes = 0;
+  if (!args.Integer(0, &fd) || !args.Integer(1, &bytes)) return nullptr;
+  napi_value result = nullptr;
+#ifdef MADV_POPULATE_READ
+  const auto length = static_cast<size_t>(bytes);
+  void* data = mmap(nullptr, length, PROT_READ, MAP_SHARED, static_cast<int>(fd), 0);
+  if (data == MAP_FAILED) return nullptr;
+  const auto unmap = [](napi_env, void* at, void* size) { munmap(at, reinterpret_cast<size_t>(size)); };
+  if (madvise(data, length, MADV_POPULATE_READ) != 0) munmap(data, length);
+  else napi_create_external_buffer(env, length, data, unmap, reinterpret_cast<void*>(length), &result);
+#endif
+  return result;
+}
+
 // reserveRoom(fd, offset, bytes): 0, or -errno
 napi_value ReserveRoom(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
@@ -284,6 +322,8 @@ napi_value Exchange(napi_env env, napi_callback_info info) {
 napi_value Init(napi_env env, napi_value exports) {
   const bool complete = Export(env, exports, "crc32c", Crc32cOf) &&
                         Export(env, exports, "writeRecords", WriteRecords) &&
+                        Export(env, exports, "indexRecords", IndexRecords) &&
+                        Export(env, exports, "mapFile", MapFile) &&
                         Export(env, exports, "reserveRoom", ReserveRoom) &&
                         Export(env, exports, "sendPieces", SendPieces) &&
                         Export(env, exports, "sendPiece", SendPiece) &&

@@ -5,19 +5,10 @@
 
 #include <cerrno>
 
-#include "crc32c.h"
+#include "journal_record.h"
 
 namespace millrace {
 namespace {
-
-constexpr size_t kLengthAt = 0;
-constexpr size_t kCrcAt = 4;
-constexpr size_t kCrcFrom = 8;
-constexpr size_t kHeaderBytes = 28;
-
-uint32_t GetU32(const uint8_t* bytes) {
-  return uint32_t{bytes[0]} | uint32_t{bytes[1]} << 8 | uint32_t{bytes[2]} << 16 | uint32_t{bytes[3]} << 24;
-}
 
 void PutU32(uint8_t* bytes, uint32_t value) {
   for (int i = 0; i < 4; i++) bytes[i] = static_cast<uint8_t>(value >> (8 * i));
@@ -26,10 +17,9 @@ void PutU32(uint8_t* bytes, uint32_t value) {
 bool SealRecords(uint8_t* bytes, size_t length) {
   size_t at = 0;
   while (at < length) {
-    if (length - at < kHeaderBytes) return false;
-    const size_t record = GetU32(bytes + at + kLengthAt);
-    if (record < kHeaderBytes || record > length - at) return false;
-    PutU32(bytes + at + kCrcAt, Crc32c(0, bytes + at + kCrcFrom, record - kCrcFrom));
+    const size_t record = RecordBytes(bytes + at, length - at);
+    if (record == 0) return false;
+    PutU32(bytes + at + kCrcAt, RecordCrc(bytes + at, record));
     at += record;
   }
   return true;

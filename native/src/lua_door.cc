@@ -3,6 +3,7 @@
 #include <cstring>
 #include <new>
 
+#include "argument_reader.h"
 #include "door.h"
 #include "lua_host.h"
 #include "lua_interrupt.h"

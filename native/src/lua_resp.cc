@@ -353,22 +353,4 @@ void WireResult(lua_State* L, LuaHost* host) {
   lua_pop(L, 1);
 }
 
-int64_t ArgumentReader::Header(char type) {
-  if (at_ >= end_ || *at_ != static_cast<uint8_t>(type)) return -1;
-  int64_t value = 0;
-  for (at_++; at_ < end_ && *at_ >= '0' && *at_ <= '9'; at_++) value = value * 10 + (*at_ - '0');
-  if (end_ - at_ < 2) return -1;
-  at_ += 2;
-  return value;
-}
-
-bool ArgumentReader::Next(const char** bytes, size_t* length) {
-  const int64_t size = Header('$');
-  if (size < 0 || end_ - at_ < size + 2) return false;
-  *bytes = reinterpret_cast<const char*>(at_);
-  *length = static_cast<size_t>(size);
-  at_ += size + 2;
-  return true;
-}
-
 }  // namespace millrace

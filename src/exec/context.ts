@@ -191,9 +191,11 @@ export class ExecContext implements CommandContext {
   }
 
   touched(key: string, db: Database = this.db): void {
+    // What is replayed late had happened before anybody watched or waited.
+    if (this.replaying) return
     const { watched, tracking, blocked } = this.#parts
     if (watched.size > 0) watched.touch(db.index, key)
-    if (tracking.active && !this.replaying) tracking.touch(key, this.session)
+    if (tracking.active) tracking.touch(key, this.session)
     if (blocked.count > 0) blocked.touch(db.index, key)
   }
 

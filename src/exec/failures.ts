@@ -27,13 +27,15 @@ export class Failures {
   /** @param position of the reply before the command wrote to it */
   answer(error: unknown, session: ClientSession, position: number, doing: string, request: Request): void {
     const text = this.#textOf(error, doing, request)
-    if (text === undefined) {
-      this.#host.dead = true
-      this.#parts.panic(error, doing)
-      return
-    }
+    if (text === undefined) return this.stop(error, doing)
     session.reply.truncate(position)
     session.reply.error(text)
+  }
+
+  /** Nothing more is executed, and the server ends. */
+  stop(error: unknown, doing: string): void {
+    this.#host.dead = true
+    this.#parts.panic(error, doing)
   }
 
   #textOf(error: unknown, doing: string, request: Request): string | undefined {

@@ -6,6 +6,7 @@ import { CorruptionError, ReplyError } from '../base/errors.js'
 import { Args } from '../commands/args.js'
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/staged.js'
 import type { CommandTable } from '../commands/table.js'
+import { parseOne } from '../resp/request-parser.js'
 import { Request } from '../resp/request.js'
 import type { Keyspace } from '../types/keyspace.js'
 import type { ExecContext } from './context.js'
@@ -29,6 +30,8 @@ export class Replay {
   readonly #staged = new StagedArguments()
   /** Effects run so far. */
   effects = 0
+  /** Called after each that names no key, such as SWAPDB. */
+  onKeyless: (() => void) | undefined
 
   /** @param session an internal one; it belongs to the replay until end() */
   constructor(context: ExecContext, table: CommandTable, keyspace: Keyspace, session: ClientSession) {
@@ -40,11 +43,14 @@ export class Replay {
     keyspace.replaying = true
   }
 
-  /** @throws CorruptionError naming the record */
-  run(record: ReplayRecord): void {
+  /**
+   * @param movedTo the database that has the record's key by now
+   * @throws CorruptionError naming the record
+   */
+  run(record: ReplayRecord, movedTo?: number): void {
     this.#context.nowMs = record.nowMs
     this.#keyspace.nowMs = record.nowMs
-    for (const { database, bytes } of record.effects) this.#runEffect(record.sequence, database, bytes)
+    for (const { database, bytes } of record.effects) this.#runEffect(record.sequence, movedTo ?? database, bytes)
   }
 
   /** Back to ordinary work. */
@@ -91,6 +97,7 @@ export class Replay {
     }
     context.settle(false)
     this.effects++
+    if (row.spec.keys.length === 0) this.onKeyless?.()
   }
 }
 
@@ -103,29 +110,5 @@ function refused(sequence: number, what: string): CorruptionError {
 
 /** Makes `request` a view of one complete RESP array of bulk strings; false when `bytes` is not exactly that. */
 export function viewCommand(request: Request, bytes: Buffer): boolean {
-  let at = 0
-  const number = (mark: number): number => {
-    if (bytes[at] !== mark) return -1
-    let value = 0
-    let digits = 0
-    for (at++; bytes[at] >= 48 && bytes[at] <= 57; at++, digits++) value = value * 10 + bytes[at] - 48
-    if (digits === 0 || bytes[at] !== 13 || bytes[at + 1] !== 10) return -1
-    at += 2
-    return value
-  }
-  const argc = number(42)
-  if (argc < 1) return false
-  for (let i = 0; i < argc; i++) {
-    const length = number(36)
-    if (length < 0 || at + length + 2 > bytes.length) return false
-    request.starts[i] = at
-    request.lengths[i] = length
-    at += length + 2
-  }
-  if (at !== bytes.length) return false
-  request.buffer = bytes
-  request.from = 0
-  request.to = at
-  request.argc = argc
-  return true
+  return parseOne(bytes, 0, request) === bytes.length
 }

@@ -7,14 +7,25 @@ import { fileURLToPath } from 'node:url'
 import type { BusErrorAddon } from './bus-error.js'
 import type { HeapShareAddon } from './heap-share.js'
 import type { HeapTrimAddon } from './heap-trim.js'
+import type { JournalIndexAddon } from './journal-index.js'
 import type { LuaAddon } from './lua.js'
+import type { MappedFileAddon } from './mapped-file.js'
 import type { PageItemsAddon } from './page-items.js'
 import type { ReactorAddon } from './reactor.js'
 import type { TurnMeterAddon } from './turn-meter.js'
 
 /** What native/src/addon.cc exports. Arguments are checked by the doors, not here. */
 export interface Addon
-  extends BusErrorAddon, HeapShareAddon, HeapTrimAddon, LuaAddon, PageItemsAddon, ReactorAddon, TurnMeterAddon {
+  extends
+    BusErrorAddon,
+    HeapShareAddon,
+    HeapTrimAddon,
+    JournalIndexAddon,
+    LuaAddon,
+    MappedFileAddon,
+    PageItemsAddon,
+    ReactorAddon,
+    TurnMeterAddon {
   crc32c(bytes: Uint8Array, from: number, to: number): number
   writeRecords(fd: number, bytes: Uint8Array, length: number, offset: number): number
   /** Not in builds of before they were thought of. */

@@ -8,7 +8,9 @@ import { openSync, closeSync, ftruncateSync, fsyncSync, readFileSync, statSync, 
 import { join } from 'node:path'
 import { CorruptionError, UsageError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
+import { INDEXED, indexRecords, NO_SUBJECT } from '../native/journal-index.js'
 import { RECORD } from '../native/journal-write.js'
+import { mappedFile } from '../native/mapped-file.js'
 import { readRecord, recordBytesAt, sequenceAt } from './journal-record.js'
 import type { JournalRecord } from './journal-record.js'
 import {
@@ -30,6 +32,12 @@ export interface Recovered {
 }
 
 type Apply = (record: JournalRecord) => void
+/**
+ * Is offered the sound record at `at`, which has one effect, in place of Apply; true when it sees to the record.
+ * @param bytes its segment, which may be kept
+ * @param subject see native/journal-index; of this segment only
+ */
+export type Postpone = (bytes: Buffer, at: number, subject: number) => boolean
 type Warnings = Pick<Log, 'warning'>
 
 /** What recovery does to files. A check hands in one that does nothing. */
@@ -62,6 +70,8 @@ const MENDING: Mending = {
 
 /** Records between two steps of a recovery. */
 const RECORDS_PER_STEP = 64
+/** Fewer take no time, and what is wrong with them had better refuse the start. */
+const POSTPONED_RECORDS_MIN = 1000
 
 /**
  * As recoveryOf(), in one go.
@@ -75,7 +85,7 @@ export function recoverJournal(
   mending = MENDING,
   syncedTo?: number,
 ): Recovered {
-  const steps = recoveryOf(folder, position, log, apply, mending, syncedTo)
+  const steps = recoveryOf(folder, position, log, apply, undefined, mending, syncedTo)
   for (;;) {
     const step = steps.next()
     if (step.done === true) return step.value
@@ -98,6 +108,7 @@ export function* recoveryOf(
   position: number,
   log: Warnings,
   apply: Apply,
+  postpone?: Postpone,
   mending = MENDING,
   knownSyncedTo?: number,
 ): Generator<number, Recovered, undefined> {
@@ -114,7 +125,7 @@ export function* recoveryOf(
   let bytesBefore = 0
   for (let i = 0; i < found.length; i++) {
     const reader = new SegmentReader(folder, found, i, log, mending, syncedTo)
-    for (const at of reader.read(position, apply)) yield bytesBefore + at
+    for (const at of reader.read(position, apply, postpone)) yield bytesBefore + at
     next = reader.next
     bytesBefore += reader.goodBytes
     if (reader.goodBytes > 0) segments.push({ ...found[i], bytes: reader.goodBytes })
@@ -176,11 +187,12 @@ class SegmentReader {
     this.#first = found[index].first
     this.#later = found.slice(index + 1)
     this.#limit = this.#later[0]?.first ?? Infinity
-    this.#bytes = readSegment(this.#path)
+    // Who mends has the folder to itself; beside a server the bytes would change under a mapping.
+    this.#bytes = readSegment(this.#path, mending === MENDING ? mappedFile : readFileSync)
   }
 
   /** Gives the place of the next record now and then. */
-  *read(position: number, apply: Apply): Generator<number, void, undefined> {
+  *read(position: number, apply: Apply, postpone: Postpone | undefined): Generator<number, void, undefined> {
     const header = decodeSegmentHeader(this.#bytes)
     if (header === undefined) return this.#damagedAt(0, this.#first)
     if (header.version !== SEGMENT_VERSION) {
@@ -194,18 +206,30 @@ class SegmentReader {
     }
     let at: number = SEGMENT.BODY
     let next = this.#first
-    while (next < this.#limit) {
-      const length = recordBytesAt(this.#bytes, at)
-      if (length === 0 || sequenceAt(this.#bytes, at) !== next) return this.#damagedAt(at, next)
-      const record = readRecord(this.#bytes, at, length)
-      if (record === undefined) return this.#damagedAt(at, next)
-      if (next >= position) apply(record)
+    const index = indexRecords(this.#bytes, at, next)
+    const mayPostpone = postpone !== undefined && index.length >= POSTPONED_RECORDS_MIN * INDEXED.WORDS
+    for (let word = 0; next < this.#limit; word += INDEXED.WORDS) {
+      const isKnown = word < index.length
+      const length = isKnown ? index[word + INDEXED.BYTES] : this.#soundBytesAt(at, next)
+      if (length === 0) return this.#damagedAt(at, next)
+      const subject = isKnown && next >= position ? index[word + INDEXED.SUBJECT] : NO_SUBJECT
+      if (!mayPostpone || subject === NO_SUBJECT || !postpone(this.#bytes, at, subject)) {
+        const record = readRecord(this.#bytes, at, length)
+        if (record === undefined) return this.#damagedAt(at, next)
+        if (next >= position) apply(record)
+      }
       at += length
       next++
       if (next % RECORDS_PER_STEP === 0) yield at
     }
     this.goodBytes = at
     this.next = next
+  }
+
+  /** Length of the record `sequence` if that lies at `at`, else 0. */
+  #soundBytesAt(at: number, sequence: number): number {
+    const length = recordBytesAt(this.#bytes, at)
+    return length > 0 && sequenceAt(this.#bytes, at) === sequence ? length : 0
   }
 
   /** No good record `next` is at `at`: the end, a torn tail, or damage. */
@@ -243,8 +267,8 @@ class SegmentReader {
 }
 
 /** A segment up to the end of its records. */
-function readSegment(path: string): Buffer {
-  const bytes = readFileSync(path)
+function readSegment(path: string, read: (path: string) => Buffer = readFileSync): Buffer {
+  const bytes = read(path)
   return bytes.subarray(0, segmentEnd(bytes))
 }
 

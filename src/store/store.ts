@@ -11,6 +11,8 @@ import type { Done } from './acknowledgements.js'
 import { Backlog } from './backlog.js'
 import type { BacklogHost } from './backlog.js'
 import { CheckpointThread } from './checkpoint-thread.js'
+import { isTriggered } from './checkpoint-triggers.js'
+import type { CheckpointTriggers } from './checkpoint-triggers.js'
 import { Checkpoints } from './checkpoint.js'
 import type { CheckpointHost, ExtraRow } from './checkpoint.js'
 import { DataFolder } from './data-folder.js'
@@ -28,6 +30,7 @@ import { ClockCache } from './page-cache.js'
 import { PageMisses } from './page-misses.js'
 import type { RowRef } from './page-misses.js'
 import { recoveryBytes, recoveryOf } from './recovery.js'
+import type { Postpone } from './recovery.js'
 import { RetiredKind } from './retirement.js'
 import { idKey, Table } from './row.js'
 import type { Row, StoreObject } from './row.js'
@@ -52,23 +55,7 @@ export interface StoreOptions {
   readonly journalFiles?: JournalFiles | undefined
 }
 
-/** What starts a checkpoint; may be changed at any time. 0 switches a trigger off. */
-export interface CheckpointTriggers {
-  intervalMs: number
-  dirtyBytes: number
-  journalBytes: number
-  /** Records that a start after a crash would replay; only when writing the checkpoint costs much less than that. */
-  replayRecords: number
-}
-
 const INTERVAL_LOOK_MS = 1000
-/** Writing a page into LMDB takes about as long as replaying ten records: then it costs a third of what it saves. */
-const RECORDS_PER_ROW = 60
-/** Large rows start a checkpoint at this share of what others do: until it is committed they are in memory twice. */
-const LARGE_ROWS_SHARE = 1 / 4
-const LARGE_ROW_BYTES = 8 * 1024
-/** Between two checkpoints that only shorten the replay. */
-const REPLAY_PAUSE_MS = 1000
 /** Of the bytes that the cache counts: the rest are objects of V8's own heap, and bytes not used yet. */
 const BUFFER_SHARE = 0.75
 const MIB = 1 << 20
@@ -120,7 +107,7 @@ export class Store implements Rows, EffectSink {
   #bytesAtCut = 0
   #intervalTimer: NodeJS.Timeout | undefined
   #fsync: FsyncPolicy
-  #closed = false
+  closed = false
 
   /** @throws UsageError, CorruptionError: one sentence why this folder cannot be opened */
   static open(options: StoreOptions): Store {
@@ -196,10 +183,10 @@ export class Store implements Rows, EffectSink {
    * opens the journal for writing. A step gives the bytes read so far; returns the number of records.
    * @throws CorruptionError, UsageError
    */
-  *replaying(apply: (record: JournalRecord) => void): Generator<number, number, undefined> {
+  *replaying(apply: (record: JournalRecord) => void, postpone?: Postpone): Generator<number, number, undefined> {
     assert(this.#journal === undefined, 'the journal was replayed already')
     const { log, journalFiles } = this.#options
-    const recovered = yield* recoveryOf(this.#folder.journal, this.#position.sequence, log, apply)
+    const recovered = yield* recoveryOf(this.#folder.journal, this.#position.sequence, log, apply, postpone)
     this.#journal = new Journal({
       folder: this.#folder.journal,
       policy: this.#fsync,
@@ -327,7 +314,7 @@ export class Store implements Rows, EffectSink {
     this.cache.advance()
     this.misses.tickOver()
     this.#heapShare.held(this.cache.bytesUsed * BUFFER_SHARE)
-    this.#bufferPressure.look()
+    this.#bufferPressure.look(this.cache.heldBytes)
     if (this.#isDue(journal)) this.#checkpoints.want()
     this.#checkpoints.startIfWanted()
     const { bytes } = journal
@@ -339,17 +326,8 @@ export class Store implements Rows, EffectSink {
   /** Whether so much has changed that a checkpoint should start before its time. */
   #isDue(journal: Journal): boolean {
     if (this.#checkpoints.running || !this.#checkpoints.lastOk) return false
-    const { dirtyBytes, journalBytes, replayRecords } = this.triggers
-    const recordBytes = journal.bytes
-    if (journalBytes > 0 && recordBytes >= journalBytes) return true
-    // Rows are counted when they are first touched; what they grow by is about as much as was recorded.
-    if (dirtyBytes > 0 && this.#dirty.bytes + recordBytes >= dirtyBytes) return true
-    // A row that so much was recorded for is full, or new: what is written now will not have to be written again.
-    const areLarge = recordBytes >= LARGE_ROW_BYTES * this.#dirty.count
-    if (areLarge && dirtyBytes > 0 && recordBytes >= dirtyBytes * LARGE_ROWS_SHARE) return true
     const records = journal.nextSequence - this.#quietSequence
-    if (replayRecords === 0 || records < replayRecords || records < this.#dirty.count * RECORDS_PER_ROW) return false
-    return this.#checkpoints.ageMs >= REPLAY_PAUSE_MS
+    return isTriggered(this.triggers, this.#dirty, records, journal.bytes, this.#checkpoints)
   }
 
   get fsync(): FsyncPolicy {
@@ -433,11 +411,11 @@ export class Store implements Rows, EffectSink {
 
   /** Ends everything; a running checkpoint is given up (the journal has it all). Rows must not be used afterwards. */
   async close(options: { checkpoint: boolean } = { checkpoint: false }): Promise<void> {
-    if (this.#closed) return
+    if (this.closed) return
     if (options.checkpoint && this.#journal !== undefined) {
       await this.#checkpoints.request().catch((error: Error) => this.#options.log.warning(error.message))
     }
-    this.#closed = true
+    this.closed = true
     clearInterval(this.#intervalTimer)
     this.#checkpoints.close()
     await this.#thread.close()

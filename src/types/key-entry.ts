@@ -15,12 +15,18 @@ import type { Slot } from './slot.js'
 const ENTRY_BYTES = 165
 const DEADLINE_BYTES = 56
 
+/** Stands for the type of a value that is withheld: that looks as if it were not loaded, and no other key pays. */
+interface Withheld extends TypeSpec {
+  readonly spec: TypeSpec
+  readonly held: KeyValue | number
+}
+
 export class KeyEntry extends Row {
   /** Its expiry; set by Database, through setDeadline(). */
   deadline: Deadline | undefined = undefined
   /** When or how often it was used, see access.ts. */
   stamp = 0
-  #spec: TypeSpec
+  #spec: TypeSpec | Withheld
   /** The value, or the object's id while the value is not loaded. */
   #held: KeyValue | number
 
@@ -72,9 +78,27 @@ export class KeyEntry extends Row {
     return typeof held === 'number' ? this.#load(held) : held
   }
 
-  /** False while only the object's id is in memory. */
+  /** Until release(), whoever asks for the value calls `catchUp` first, which must release it or throw. */
+  withhold(catchUp: (entry: KeyEntry) => void): void {
+    const spec = this.#spec
+    const load = (): KeyValue => {
+      catchUp(this)
+      return this.value
+    }
+    this.#spec = { name: spec.name, code: spec.code, load, spec, held: this.#held }
+    this.#held = this.objectId
+  }
+
+  release(): void {
+    const withheld = this.#spec
+    assert('held' in withheld, 'what is released was withheld')
+    this.#spec = withheld.spec
+    this.#held = withheld.held
+  }
+
+  /** False while only the object's id is in memory, and the store has all of the value. */
   get loaded(): boolean {
-    return typeof this.#held !== 'number'
+    return typeof this.#held !== 'number' || 'held' in this.#spec
   }
 
   get objectId(): number {

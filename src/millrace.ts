@@ -1,0 +1,21 @@
+#!/usr/bin/env node
+// The built program: runs main and all that it imports, which scripts/build.mjs has joined and compiled to bytecode
+// (docs/decisions/0018). Bytecode of another Node, or for other flags, is refused by V8, which then reads the source.
+
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { fileURLToPath } from 'node:url'
+import { Script } from 'node:vm'
+import * as errors from './base/errors.js'
+import * as tools from './tools.js'
+
+/** Subcommands are loaded when they are asked for, and throw errors that the program must know by their classes. */
+const APART: Readonly<Record<string, unknown>> = { './base/errors.js': errors, './tools.js': tools }
+
+type Program = (require: (name: string) => unknown, programUrl: string) => void
+
+const filename = fileURLToPath(new URL('program.js', import.meta.url))
+const script = new Script(readFileSync(filename, 'latin1'), { filename, cachedData: readFileSync(`${filename}.v8`) })
+const require = createRequire(import.meta.url)
+const program = script.runInThisContext() as Program
+program(name => APART[name] ?? require(name), import.meta.url)

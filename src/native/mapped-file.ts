@@ -1,0 +1,28 @@
+// The bytes of a file without a copy: fresh memory for one costs 2 ms a MiB in faults, a mapping of what the kernel has
+// a twentieth of that. Used by: store/recovery.
+
+import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
+import { addon } from './addon.js'
+
+/** The addon's part. */
+export interface MappedFileAddon {
+  mapFile(fd: number, bytes: number): Buffer | undefined
+}
+
+/** Shorter ones are read: a deleted file keeps its room on the disk until its mapping is collected. */
+export const MAPPED_BYTES_MIN = 8 << 20
+
+/**
+ * As readFileSync(), of a file that nobody else writes to. The bytes cannot be changed, and what is cut off the file
+ * afterwards must not be looked at: either ends the process.
+ */
+export function mappedFile(path: string): Buffer {
+  const fd = openSync(path, 'r')
+  try {
+    const { size } = fstatSync(fd)
+    // Where the device does not give all of it, the read says why.
+    return (size < MAPPED_BYTES_MIN ? undefined : addon?.mapFile(fd, size)) ?? readFileSync(fd)
+  } finally {
+    closeSync(fd)
+  }
+}

@@ -1,0 +1,36 @@
+// When so much has changed that a checkpoint should start before its time. Used by: store.ts. Why: docs/decisions/0006.
+
+/** What starts a checkpoint; may be changed at any time. 0 switches a trigger off. */
+export interface CheckpointTriggers {
+  intervalMs: number
+  dirtyBytes: number
+  journalBytes: number
+  /** Records that a start after a crash would replay; only when writing the checkpoint costs much less than that. */
+  replayRecords: number
+}
+
+/** Writing a page into LMDB takes about as long as replaying ten records: then it costs a third of what it saves. */
+const RECORDS_PER_ROW = 60
+/** Large rows start a checkpoint at this share of what others do: until it is committed they are in memory twice. */
+const LARGE_ROWS_SHARE = 1 / 4
+const LARGE_ROW_BYTES = 8 * 1024
+/** Between two checkpoints that only shorten the replay. */
+const REPLAY_PAUSE_MS = 1000
+
+/** @param records, recordBytes what the journal has beyond the `last` checkpoint */
+export function isTriggered(
+  { dirtyBytes, journalBytes, replayRecords }: CheckpointTriggers,
+  dirty: { readonly count: number; readonly bytes: number },
+  records: number,
+  recordBytes: number,
+  last: { readonly ageMs: number },
+): boolean {
+  if (journalBytes > 0 && recordBytes >= journalBytes) return true
+  // Rows are counted when they are first touched; what they grow by is about as much as was recorded.
+  if (dirtyBytes > 0 && dirty.bytes + recordBytes >= dirtyBytes) return true
+  // A row that so much was recorded for is full, or new: what is written now will not have to be written again.
+  const areLarge = recordBytes >= LARGE_ROW_BYTES * dirty.count
+  if (areLarge && dirtyBytes > 0 && recordBytes >= dirtyBytes * LARGE_ROWS_SHARE) return true
+  if (replayRecords === 0 || records < replayRecords || records < dirty.count * RECORDS_PER_ROW) return false
+  return last.ageMs >= REPLAY_PAUSE_MS
+}
