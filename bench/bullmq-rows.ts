@@ -52,7 +52,7 @@ export const bullmqRows: readonly Row[] = [
     unit: 'job',
     fsync: 'everysec',
     operations: 50_000,
-    prepare: (port, n) => add(port, n, 'jobs'),
+    beforeTurn: (port, n) => add(port, n, 'jobs'),
     async warmUp(port) {
       await add(port, WARM_UP_JOBS, 'warm')
       await work(port, WARM_UP_JOBS, 'warm')

@@ -10,18 +10,17 @@ export interface Figures {
   readonly p99Ms: number
   readonly rssAnonBytes: number
   readonly diskBytes: number
-  /** (highest - lowest) / median of the throughputs. */
-  readonly spread: number
 }
 
 export interface Comparison {
   readonly peer: Figures
   readonly millrace: Figures
-  /** Millrace / peer; above 1 is better for the throughput, below 1 for the CPU. */
+  /** Millrace / peer, the median of the rounds; above 1 is better for the throughput, below 1 for the CPU. */
   readonly throughputRatio: number
   /** Undefined where the peer's process cannot be looked into. */
   readonly cpuRatio: number | undefined
-  /** How far apart the CPU ratios of single rounds lie, (highest - lowest) / median. */
+  /** How far apart the ratios of single rounds lie, (highest - lowest) / median. */
+  readonly throughputRatioSpread: number
   readonly cpuRatioSpread: number
 }
 
@@ -41,6 +40,19 @@ export function spreadOf(values: readonly number[]): number {
 const rate = (s: Sample) => s.operations / s.seconds
 const cpuUs = (s: Sample) => (s.cpuSeconds * 1e6) / s.operations
 
+/** Samples that followed each other, as one; its percentiles are the medians of theirs. */
+export function joined(samples: readonly Sample[]): Sample {
+  const sum = (name: 'operations' | 'seconds' | 'cpuSeconds') => samples.reduce((all, s) => all + s[name], 0)
+  const ms = (name: keyof Sample['latency']) => samples.map(s => s.latency[name])
+  return {
+    ...samples[samples.length - 1],
+    operations: sum('operations'),
+    seconds: sum('seconds'),
+    cpuSeconds: sum('cpuSeconds'),
+    latency: { p50: median(ms('p50')), p95: median(ms('p95')), p99: median(ms('p99')), max: Math.max(...ms('max')) },
+  }
+}
+
 function figures(samples: readonly Sample[]): Figures {
   const of = (read: (s: Sample) => number) => median(samples.map(read))
   return {
@@ -50,7 +62,6 @@ function figures(samples: readonly Sample[]): Figures {
     p99Ms: of(s => s.latency.p99),
     rssAnonBytes: of(s => s.rssAnonBytes),
     diskBytes: of(s => s.diskBytes),
-    spread: spreadOf(samples.map(rate)),
   }
 }
 
@@ -59,11 +70,13 @@ export function compare(result: Result): Comparison {
   const millrace = figures(result.millrace)
   const known = peer.cpuUs > 0
   const perRound = known ? result.millrace.map((s, i) => cpuUs(s) / cpuUs(result.peer[i])) : [1]
+  const throughputs = result.millrace.map((s, i) => rate(s) / rate(result.peer[i]))
   return {
     peer,
     millrace,
-    throughputRatio: millrace.perSecond / peer.perSecond,
-    cpuRatio: known ? millrace.cpuUs / peer.cpuUs : undefined,
+    throughputRatio: median(throughputs),
+    throughputRatioSpread: spreadOf(throughputs),
+    cpuRatio: known ? median(perRound) : undefined,
     cpuRatioSpread: spreadOf(perRound),
   }
 }

@@ -5,13 +5,14 @@ import { createHash } from 'node:crypto'
 import { benchmark, timed, warmUpCommands } from './load.js'
 import type { Row } from './load.js'
 import { ENTRY, fill, V16, xautoclaim } from './rows.js'
-import { encode, WireClient } from './wire-client.js'
+import { encode, sendAll } from './wire-client.js'
 
 const ENTRIES = [1_000, 10_000, 100_000, 1_000_000, 10_000_000]
 const STREAMS = [1, 100, 10_000, 100_000]
 const CLIENTS = [1, 10, 100, 1_000, 10_000]
 const VALUE_BYTES = [16, 256, 4_096, 65_536, 1_048_576]
 const READ_COUNT = 100
+const GROUP_ENTRIES = 1000
 const OPERATIONS = 500_000
 /** Bytes sent in one point of the curve over value sizes, at most. */
 const VALUE_VOLUME_BYTES = 2 ** 30
@@ -19,7 +20,7 @@ const VALUE_VOLUME_BYTES = 2 ** 30
 const APPEND = `return redis.call('XADD', KEYS[1], '*', 'field', ARGV[1]) and redis.call('XLEN', KEYS[1])`
 const APPEND_SHA = createHash('sha1').update(APPEND).digest('hex')
 
-type Point = Pick<Row, 'unit' | 'operations' | 'measure' | 'warmUp'> & Partial<Pick<Row, 'prepare'>>
+type Point = Omit<Row, 'name' | 'what' | 'fsync' | 'curve'>
 
 function curve(name: string, xName: string, x: number, what: string, point: Point): Row {
   const label = x.toLocaleString('en')
@@ -66,7 +67,8 @@ function xaddOver(streams: number): Row {
 function xaddBy(clients: number): Row {
   return curve('xadd-by-clients', 'clients', clients, 'XADD, pipeline 1', {
     unit: 'XADD',
-    operations: OPERATIONS / 2,
+    // Each turn connects anew: ten commands for each connection at least.
+    operations: Math.max(OPERATIONS / 4, clients * 200),
     warmUp: warmXadd,
     measure: (port, n) => benchmark(port, n, clients, 1, ['XADD', 'stream', '*', ...ENTRY]),
   })
@@ -81,40 +83,34 @@ function xaddOf(bytes: number): Row {
   })
 }
 
-/** Reads and acknowledges the last entries of a stream of `entries`. */
+/** New groups read, or acknowledge, the last entries of a stream of `entries`. */
 function groupOn(entries: number, step: 'XREADGROUP' | 'XACK'): Row {
-  const count = Math.min(entries, 100_000)
-  const run = async (port: number, stream: string, size: number, n: number, group: string) => {
-    const client = await WireClient.connect(port)
-    await client.send(encode('XGROUP', 'CREATE', stream, group, `${size - n}-0`), 1)
-    const read = encode('XREADGROUP', 'GROUP', group, 'worker', 'COUNT', READ_COUNT, 'STREAMS', stream, '>')
-    const reads = n / READ_COUNT
-    const readAll = async (by: WireClient) => {
-      for (let i = 0; i < reads; i++) await by.send(read, 1)
-    }
-    if (step === 'XREADGROUP') {
-      client.close()
-      return timed(port, n, readAll)
-    }
-    await readAll(client)
-    client.close()
-    const acks: Buffer[] = []
-    for (let first = size - n + 1; first <= size; first += READ_COUNT) {
-      acks.push(encode('XACK', stream, group, ...Array.from({ length: READ_COUNT }, (_, i) => `${first + i}-0`)))
-    }
-    return timed(port, n, async by => {
-      for (const ack of acks) await by.send(ack, 1)
+  const times = <T>(length: number, make: (i: number) => T) => Array.from({ length }, (_, i) => make(i))
+  const groups = (n: number, done: number) => times(n / GROUP_ENTRIES, i => `group:${done}:${i}`)
+  const batches = times(GROUP_ENTRIES / READ_COUNT, i =>
+    times(READ_COUNT, k => `${entries - GROUP_ENTRIES + i * READ_COUNT + k + 1}-0`),
+  )
+  const reads = (group: string) =>
+    batches.map(() => encode('XREADGROUP', 'GROUP', group, 'worker', 'COUNT', READ_COUNT, 'STREAMS', 'stream', '>'))
+  const acks = (group: string) => batches.map(ids => encode('XACK', 'stream', group, ...ids))
+  const opening = (group: string) => [
+    encode('XGROUP', 'CREATE', 'stream', group, `${entries - GROUP_ENTRIES}-0`),
+    ...(step === 'XACK' ? reads(group) : []),
+  ]
+  const beforeTurn = (port: number, n: number, done: number) => sendAll(port, groups(n, done).flatMap(opening))
+  const measure = (port: number, n: number, done: number) => {
+    const commands = groups(n, done).flatMap(step === 'XACK' ? acks : reads)
+    return timed(port, n, async client => {
+      for (const command of commands) await client.send(command, 1)
     })
   }
   return curve(`${step.toLowerCase()}-by-entries`, 'entries in the stream', entries, `${step} of ${READ_COUNT}`, {
     unit: 'entry',
-    operations: count,
+    operations: OPERATIONS,
     prepare: port => fill(port, 1, entries),
-    async warmUp(port) {
-      await fill(port, 1, 100_000, 'warm')
-      for (const group of ['one', 'two', 'three']) await run(port, 'warm', 100_000, 100_000, group)
-    },
-    measure: (port, n) => run(port, 'stream', entries, n, 'group'),
+    warmUp: port => beforeTurn(port, OPERATIONS, -1).then(() => measure(port, OPERATIONS, -1)),
+    beforeTurn,
+    measure,
   })
 }
 
@@ -126,9 +122,7 @@ function scriptOn(entries: number): Row {
     operations: OPERATIONS / 2,
     prepare: port => fill(port, 1, entries),
     async warmUp(port) {
-      const client = await WireClient.connect(port)
-      await client.send(encode('SCRIPT', 'LOAD', APPEND), 1)
-      client.close()
+      await sendAll(port, [encode('SCRIPT', 'LOAD', APPEND)])
       await run(port, warmUpCommands(16), 'warm')
     },
     measure: (port, n) => run(port, n, 'stream'),

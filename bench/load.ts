@@ -28,17 +28,23 @@ export interface Row {
   /** What one operation is. */
   readonly unit: string
   readonly fsync: Fsync
-  /** Operations at scale 1; --quick divides. */
+  /** Of a whole run of five rounds; a turn is a twentieth. */
   readonly operations: number
   /** The row is one point of a curve: how cost grows with `x`. Left out of the table. */
   readonly curve?: { readonly name: string; readonly x: number; readonly xName: string }
+  /** @param operations of all turns together */
   prepare?(port: number, operations: number): Promise<void>
   /** What comes before the measurement, so that no row measures a server's first commands: the same ones, elsewhere. */
   warmUp(port: number): Promise<unknown>
-  measure(port: number, operations: number): Promise<Measured>
+  /** What a turn needs that is not to be measured. */
+  beforeTurn?(port: number, operations: number, done: number): Promise<void>
+  /** One turn. @param done operations of the turns before it */
+  measure(port: number, operations: number, done: number): Promise<Measured>
 }
 
 export const WARM_UP_COMMANDS = 200_000
+/** The system takes no argument of 128 KiB: a last word beyond this goes through standard input. */
+const WORD_BYTES_MAX = 100_000
 const LATENCY_US_MAX = 3_600_000_000
 
 /** One run of redis-benchmark with a command of our own. */
@@ -65,12 +71,15 @@ export function benchmark(
   ]
   if (keys !== undefined) args.push('-r', String(keys))
   return new Promise<Measured>((resolve, reject) => {
-    const child = spawn('redis-benchmark', [...args, ...command], { stdio: ['ignore', 'pipe', 'pipe'] })
+    const last = command[command.length - 1]
+    const isLong = last.length > WORD_BYTES_MAX
+    const child = spawn('redis-benchmark', [...args, ...(isLong ? ['-x', ...command.slice(0, -1)] : command)])
+    if (isLong) child.stdin.end(last)
     let text = ''
     child.stdout.on('data', chunk => (text += chunk))
     child.stderr.on('data', chunk => (text += chunk))
     child.on('error', reject)
-    child.on('exit', () => {
+    child.on('close', () => {
       const line = text.trim().split('\n').at(-1) ?? ''
       const cells = (line.match(/"[^"]*"/g) ?? []).slice(-7).map(cell => Number(cell.slice(1, -1)))
       const [rate, , , p50, p95, p99, max] = cells

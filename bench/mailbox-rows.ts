@@ -9,9 +9,14 @@ const PIPELINE_PER_SHARD = 16
 
 function materialize(name: string, layout: Layout): Row {
   const what = layout === 'stream' ? 'a stream per user' : 'sorted sets by day'
-  const measure = async (port: number, operations: number, prefix: string) => {
+  const loads = new Map<number, MailboxLoad>()
+  const begin = (port: number, prefix: string) => {
     const load = new MailboxLoad(layout, Date.now(), prefix)
-    await load.prepare(port)
+    loads.set(port, load)
+    return load.prepare(port)
+  }
+  const measure = async (port: number, operations: number) => {
+    const load = loads.get(port)!
     const batch = SHARDS * PIPELINE_PER_SHARD
     const measured = await timed(port, operations, async client => {
       for (let sent = 0; sent < operations; sent += batch) {
@@ -31,8 +36,12 @@ function materialize(name: string, layout: Layout): Row {
     unit: 'EVALSHA',
     fsync: 'everysec',
     operations: 200_000,
-    warmUp: port => measure(port, WARM_UP_COMMANDS / 4, 'warm:'),
-    measure: (port, operations) => measure(port, operations, ''),
+    async warmUp(port) {
+      await begin(port, 'warm:')
+      await measure(port, WARM_UP_COMMANDS / 4)
+      await begin(port, '')
+    },
+    measure,
   }
 }
 

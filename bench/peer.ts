@@ -17,6 +17,8 @@ export type Fsync = 'always' | 'everysec' | 'no'
 /** The built server; MILLRACE_MAIN names another build. */
 const MAIN = process.env.MILLRACE_MAIN ?? join(dirname(fileURLToPath(import.meta.url)), '../dist/millrace.js')
 const CLOCK_TICKS_PER_S = 100 // USER_HZ of Linux, the unit of /proc/<pid>/stat
+/** Asking more often takes a core from the server that starts. */
+const START_LOOK_MS = 5
 const PAGE_CACHE = '64mb'
 
 /** A peer without work left from what it was asked before uses no more than this share of a core. */
@@ -76,7 +78,7 @@ export class Peer {
     this.#child = spawn(command, args, { stdio: 'ignore' })
     while (!(await answer(this.host, this.port, 'PING'))?.startsWith('+PONG')) {
       if (this.#child.exitCode !== null) throw new Error(`${this.name} exited with ${this.#child.exitCode}`)
-      await sleep(1)
+      await sleep(START_LOOK_MS)
     }
     return performance.now() - began
   }
@@ -106,7 +108,7 @@ export class Peer {
     }
   }
 
-  /** User and system time of all its threads, seconds; 0 for a foreign peer. */
+  /** As cpuSecondsOf(); 0 for a foreign peer. */
   cpuSeconds(): number {
     return this.foreign ? 0 : cpuSecondsOf(this.pid)
   }
@@ -126,11 +128,17 @@ export class Peer {
       .reduce((sum, entry) => sum + blocksOf(join(entry.parentPath ?? entry.path, entry.name)) * 512, 0)
   }
 
+  /** To its process and that one's children; nothing for a foreign peer, or one that is not running. */
+  signal(signal: NodeJS.Signals): void {
+    if (this.#child?.exitCode !== null || this.#child.signalCode !== null) return
+    for (const pid of [...childrenOf(this.pid), this.pid]) unlessGone(() => process.kill(pid, signal), true)
+  }
+
   async end(signal: NodeJS.Signals): Promise<void> {
     const child = this.#child
     if (!child || child.exitCode !== null || child.signalCode !== null) return
     const gone = once(child, 'exit')
-    child.kill(signal)
+    this.signal(signal)
     await gone
   }
 
@@ -148,11 +156,30 @@ export class Peer {
   }
 }
 
-/** User and system time of a process, seconds. */
+/** Processor time of a process' threads and of its children, such as the one that rewrites Redis' log; seconds. */
 export function cpuSecondsOf(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  return (Number(fields[11]) + Number(fields[12])) / CLOCK_TICKS_PER_S
+  let seconds = (Number(fields[13]) + Number(fields[14])) / CLOCK_TICKS_PER_S
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    seconds += unlessGone(() => parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1')) / 1e9, 0)
+  }
+  for (const child of childrenOf(pid)) seconds += unlessGone(() => cpuSecondsOf(child), 0)
+  return seconds
+}
+
+function childrenOf(pid: number): number[] {
+  const listed = unlessGone(() => readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1'), '')
+  return (listed.match(/\d+/g) ?? []).map(Number)
+}
+
+function unlessGone<T>(look: () => T, otherwise: T): T {
+  try {
+    return look()
+  } catch (error) {
+    if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return otherwise
+    throw error
+  }
 }
 
 async function freePort(): Promise<number> {

@@ -52,7 +52,8 @@ async function prepare(peer: Peer, size: number): Promise<void> {
 async function slice(peer: Peer, row: Row): Promise<number> {
   const [cpu, beganMs] = [peer.cpuSeconds(), performance.now()]
   let done = 0
-  while (performance.now() - beganMs < SLICE_MS) done += (await row.measure(peer.port, 1 + (done >> 1))).operations
+  while (performance.now() - beganMs < SLICE_MS)
+    done += (await row.measure(peer.port, 1 + (done >> 1), done)).operations
   return ((peer.cpuSeconds() - cpu) * 1e6) / done
 }
 

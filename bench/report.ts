@@ -2,7 +2,7 @@
 
 import { execFileSync } from 'node:child_process'
 import { cpus, release, totalmem } from 'node:os'
-import { compare } from './figures.js'
+import { compare, joined } from './figures.js'
 import type { PeerName } from './peer.js'
 import type { Result } from './sampling.js'
 
@@ -23,15 +23,17 @@ export function conditions(peer: PeerName, rounds: number): string {
     peer === 'redis'
       ? 'Both with an append-only log and the fsync policy named in the row, on the same disk;'
       : `Compared with the server at ${peer}, configured by whoever runs it;`,
-    `medians of ${rounds} rounds, the two servers alternating; in each a fresh client process and, where we start`,
-    'it, a fresh server process and folder. CPU is user + system time of the whole server process per operation.',
+    `medians of ${rounds} rounds in which the servers take turns; fresh processes and folders for each row.`,
+    'CPU is the time of all threads and children of the server per operation. Spread is that of the two ratios;',
+    '"all rounds" has them of the sums, with what a median leaves out, such as a checkpoint or a rewrite.',
   ].join('\n')
 }
 
 export function speedTable(results: readonly Result[], peerName: string): string {
   const head = ['row', `${peerName} /s`, 'Millrace /s', 'throughput ratio', `${peerName} CPU µs`, 'Millrace CPU µs']
   const lines = results.map(result => {
-    const { peer, millrace, throughputRatio, cpuRatio } = compare(result)
+    const { peer, millrace, throughputRatio, cpuRatio, throughputRatioSpread, cpuRatioSpread } = compare(result)
+    const all = compare({ ...result, peer: [joined(result.peer)], millrace: [joined(result.millrace)] })
     return row([
       `${result.row.name} (per ${result.row.unit})`,
       compact(peer.perSecond),
@@ -40,10 +42,15 @@ export function speedTable(results: readonly Result[], peerName: string): string
       cpuRatio === undefined ? '-' : compact(peer.cpuUs),
       compact(millrace.cpuUs),
       cpuRatio === undefined ? '-' : cpuRatio.toFixed(2),
-      `${percent(peer.spread)}, ${percent(millrace.spread)}`,
+      `${percent(throughputRatioSpread)}, ${percent(cpuRatioSpread)}`,
+      `${all.throughputRatio.toFixed(2)}, ${all.cpuRatio?.toFixed(2) ?? '-'}`,
     ])
   })
-  return [row([...head, 'CPU ratio', 'spread']), row(Array.from({ length: 8 }, () => '---')), ...lines].join('\n')
+  return [
+    row([...head, 'CPU ratio', 'spread', 'all rounds']),
+    row(Array.from({ length: 9 }, () => '---')),
+    ...lines,
+  ].join('\n')
 }
 
 /** Latencies, memory and disk. */

@@ -7,7 +7,7 @@ import { mailboxRows } from './mailbox-rows.js'
 import type { Fsync } from './peer.js'
 import { bullmqRows } from './bullmq-rows.js'
 import { typeRows } from './type-rows.js'
-import { encode, WireClient } from './wire-client.js'
+import { bulk, encode, sendAll, WireClient } from './wire-client.js'
 
 export const V16 = 'abcdefghijklmnop'
 export const ENTRY = ['field-a-16-bytes', V16, 'field-b-16-bytes', V16] as const
@@ -16,18 +16,17 @@ const LOAD_BATCH = 500
 /** Fills `streams` streams with `entries` entries each; IDs 1-0 … entries-0. */
 export async function fill(port: number, streams: number, entries: number, name = 'stream'): Promise<void> {
   const client = await WireClient.connect(port)
-  let batch: Buffer[] = []
-  const flush = async () => {
-    await client.send(Buffer.concat(batch), batch.length)
-    batch = []
-  }
-  for (let i = 1; i <= entries; i++) {
-    for (let s = 0; s < streams; s++) {
-      batch.push(encode('XADD', streams === 1 ? name : `${name}:${s}`, `${i}-0`, ...ENTRY))
-      if (batch.length === LOAD_BATCH) await flush()
+  const fields = ENTRY.map(bulk).join('')
+  const head = `*${3 + ENTRY.length}\r\n${bulk('XADD')}`
+  for (let from = 0; from < streams * entries; from += LOAD_BATCH) {
+    const to = Math.min(from + LOAD_BATCH, streams * entries)
+    let text = ''
+    for (let i = from; i < to; i++) {
+      text +=
+        head + bulk(streams === 1 ? name : `${name}:${i % streams}`) + bulk(`${Math.floor(i / streams) + 1}-0`) + fields
     }
+    await client.send(Buffer.from(text, 'latin1'), to - from)
   }
-  if (batch.length > 0) await flush()
   client.close()
 }
 
@@ -62,16 +61,14 @@ function plain(name: string, pipeline: number, command: string[], operations: nu
 }
 
 function readGroup(count: number, operations: number): Row {
-  const measure = async (port: number, entries: number, stream: string, group: string) => {
+  const measure = async (port: number, entries: number, stream: string, group: string, done = 0) => {
     const read = encode('XREADGROUP', 'GROUP', group, 'worker', 'COUNT', count, 'STREAMS', stream, '>')
     // Made before the clock runs: what the client needs to write IDs says nothing about the server.
     const acks: Buffer[] = []
-    for (let first = 1; first <= entries; first += count) {
+    for (let first = done + 1; first <= done + entries; first += count) {
       acks.push(encode('XACK', stream, group, ...Array.from({ length: count }, (_, i) => `${first + i}-0`)))
     }
-    const maker = await WireClient.connect(port)
-    await maker.send(encode('XGROUP', 'CREATE', stream, group, '0'), 1)
-    maker.close()
+    if (done === 0) await sendAll(port, [encode('XGROUP', 'CREATE', stream, group, '0')])
     return timed(port, entries, async client => {
       for (const ack of acks) {
         await client.send(read, 1)
@@ -90,7 +87,7 @@ function readGroup(count: number, operations: number): Row {
       await fill(port, 1, WARM_UP_COMMANDS, 'warm')
       for (const group of ['one', 'two', 'three']) await measure(port, WARM_UP_COMMANDS, 'warm', group)
     },
-    measure: (port, n) => measure(port, n, 'stream', 'group'),
+    measure: (port, n, done) => measure(port, n, 'stream', 'group', done),
   }
 }
 
@@ -110,7 +107,7 @@ function xrange(count: number, calls: number): Row {
     fsync: 'everysec',
     operations: calls,
     prepare: port => fill(port, 1, entries),
-    warmUp: port => measure(port, calls / 5),
+    warmUp: port => measure(port, calls),
     measure,
   }
 }
@@ -141,9 +138,7 @@ function script(name: string, what: string, source: string, operations: number, 
     fsync: 'everysec',
     operations,
     async warmUp(port) {
-      const client = await WireClient.connect(port)
-      await client.send(encode('SCRIPT', 'LOAD', source), 1)
-      client.close()
+      await sendAll(port, [encode('SCRIPT', 'LOAD', source)])
       await benchmark(port, warmUpCommands(16), 50, 16, ['EVALSHA', digest, ...args.map(String)])
     },
     measure: (port, n) => benchmark(port, n, 50, 16, ['EVALSHA', digest, ...args.map(String)]),
@@ -175,7 +170,7 @@ export function xautoclaim(busy: number): Row {
     what: `XAUTOCLAIM loops from 0-0 until ${IDLE} idle rows behind ${busy.toLocaleString('en')} busy ones are claimed`,
     unit: 'loop',
     fsync: 'everysec',
-    operations: busy > 10_000 ? 3 : 300,
+    operations: Math.min(2000, 4e7 / busy),
     async prepare(port) {
       await fill(port, 1, busy + IDLE)
       const client = await WireClient.connect(port)
@@ -185,7 +180,10 @@ export function xautoclaim(busy: number): Row {
       }
       client.close()
     },
-    warmUp: port => measure(port, 3),
+    // Enough for the compiler, where they do not take seconds each.
+    async warmUp(port) {
+      for (const untilMs = performance.now() + 1500; performance.now() < untilMs;) await measure(port, 1)
+    },
     measure,
   }
 }

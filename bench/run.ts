@@ -18,10 +18,11 @@ import { measure } from './sampling.js'
 import type { Result } from './sampling.js'
 
 const ROUNDS = 5
+const TURNS_PER_ROUND = 4
 /** What is done in about two minutes: the rows that the speed budget is about. */
 const QUICK = {
   rounds: 3,
-  scale: 0.1,
+  turns: 2,
   restartEntries: 500_000,
   rows: new Set([
     'xadd-p1',
@@ -34,8 +35,6 @@ const QUICK = {
     'xrange-1000',
     'script-watermark',
     'script-text',
-    'hset-1000',
-    'zadd-1000',
   ]),
 } as const
 const RESTART_ENTRIES = 10_000_000
@@ -53,10 +52,10 @@ function place(text: string): PeerName {
 const program = new Command('npm run bench --')
   .option('--row <part...>', 'only rows whose name contains one of these')
   .option('--rounds <n>', `rounds per row (${ROUNDS}; quick ${QUICK.rounds})`, whole)
-  .option('--quick', 'a tenth of the operations, fewer rounds, and of the rows those of the speed budget', false)
+  .option('--quick', 'fewer and shorter rounds, and of the rows those of the speed budget', false)
   .option('--compare <host:port>', 'against this RESP server, which must be empty, instead of redis-server', place)
   .option('--growth', 'how cost grows with entries, streams, clients and bytes, instead of the rows', false)
-  .option('--growth-max <n>', 'leave out points of the curves beyond this', whole, 1_000_000)
+  .option('--growth-max <n>', 'leave out points of the curves beyond this', whole, 10_000_000)
   .option('--out <dir>', 'write tables (Markdown), samples (JSON) and plots (SVG) to this folder')
   .option('--json <file>', 'write every sample to this file')
   .option('--check', 'name what costs more than in bench/baseline.json, and exit with 1 if anything does', false)
@@ -97,9 +96,10 @@ function progress(text: string): void {
 async function measureAll(options: Options, peer: PeerName, rounds: number): Promise<Result[]> {
   const chosen = chosenRows(options)
   const results: Result[] = []
-  const scale = options.quick ? QUICK.scale : 1
+  const turns = options.quick ? QUICK.turns : TURNS_PER_ROUND
   for (const [i, row] of chosen.entries()) {
-    results.push(await measure(row, peer, rounds, scale, text => progress(`[${i + 1}/${chosen.length}] ${text}`)))
+    progress(`[${i + 1}/${chosen.length}] ${row.name}`)
+    results.push(await measure(row, peer, rounds, turns))
   }
   return results
 }

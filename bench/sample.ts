@@ -1,6 +1,10 @@
-// One sample: one row on one server, in a process of its own so that no row is measured by a client that the rows
-// before it have warmed or worn. Started by sampling.ts with a SampleRequest as its argument; prints a Sample as JSON.
+// The samples of one row, in a process of its own so that no row is measured by a client that the rows before it have
+// warmed or worn. Started by sampling.ts with a SampleRequest as its argument; prints a Sampled as JSON.
+//
+// A shared machine changes its speed within seconds, so the two servers take turns several times in a round. The one
+// whose turn it is not is stopped: its checkpoint or rewrite neither disturbs the other nor gets time for nothing.
 
+import { joined } from './figures.js'
 import { growthRows } from './growth-rows.js'
 import type { Measured, Row } from './load.js'
 import { Peer } from './peer.js'
@@ -12,38 +16,64 @@ import { target } from './wire-client.js'
 export interface SampleRequest {
   readonly row: string
   readonly peer: PeerName
+  readonly rounds: number
+  /** Of each server in a round, and the operations in each. */
+  readonly turns: number
   readonly operations: number
 }
 
 export interface Sample extends Measured {
-  /** User and system time of the whole server process while it was measured. */
+  /** Processor time of the server's threads and children while it was measured. */
   readonly cpuSeconds: number
   /** After the measurement. */
   readonly rssAnonBytes: number
   readonly diskBytes: number
 }
 
-export async function takeSample(row: Row, name: PeerName, operations: number): Promise<Sample> {
-  const peer = new Peer(name, row.fsync)
-  target.host = peer.host
-  try {
-    await peer.start()
-    await row.prepare?.(peer.port, operations)
-    await row.warmUp(peer.port)
-    await peer.settle()
-    const before = peer.cpuSeconds()
-    const measured = await row.measure(peer.port, operations)
-    const cpuSeconds = peer.cpuSeconds() - before
-    return { ...measured, cpuSeconds, rssAnonBytes: peer.rssAnonBytes(), diskBytes: peer.diskBytes() }
-  } finally {
-    await peer.remove()
-  }
+/** A sample for each round; `peer` is the server that Millrace is compared with. */
+export interface Sampled {
+  readonly peer: Sample[]
+  readonly millrace: Sample[]
 }
 
-const argument = process.argv[2]
-if (argument !== undefined) {
-  const request = JSON.parse(argument) as SampleRequest
-  const row = [...rows, ...pendingRows, ...growthRows].find(({ name }) => name === request.row)
-  if (row === undefined) throw new Error(`there is no row ${request.row}`)
-  process.stdout.write(JSON.stringify(await takeSample(row, request.peer, request.operations)))
+async function makeReady(row: Row, server: Peer, operations: number): Promise<void> {
+  target.host = server.host
+  await server.start()
+  await row.prepare?.(server.port, operations)
+  await row.warmUp(server.port)
+  await server.settle()
+  server.signal('SIGSTOP')
 }
+
+async function takeTurn(row: Row, server: Peer, operations: number, done: number): Promise<Sample> {
+  target.host = server.host
+  server.signal('SIGCONT')
+  await row.beforeTurn?.(server.port, operations, done)
+  const before = server.cpuSeconds()
+  const measured = await row.measure(server.port, operations, done)
+  server.signal('SIGSTOP')
+  const cpuSeconds = server.cpuSeconds() - before
+  return { ...measured, cpuSeconds, rssAnonBytes: server.rssAnonBytes(), diskBytes: server.diskBytes() }
+}
+
+async function takeSamples(row: Row, { peer: name, rounds, turns, operations }: SampleRequest): Promise<Sampled> {
+  const servers = [new Peer(name, row.fsync), new Peer('millrace', row.fsync)]
+  const taken: Sample[][] = [[], []]
+  try {
+    for (const server of servers) await makeReady(row, server, rounds * turns * operations)
+    for (let turn = 0; turn < rounds * turns; turn++) {
+      for (const side of [turn % 2, 1 - (turn % 2)]) {
+        taken[side].push(await takeTurn(row, servers[side], operations, turn * operations))
+      }
+    }
+  } finally {
+    for (const server of servers) await server.remove()
+  }
+  const [peer, millrace] = taken.map(all => Array.from({ length: rounds }, () => joined(all.splice(0, turns))))
+  return { peer, millrace }
+}
+
+const request = JSON.parse(process.argv[2]) as SampleRequest
+const row = [...rows, ...pendingRows, ...growthRows].find(({ name }) => name === request.row)
+if (row === undefined) throw new Error(`there is no row ${request.row}`)
+process.stdout.write(JSON.stringify(await takeSamples(row, request)))

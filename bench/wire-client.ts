@@ -14,8 +14,10 @@ export const target = { host: '127.0.0.1' }
 export function replyEnd(bytes: Buffer, at: number): number {
   let left = 1
   while (left > 0) {
-    const eol = bytes.indexOf(CR, at)
-    if (eol < 0 || eol + 1 >= bytes.length) return -1
+    // Lines are short: a call of indexOf for each would make this client slower than the servers.
+    let eol = at
+    while (eol < bytes.length && bytes[eol] !== CR) eol++
+    if (eol + 1 >= bytes.length) return -1
     const type = bytes[at]
     let n = 0
     let negative = false
@@ -35,8 +37,12 @@ export function replyEnd(bytes: Buffer, at: number): number {
   return at
 }
 
+export function bulk(word: string | number): string {
+  return `$${Buffer.byteLength(String(word))}\r\n${word}\r\n`
+}
+
 export function encode(...args: (string | number)[]): Buffer {
-  return Buffer.from(`*${args.length}\r\n` + args.map(a => `$${Buffer.byteLength(String(a))}\r\n${a}\r\n`).join(''))
+  return Buffer.from(`*${args.length}\r\n` + args.map(bulk).join(''))
 }
 
 export class WireClient {
@@ -92,4 +98,11 @@ export class WireClient {
     this.#pending = bytes.subarray(at)
     if (this.#owed === 0) this.#done?.()
   }
+}
+
+/** On a connection of their own; resolves when all are answered. */
+export async function sendAll(port: number, commands: readonly Buffer[]): Promise<void> {
+  const client = await WireClient.connect(port)
+  await client.send(Buffer.concat(commands), commands.length)
+  client.close()
 }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { compare, median, spreadOf } from '../../bench/figures.js'
+import { compare, joined, median, spreadOf } from '../../bench/figures.js'
 import { result } from './samples.js'
 
 t.test('medians and spreads', async t => {
@@ -10,7 +10,7 @@ t.test('medians and spreads', async t => {
   t.equal(spreadOf([0, 0]), 0)
 })
 
-t.test('ratios are Millrace over the other, from medians', async t => {
+t.test('ratios are Millrace over the other, medians of the rounds', async t => {
   const { peer, millrace, throughputRatio, cpuRatio, cpuRatioSpread } = compare(
     result('xadd', { peer: [10, 20, 12], millrace: [5, 9, 6] }),
   )
@@ -26,4 +26,11 @@ t.test('of a server that cannot be looked into, the CPU is not known', async t =
   const { cpuRatio, throughputRatio } = compare(result('xadd', { peer: [0], millrace: [5] }))
   t.equal(cpuRatio, undefined)
   t.ok(throughputRatio > 0)
+})
+
+t.test('a round is compared with its own twin, and turns add up', async t => {
+  const measured = result('xadd', { peer: [10, 20, 40], millrace: [30, 10, 20] })
+  t.equal(compare(measured).cpuRatio, 0.5)
+  const { cpuSeconds, operations } = joined(measured.millrace)
+  t.equal(Math.round((cpuSeconds * 1e6) / operations), 20)
 })
