@@ -40,7 +40,8 @@
       ],
       "include_dirs": ["/usr/include/luajit-2.1", "/usr/local/include/luajit-2.1", "/opt/homebrew/include/luajit-2.1"],
       "libraries": ["-lluajit-5.1"],
-      "cflags": ["-Wall", "-Wextra", "-Werror", "-O3", "-fno-plt", "-fvisibility=hidden"],
+      "cflags": ["-Wall", "-Wextra", "-Werror", "-O3", "-fno-plt", "-flto", "-fvisibility=hidden"],
+      "ldflags": ["-flto=auto"],
       "cflags_cc": ["-std=c++17"],
       "defines": ["NAPI_VERSION=8"],
       "configurations": {

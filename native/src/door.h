@@ -9,7 +9,9 @@ namespace millrace {
 
 inline napi_value Number(napi_env env, int64_t value) {
   napi_value result = nullptr;
-  napi_create_int64(env, value, &result);
+  // The general one goes by way of a double.
+  if (value == static_cast<int32_t>(value)) napi_create_int32(env, static_cast<int32_t>(value), &result);
+  else napi_create_int64(env, value, &result);
   return result;
 }
 

@@ -15,7 +15,14 @@
 namespace millrace {
 namespace {
 
-constexpr size_t kArgumentsMax = 8;
+constexpr size_t kArgumentsMax = 4;
+// A scope of its own costs a call an allocation.
+constexpr int kUnscopedCalls = 256;
+
+// What a run is told, at the start of the reply buffer; src/native/lua.ts writes it.
+struct RunOrder {
+  uint32_t reference, from, to, skip, keys, flags;
+};
 
 struct Arguments {
   napi_env env;
@@ -46,6 +53,7 @@ struct Arguments {
 // What one protected call is given and gives back.
 struct Job {
   LuaHost* host;
+  lua_CFunction body;
   int function_ref;
   const uint8_t* bytes;
   size_t length;
@@ -116,7 +124,7 @@ int RunProtected(lua_State* L) {
   Job* job = static_cast<Job*>(lua_touserdata(L, 1));
   LuaHost* host = job->host;
   host->limited = true;
-  lua_pushcfunction(L, ErrorHandler);
+  lua_rawgeti(L, LUA_REGISTRYINDEX, host->handler_ref);
   lua_rawgeti(L, LUA_REGISTRYINDEX, job->function_ref);
   ArgumentReader reader(job->bytes, job->length);
   int64_t count = reader.Count() - job->skip;
@@ -165,7 +173,7 @@ int LibraryProtected(lua_State* L) {
   Job* job = static_cast<Job*>(lua_touserdata(L, 1));
   LuaHost* host = job->host;
   host->limited = true;
-  lua_pushcfunction(L, ErrorHandler);
+  lua_rawgeti(L, LUA_REGISTRYINDEX, host->handler_ref);
   lua_rawgeti(L, LUA_REGISTRYINDEX, job->function_ref);
   PushLibraryEnvironment(L);
   const int environment = lua_gettop(L);
@@ -189,6 +197,16 @@ int CollectProtected(lua_State* L) {
   return 0;
 }
 
+int Enter(lua_State* L) { return static_cast<Job*>(lua_touserdata(L, 1))->body(L); }
+
+int KeepFunctions(lua_State* L) {
+  lua_pushcfunction(L, Enter);
+  HostOf(L)->enter_ref = luaL_ref(L, LUA_REGISTRYINDEX);
+  lua_pushcfunction(L, ErrorHandler);
+  HostOf(L)->handler_ref = luaL_ref(L, LUA_REGISTRYINDEX);
+  return 0;
+}
+
 // Runs `body` protected; what went wrong outside of the script's own protection is said on the wire.
 int64_t Protected(Job* job, lua_CFunction body) {
   LuaHost* host = job->host;
@@ -196,7 +214,13 @@ int64_t Protected(Job* job, lua_CFunction body) {
   host->killed = nullptr;
   BeginNesting(host->state);
   host->watchdog.Begin();
-  const int status = lua_cpcall(host->state, body, job);
+  napi_get_reference_value(host->env, host->callback, &host->callback_now);
+  host->unscoped_calls = kUnscopedCalls;
+  job->body = body;
+  lua_rawgeti(host->state, LUA_REGISTRYINDEX, host->enter_ref);
+  lua_pushlightuserdata(host->state, job);
+  const int status = lua_pcall(host->state, 1, 0, 0);
+  host->callback_now = nullptr;
   host->watchdog.End();
   host->limited = false;
   lua_settop(host->state, 0);
@@ -240,7 +264,8 @@ napi_value Open(napi_env env, napi_callback_info info) {
   host->deprecated = args.Integer(3) != 0;
   napi_value handle = nullptr;
   if (ready && WireRoom(host, kWireBytes)) host->state = OpenState(host);
-  if (host->state == nullptr || napi_create_external(env, host, Close, nullptr, &handle) != napi_ok) {
+  if (host->state == nullptr || lua_cpcall(host->state, KeepFunctions, nullptr) != 0 ||
+      napi_create_external(env, host, Close, nullptr, &handle) != napi_ok) {
     Close(env, host, nullptr);
     return nullptr;
   }
@@ -273,27 +298,26 @@ napi_value LoadLibrary(napi_env env, napi_callback_info info) {
   return Number(env, job.failed ? result : 0);
 }
 
-// luaRun(handle, reference, buffer, from, to, skip, keys, flags): bytes of the reply on the wire, or -1 - those of the
-// failure. The arguments are those of the RESP array buffer[from, to) behind the first `skip`; flags: 1 for a library
-// function, 2 for a RESP3 client.
+// luaRun(handle, buffer), with a RunOrder: bytes of the reply on the wire, or -1 - those of the failure. The arguments
+// are those of the RESP array buffer[from, to) behind the first `skip`; flags: 1 for a library function, 2 for a RESP3
+// client.
 napi_value Run(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
   Job job = {};
   job.host = args.Host();
   size_t length = 0;
-  if (job.host == nullptr || args.count < 8 || !args.Bytes(2, &job.bytes, &length)) return nullptr;
-  job.function_ref = static_cast<int>(args.Integer(1));
-  const int64_t from = args.Integer(3);
-  const int64_t to = args.Integer(4);
-  if (from < 0 || to < from || static_cast<uint64_t>(to) > length) return nullptr;
-  job.bytes += from;
-  job.length = static_cast<size_t>(to - from);
-  job.skip = static_cast<int>(args.Integer(5));
-  job.keys = static_cast<int>(args.Integer(6));
-  const int64_t flags = args.Integer(7);
-  job.as_arguments = (flags & 1) != 0;
+  if (job.host == nullptr || !args.Bytes(1, &job.bytes, &length)) return nullptr;
+  RunOrder order;
+  memcpy(&order, job.host->reply, sizeof(order));
+  if (order.to < order.from || order.to > length) return nullptr;
+  job.function_ref = static_cast<int>(order.reference);
+  job.bytes += order.from;
+  job.length = order.to - order.from;
+  job.skip = static_cast<int>(order.skip);
+  job.keys = static_cast<int>(order.keys);
+  job.as_arguments = (order.flags & 1) != 0;
   job.chunk_name = job.as_arguments ? "@user_function" : "@user_script";
-  job.host->client_protocol = (flags & 2) != 0 ? 3 : 2;
+  job.host->client_protocol = (order.flags & 2) != 0 ? 3 : 2;
   job.host->script_protocol = 2;
   return Number(env, Protected(&job, RunProtected));
 }

@@ -3,6 +3,7 @@
 #include <charconv>
 #include <cstring>
 
+#include "door.h"
 #include "lua_sandbox.h"
 
 namespace millrace {
@@ -29,6 +30,11 @@ void* Allocate(void* user, void* block, size_t old_size, size_t new_size) {
 
 int OpenProtected(lua_State* L) {
   OpenSandbox(L);
+  // Lua collects when its memory has doubled, and goes through all the libraries each time. This is never touched.
+  constexpr size_t kBallastBytes = 256 * 1024;
+  lua_newuserdata(L, kBallastBytes);
+  luaL_ref(L, LUA_REGISTRYINDEX);
+  HostOf(L)->memory_used -= kBallastBytes;
   return 0;
 }
 
@@ -39,16 +45,13 @@ napi_value ValueOf(napi_env env, napi_ref ref) {
 }
 
 // Calls TypeScript; the result is a handle of the caller's scope, or nullptr after an exception.
-napi_value Callback(LuaHost* host, int32_t service, napi_value third) {
+napi_value Callback(LuaHost* host, int32_t service, napi_value buffer) {
   napi_env env = host->env;
-  napi_value receiver = nullptr;
-  napi_value args[3] = {nullptr, nullptr, third};
+  napi_value callback = host->callback_now != nullptr ? host->callback_now : ValueOf(env, host->callback);
+  // One number: each argument costs a call of N-API.
+  napi_value args[2] = {Number(env, static_cast<int64_t>(host->wire_used) * kServices + service), buffer};
   napi_value result = nullptr;
-  napi_get_undefined(env, &receiver);
-  napi_create_int32(env, service, &args[0]);
-  napi_create_int64(env, static_cast<int64_t>(host->wire_used), &args[1]);
-  const size_t argc = third == nullptr ? 2 : 3;
-  if (napi_call_function(env, receiver, ValueOf(env, host->callback), argc, args, &result) == napi_ok) return result;
+  if (napi_call_function(env, callback, callback, buffer == nullptr ? 1 : 2, args, &result) == napi_ok) return result;
   bool pending = false;
   napi_is_exception_pending(env, &pending);
   if (pending) napi_get_and_clear_last_exception(env, &result);
@@ -155,12 +158,13 @@ void WireBulk(lua_State* L, LuaHost* host, const char* bytes, size_t length) {
 bool Invoke(LuaHost* host, int32_t service, const uint8_t** reply, size_t* length) {
   napi_env env = host->env;
   napi_handle_scope scope = nullptr;
-  if (napi_open_handle_scope(env, &scope) != napi_ok) return false;
+  if (host->unscoped_calls > 0) host->unscoped_calls--;
+  else if (napi_open_handle_scope(env, &scope) != napi_ok) return false;
   bool done = false;
   napi_value result = Callback(host, service, nullptr);
   if (result != nullptr) {
-    int64_t used = 0;
-    if (napi_get_value_int64(env, result, &used) == napi_ok) {
+    int32_t used = 0;
+    if (napi_get_value_int32(env, result, &used) == napi_ok) {
       *reply = host->reply;
       *length = static_cast<size_t>(used);
       done = true;
@@ -169,9 +173,11 @@ bool Invoke(LuaHost* host, int32_t service, const uint8_t** reply, size_t* lengt
       void* data = nullptr;
       done = napi_get_buffer_info(env, result, &data, length) == napi_ok;
       *reply = static_cast<const uint8_t*>(data);
+      // Its handle keeps it until the scope ends.
+      host->unscoped_calls = 0;
     }
   }
-  napi_close_handle_scope(env, scope);
+  if (scope != nullptr) napi_close_handle_scope(env, scope);
   return done;
 }
 

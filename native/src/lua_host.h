@@ -3,7 +3,7 @@
 // way out and a script's result at its end, the reply buffer what TypeScript answered.
 //
 // Invariants: (1) Lua errors are raised only while no handle scope of ours is open, and never cross a frame of N-API:
-// every entry from TypeScript runs under lua_cpcall; (2) functions that may raise own nothing that needs a destructor.
+// every entry from TypeScript runs protected; (2) functions that may raise own nothing that needs a destructor.
 #pragma once
 
 #include <node_api.h>
@@ -28,12 +28,16 @@ enum Service : int32_t {
   kServiceRegister = 5,
   kServiceBusy = 6,
   kServiceAdopt = 7,
+  kServices = 8,
 };
 
 struct LuaHost {
   napi_env env = nullptr;
   lua_State* state = nullptr;
   napi_ref callback = nullptr;
+  // For the time of a run: the callback as a handle, and how many more calls may leave theirs in the run's own scope.
+  napi_value callback_now = nullptr;
+  int unscoped_calls = 0;
 
   // Bytes on their way to TypeScript. A new, larger Buffer is made when they do not fit, and TypeScript is told.
   napi_ref wire_ref = nullptr;
@@ -54,6 +58,9 @@ struct LuaHost {
   bool refused = false;
 
   int globals_ref = LUA_NOREF;
+  // What lua_cpcall and lua_pushcfunction would make anew for each run.
+  int enter_ref = LUA_NOREF;
+  int handler_ref = LUA_NOREF;
   // Scripts have getfenv, setfenv and newproxy.
   bool deprecated = false;
   // Protocol of the replies inside the running script (redis.setresp), and of the client that waits for the result.

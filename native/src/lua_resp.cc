@@ -287,6 +287,18 @@ void WireArray(lua_State* L, LuaHost* host) {
   }
 }
 
+// Whether the table on the top has few keys, all numbers: going through them costs less than asking for seven names.
+bool IsShortList(lua_State* L) {
+  constexpr int kKeysMax = 6;
+  lua_pushnil(L);
+  for (int keys = 0; lua_next(L, -2) != 0; keys++) {
+    const bool goes_on = keys < kKeysMax && lua_type(L, -2) == LUA_TNUMBER;
+    lua_pop(L, goes_on ? 1 : 2);
+    if (!goes_on) return false;
+  }
+  return true;
+}
+
 // Writes the table on the top if it is one of those that stand for something else; they hold one member of that name.
 bool WireSpecial(lua_State* L, LuaHost* host) {
   size_t length = 0;
@@ -345,7 +357,7 @@ void WireResult(lua_State* L, LuaHost* host) {
       WireHeader(L, host, ':', Whole(lua_tonumber(L, -1)));
       break;
     case LUA_TTABLE:
-      if (!WireSpecial(L, host)) WireArray(L, host);
+      if (IsShortList(L) || !WireSpecial(L, host)) WireArray(L, host);
       break;
     default:
       WireNull(L, host);

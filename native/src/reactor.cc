@@ -164,7 +164,8 @@ void Reactor::Report(const Socket* socket, int32_t result, size_t offset) {
 
 void Reactor::OnCheck(uv_check_t* check) {
   auto* reactor = static_cast<Reactor*>(check->data);
-  const uint64_t until = uv_hrtime() + std::min<uint64_t>(reactor->queue_.size() * kNsPerQueued, kTurnsNsMax);
+  const uint64_t until =
+      uv_hrtime() + std::clamp<uint64_t>(reactor->queue_.size() * kNsPerQueued, kTurnNs / 2, kTurnsNsMax);
   do {
     reactor->RunTurn();
   } while (!reactor->queue_.empty() && uv_is_active(reinterpret_cast<uv_handle_t*>(check)) && uv_hrtime() < until);

@@ -1,6 +1,6 @@
 // The only source of time. Everything else is handed a Clock, so that tests can move it.
 
-import { performance } from 'node:perf_hooks'
+const { hrtime } = process
 
 export interface Clock {
   /** Unix time in milliseconds, whole. May step backwards, as the machine's clock may. */
@@ -11,11 +11,16 @@ export interface Clock {
   monotonicUs(): number
 }
 
-// Imported, since the global of that name is an accessor, which each command would go through.
+const [START_S] = hrtime()
+
 export const systemClock: Clock = {
   nowMs: () => Date.now(),
   nowUs: () => Math.floor((performance.timeOrigin + performance.now()) * 1000),
-  monotonicUs: () => performance.now() * 1000,
+  monotonicUs() {
+    // Each command asks, and performance.now() first checks on whom it is called.
+    const time = hrtime()
+    return (time[0] - START_S) * 1e6 + time[1] / 1000
+  },
 }
 
 /** A clock that stands still until it is moved; for tests. */

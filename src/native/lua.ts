@@ -17,6 +17,9 @@ export const Service = {
   Busy: 6,
   Adopt: 7,
 } as const
+const SERVICES = 8
+/** RunOrder of native/src/lua_door.cc, in 32-bit words: as arguments each would cost a call of N-API. */
+const ORDER = { REFERENCE: 0, FROM: 1, TO: 2, SKIP: 3, KEYS: 4, FLAGS: 5 } as const
 
 /** Answers to Service.Busy. */
 export const Verdict = { GoOn: 0, Kill: 1, TimeOut: 2 } as const
@@ -26,22 +29,14 @@ export interface LuaAddon {
   luaOpen(callback: LuaCallback, reply: Buffer, bytesMax: number, deprecated: number): unknown
   luaCompile(handle: unknown, source: Buffer, library: number): number
   luaLoad(handle: unknown, reference: number): number
-  luaRun(
-    handle: unknown,
-    reference: number,
-    buffer: Buffer,
-    from: number,
-    to: number,
-    skip: number,
-    keys: number,
-    flags: number,
-  ): number
+  luaRun(handle: unknown, buffer: Buffer): number
   luaDrop(handle: unknown, reference: number): void
   luaTidy(handle: unknown, collect: number): number
   luaThreshold(handle: unknown, ms: number): void
 }
 
-type LuaCallback = (service: number, used: number, buffer?: Buffer) => number | Buffer
+/** @param asked bytes on the wire times SERVICES, plus the service */
+type LuaCallback = (asked: number, buffer?: Buffer) => number | Buffer
 
 /**
  * Answers a request of the running script: an RESP array in wire[0, used). Returns how many bytes of the reply lie in
@@ -66,6 +61,7 @@ export interface LuaFailure {
 export class LuaState {
   wire: Buffer = Buffer.alloc(0)
   readonly reply = Buffer.allocUnsafeSlow(REPLY_BYTES)
+  readonly #order = new Uint32Array(this.reply.buffer)
   readonly #addon: LuaAddon
   readonly #handle: unknown
   #thresholdMs = 0
@@ -82,8 +78,8 @@ export class LuaState {
 
   private constructor(lua: LuaAddon, serve: Serve, bytesMax: number, deprecated: boolean) {
     this.#addon = lua
-    const callback: LuaCallback = (service, used, buffer) => {
-      if (buffer === undefined) return serve(service, used)
+    const callback: LuaCallback = (asked, buffer) => {
+      if (buffer === undefined) return serve(asked % SERVICES, (asked - (asked % SERVICES)) / SERVICES)
       this.wire = buffer
       return 0
     }
@@ -116,8 +112,14 @@ export class LuaState {
     keys: number,
     protocol: number,
   ): number | LuaFailure {
-    const flags = (kind === 'function' ? 1 : 0) | (protocol === 3 ? 2 : 0)
-    const result = this.#addon.luaRun(this.#handle, reference, buffer, from, to, skip, keys, flags)
+    const order = this.#order
+    order[ORDER.REFERENCE] = reference
+    order[ORDER.FROM] = from
+    order[ORDER.TO] = to
+    order[ORDER.SKIP] = skip
+    order[ORDER.KEYS] = keys
+    order[ORDER.FLAGS] = (kind === 'function' ? 1 : 0) | (protocol === 3 ? 2 : 0)
+    const result = this.#addon.luaRun(this.#handle, buffer)
     return result >= 0 ? result : this.#failure(-1 - result)
   }
 
