@@ -2,6 +2,7 @@
 
 import { Peer, type PeerName } from './peer.js'
 import { fill } from './rows.js'
+import { encode, WireClient } from './wire-client.js'
 
 export interface Restart {
   peer: string
@@ -10,6 +11,9 @@ export interface Restart {
   rssAnonRestartedBytes: number
   diskBytes: number
   killedMs: number
+  /** From then on, until one stream has told its right length, and until all have: appends are replayed late. */
+  firstStreamMs: number
+  allStreamsMs: number
   cleanMs: number
   /** Processor time of all threads until then: what a busy machine leaves alone. */
   killedCpuS: number
@@ -24,6 +28,19 @@ const SERVERS: readonly { name: string; peer: PeerName; flags?: readonly string[
   { name: 'millrace', peer: 'millrace' },
 ]
 
+async function askLengths(port: number, length: number): Promise<{ firstStreamMs: number; allStreamsMs: number }> {
+  const beganMs = performance.now()
+  const client = await WireClient.connect(port)
+  const ms: number[] = []
+  for (let stream = STREAMS - 1; stream >= 0; stream--) {
+    await client.send(encode('XLEN', `stream:${stream}`), 1)
+    if (String(client.last) !== `:${length}\r\n`) throw new Error(`stream ${stream} has ${String(client.last)}`)
+    ms.push(performance.now() - beganMs)
+  }
+  client.close()
+  return { firstStreamMs: ms[0], allStreamsMs: ms[STREAMS - 1] }
+}
+
 export async function measureRestart(entries: number, progress: (text: string) => void): Promise<Restart[]> {
   const results: Restart[] = []
   for (const { name, peer: kind, flags } of SERVERS) {
@@ -36,12 +53,13 @@ export async function measureRestart(entries: number, progress: (text: string) =
       await peer.end('SIGKILL')
       const killedMs = await peer.start()
       const killedCpuS = peer.cpuSeconds()
+      const asked = await askLengths(peer.port, Math.ceil(entries / STREAMS))
       const rssAnonRestartedBytes = peer.rssAnonBytes()
       await peer.end('SIGTERM')
       const cleanMs = await peer.start()
       const cleanCpuS = peer.cpuSeconds()
       const diskBytes = peer.diskBytes()
-      const times = { killedMs, cleanMs, killedCpuS, cleanCpuS }
+      const times = { killedMs, cleanMs, killedCpuS, cleanCpuS, ...asked }
       results.push({ peer: name, entries, rssAnonLoadedBytes, rssAnonRestartedBytes, diskBytes, ...times })
     } finally {
       await peer.remove()
@@ -58,11 +76,13 @@ export function restartTable(restarts: readonly Restart[]): string {
     `Start with ${restarts[0].entries.toLocaleString('en')} entries in ${STREAMS.toLocaleString('en')} streams ` +
       '(time until PING is answered):',
     '',
-    '| server | after kill -9 (CPU) | after a clean stop (CPU) | RssAnon loaded | RssAnon restarted | disk |',
-    '|---|---|---|---|---|---|',
+    '| server | after kill -9 (CPU) | then XLEN of one, of all | after a clean stop (CPU) | ' +
+      'RssAnon loaded | RssAnon restarted | disk |',
+    '|---|---|---|---|---|---|---|',
     ...restarts.map(
       r =>
-        `| ${r.peer} | ${ms(r.killedMs)} (${s(r.killedCpuS)}) | ${ms(r.cleanMs)} (${s(r.cleanCpuS)}) | ` +
+        `| ${r.peer} | ${ms(r.killedMs)} (${s(r.killedCpuS)}) | ${ms(r.firstStreamMs)}, ${ms(r.allStreamsMs)} | ` +
+        `${ms(r.cleanMs)} (${s(r.cleanCpuS)}) | ` +
         `${mb(r.rssAnonLoadedBytes)} | ${mb(r.rssAnonRestartedBytes)} | ${mb(r.diskBytes)} |`,
     ),
   ].join('\n')

@@ -268,6 +268,13 @@ napi_value MapFile(napi_env env, napi_callback_info info) {
   return result;
 }
 
+// beginWriteBack(fd): takes over the descriptor
+napi_value BeginWriteBack(napi_env env, napi_callback_info info) {
+  int64_t fd = 0;
+  if (Arguments(env, info).Integer(0, &fd)) millrace::BeginWriteBack(static_cast<int>(fd));
+  return nullptr;
+}
+
 // reserveRoom(fd, offset, bytes): 0, or -errno
 napi_value ReserveRoom(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
@@ -324,6 +331,7 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "writeRecords", WriteRecords) &&
                         Export(env, exports, "indexRecords", IndexRecords) &&
                         Export(env, exports, "mapFile", MapFile) &&
+                        Export(env, exports, "beginWriteBack", BeginWriteBack) &&
                         Export(env, exports, "reserveRoom", ReserveRoom) &&
                         Export(env, exports, "sendPieces", SendPieces) &&
                         Export(env, exports, "sendPiece", SendPiece) &&

@@ -1,6 +1,7 @@
 #include "journal_write.h"
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -41,6 +42,23 @@ int64_t WriteRecords(int fd, uint8_t* bytes, size_t length, int64_t offset) {
     }
   }
   return static_cast<int64_t>(length);
+}
+
+void BeginWriteBack(int fd) {
+#ifdef __linux__
+  const auto write_back = [](void* argument) -> void* {
+    const int own = static_cast<int>(reinterpret_cast<intptr_t>(argument));
+    sync_file_range(own, 0, 0, SYNC_FILE_RANGE_WRITE);
+    close(own);
+    return nullptr;
+  };
+  pthread_t thread;
+  if (pthread_create(&thread, nullptr, write_back, reinterpret_cast<void*>(intptr_t{fd})) == 0) {
+    pthread_detach(thread);
+    return;
+  }
+#endif
+  close(fd);
 }
 
 int64_t ReserveRoom(int fd, int64_t offset, int64_t length) {

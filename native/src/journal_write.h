@@ -14,4 +14,7 @@ int64_t WriteRecords(int fd, uint8_t* bytes, size_t length, int64_t offset);
 // Makes [offset, offset + length) blocks of the file that read as zeros, and the file as long. 0, or -errno.
 int64_t ReserveRoom(int fd, int64_t offset, int64_t length);
 
+// Has the file's changed pages sent to the device, by a thread of its own. Takes over the descriptor.
+void BeginWriteBack(int fd);
+
 }  // namespace millrace

@@ -28,6 +28,7 @@ export interface Addon
     TurnMeterAddon {
   crc32c(bytes: Uint8Array, from: number, to: number): number
   writeRecords(fd: number, bytes: Uint8Array, length: number, offset: number): number
+  beginWriteBack(fd: number): void
   /** Not in builds of before they were thought of. */
   canMap?(bytes: number): boolean
   reserveRoom?(fd: number, offset: number, bytes: number): number

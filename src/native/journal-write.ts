@@ -1,7 +1,7 @@
 // Seals and writes journal records: the checksum of each, then all of them with one write. Used by: store/journal.
 // The layout is drawn in docs/format/journal.md; store/journal-record.ts reads and builds the rest of a record.
 
-import { writeSync } from 'node:fs'
+import { openSync, writeSync } from 'node:fs'
 import { addon } from './addon.js'
 import { twinCrc32c } from './crc32c.js'
 
@@ -55,4 +55,12 @@ export const writeRecords: WriteRecords = nativeWriteRecords ?? twinWriteRecords
  */
 export function reserveRoom(fd: number, offset: number, bytes: number): number {
   return addon?.reserveRoom?.(fd, offset, bytes) ?? -ENOSYS
+}
+
+/**
+ * Sends the file on its way to the device, so that a sync finds less to do. Not a sync that nobody waits for: a failure
+ * is told once, and must be told to the one that counts.
+ */
+export function beginWriteBack(path: string): void {
+  addon?.beginWriteBack(openSync(path, 'r'))
 }

@@ -56,8 +56,9 @@ export function decodeSegmentHeader(bytes: Buffer): { version: number; first: nu
 /** Where the records of a segment end: behind them may be zeros, and the last byte of a record is a line feed. */
 export function segmentEnd(bytes: Buffer): number {
   let end = bytes.length
-  while (end >= SEGMENT.BODY + ZEROS_BYTES && bytes.subarray(end - ZEROS_BYTES, end).equals(ZEROS)) end -= ZEROS_BYTES
-  while (end > SEGMENT.BODY && bytes[end - 1] === 0) end--
+  for (let step = ZEROS_BYTES; step > 0; step >>= 3) {
+    while (end >= SEGMENT.BODY + step && bytes.compare(ZEROS, 0, step, end - step, end) === 0) end -= step
+  }
   return end
 }
 

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { CorruptionError, UsageError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
 import { INDEXED, indexRecords, NO_SUBJECT } from '../native/journal-index.js'
-import { RECORD } from '../native/journal-write.js'
+import { beginWriteBack, RECORD } from '../native/journal-write.js'
 import { mappedFile } from '../native/mapped-file.js'
 import { readRecord, recordBytesAt, sequenceAt } from './journal-record.js'
 import type { JournalRecord } from './journal-record.js'
@@ -42,6 +42,8 @@ type Warnings = Pick<Log, 'warning'>
 
 /** What recovery does to files. A check hands in one that does nothing. */
 export interface Mending {
+  /** In place of a plain read, for who has the folder to itself and is going to settle() it. */
+  readonly read?: (path: string) => Buffer
   remove(path: string): void
   /** Cuts the file at byte `at`, durably. */
   cut(path: string, at: number): void
@@ -50,6 +52,10 @@ export interface Mending {
 }
 
 const MENDING: Mending = {
+  read(path) {
+    beginWriteBack(path)
+    return mappedFile(path)
+  },
   remove: unlinkSync,
   cut(path, at) {
     const fd = openSync(path, 'r+')
@@ -187,8 +193,7 @@ class SegmentReader {
     this.#first = found[index].first
     this.#later = found.slice(index + 1)
     this.#limit = this.#later[0]?.first ?? Infinity
-    // Who mends has the folder to itself; beside a server the bytes would change under a mapping.
-    this.#bytes = readSegment(this.#path, mending === MENDING ? mappedFile : readFileSync)
+    this.#bytes = readSegment(this.#path, mending.read)
   }
 
   /** Gives the place of the next record now and then. */

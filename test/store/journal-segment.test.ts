@@ -65,3 +65,11 @@ t.test('records end at the last byte that is not zero, however much room follows
   }
   t.equal(segmentEnd(header.subarray(0, 7)), 7, 'a header that is cut short is not looked into')
 })
+
+t.test('a file is closed by a thread of the pool: it may be deleted, and its blocks are freed then', async t => {
+  const fd = systemFiles.create(`${t.testdir()}/segment`)
+  const requests = () => process.getActiveResourcesInfo().filter(kind => kind === 'FSReqCallback').length
+  const before = requests()
+  systemFiles.close(fd)
+  t.equal(requests(), before + 1)
+})
