@@ -24,6 +24,11 @@ export class CheckpointThread {
     this.#folder = folder
   }
 
+  /** Starts the thread before it is needed: that takes a core for 0.2 s, and a checkpoint comes under load. */
+  warmUp(): void {
+    if (this.#run === 0) this.#worker ??= this.#start()
+  }
+
   /** Begins a transaction. Resolves when it is committed or has failed; never rejects. One at a time. */
   begin(): Promise<WriterReply> {
     assert(this.#finish === undefined, 'a checkpoint is being written already')

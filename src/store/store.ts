@@ -436,6 +436,7 @@ export class Store implements Rows, EffectSink {
   }
 
   #onInterval(): void {
+    this.#thread.warmUp()
     const { intervalMs } = this.triggers
     const overdue = intervalMs > 0 && this.#checkpoints.ageMs >= intervalMs
     if (!this.#checkpoints.lastOk || !this.#hasNews()) return
