@@ -11,7 +11,7 @@ import { ReadRows } from '../store/read-rows.js'
 import type { Rows } from '../store/rows.js'
 import type { KeyEntry, Keyspace } from '../types/keyspace.js'
 import { Stream } from '../types/stream/stream.js'
-import type { StreamCapacity } from '../types/stream/stream.js'
+import type { StreamCapacity } from '../types/stream/stream-capacity.js'
 
 export interface SurveyHost {
   readonly clock: Clock

@@ -190,7 +190,8 @@ export class WirePage implements Page<StreamId> {
   /** Moves the entries to a buffer with room for at least `bytes` more. */
   #grow(bytes: number): void {
     const needed = this.bodyBytes + bytes
-    const doubled = Math.max(needed, Math.min(needed * 2, WIRE_BODY_BYTES_MAX), CAPACITY_BYTES_MIN)
+    // Powers of two: among free pieces of all sizes the allocator searches for tens of milliseconds.
+    const doubled = Math.max(needed, Math.min(2 ** (32 - Math.clz32(needed)), WIRE_BODY_BYTES_MAX), CAPACITY_BYTES_MIN)
     const grown = Buffer.allocUnsafe(doubled)
     this.bytes.copy(grown, 0, this.start, this.used)
     if (this.start > 0) this.#index?.shift(-this.start)

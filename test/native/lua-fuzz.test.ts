@@ -120,18 +120,23 @@ t.test('the addon refuses handles and places that make no sense', async t => {
   const wire = Buffer.from('*4\r\n$4\r\nEVAL\r\n$1\r\nx\r\n$1\r\n1\r\n$1\r\nk\r\n')
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
-  const handle = addon.luaOpen((_service, _used, _buffer) => 0, Buffer.alloc(64 * KIB), 8 * KIB * KIB, 0)
+  const reply = Buffer.alloc(64 * KIB)
+  const run = (on: unknown, code: number, bytes: Buffer, ...order: number[]): number => {
+    new Uint32Array(reply.buffer).set([code, ...order])
+    return addon!.luaRun(on, bytes)
+  }
+  const handle = addon.luaOpen(() => 0, reply, 8 * KIB * KIB, 0)
   const reference = addon.luaCompile(handle, Buffer.from('return {KEYS, ARGV}'), 0)
   const odd = () =>
     rng.pick([0, 1, -1, 3, 7, 10, wire.length, wire.length + 1, 2 ** 31, -(2 ** 31), 2 ** 53, NaN, 1e300])
   for (let i = 0; i < RUNS; i++) {
-    addon.luaRun(handle, rng.chance(0.8) ? reference : odd(), wire, odd(), odd(), odd(), odd(), odd())
+    run(handle, rng.chance(0.8) ? reference : odd(), wire, odd(), odd(), odd(), odd(), odd())
     const bytes = rng.bytes(40)
-    addon.luaRun(handle, reference, bytes, 0, rng.below(40), rng.below(5), rng.below(5), rng.below(4))
+    run(handle, reference, bytes, 0, rng.below(40), rng.below(5), rng.below(5), rng.below(4))
   }
-  t.ok(addon.luaRun(handle, reference, wire, 0, wire.length, 3, 1, 0) > 0)
+  t.ok(run(handle, reference, wire, 0, wire.length, 3, 1, 0) > 0)
   for (const wrong of [undefined, null, 1, 'x', {}, Buffer.alloc(4)]) {
-    t.doesNotThrow(() => addon!.luaRun(wrong, 0, wire, 0, wire.length, 3, 1, 0))
+    t.doesNotThrow(() => run(wrong, 0, wire, 0, wire.length, 3, 1, 0))
     t.doesNotThrow(() => addon!.luaTidy(wrong, 1))
     t.doesNotThrow(() => addon!.luaDrop(wrong, 1))
   }

@@ -10,6 +10,7 @@ import { compareIds, formatId, ID_MAX, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Inspection } from '../../pages/inspection.js'
 import { OrderedPages } from '../../pages/ordered-pages.js'
+import type { PageNode } from '../../pages/ordered-pages.js'
 import { checkTree } from '../../pages/tree-check.js'
 import { wholePages } from '../../pages/whole-pages.js'
 import { wireCodec } from '../../pages/wire-page.js'
@@ -28,6 +29,12 @@ import { dropFirstItems } from './tree-cut.js'
 
 export { EntryRun } from './entry-run.js'
 export type { WireSlice } from './entry-run.js'
+
+/**
+ * A last page of so many bytes that has left the cache stays as it is. With more streams than the cache holds last
+ * pages of, each would be read, copied and written again for every few entries.
+ */
+const COLD_TAIL_BYTES_MAX = 2048
 
 export class Entries {
   readonly #pages: OrderedPages<StreamId, WirePage>
@@ -101,6 +108,19 @@ export class Entries {
     copyPages(wireCodec, source.#tree, this.#tree)
   }
 
+  /** Reads what append() will need, while a command can still come back for it or be refused. */
+  prepareAppend(): void {
+    if (this.#tail === undefined) this.#nodeToExtend()
+  }
+
+  /** The last node, with its page in memory; undefined when a new page is to begin whatever comes. */
+  #nodeToExtend(): PageNode<StreamId, WirePage> | undefined {
+    const node = this.#tree.last()
+    if (node === undefined || (node.resident === undefined && node.bodyBytes >= COLD_TAIL_BYTES_MAX)) return undefined
+    this.#tree.page(node)
+    return node
+  }
+
   /** `id` is above all others; `pairs` fields and values are RESP bulk strings in fields[from, to). */
   append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     const tail = this.#tail
@@ -111,7 +131,7 @@ export class Entries {
 
   #appendInTree(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     const tree = this.#tree
-    let node = tree.last()
+    let node = this.#nodeToExtend()
     if (node === undefined) {
       node = tree.appendNode(id)
     } else if (!tree.page(node).fits(to - from)) {

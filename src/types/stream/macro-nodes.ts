@@ -176,6 +176,13 @@ export class MacroNodes {
     if (source.#closed !== undefined) copyPages(codec, source.#closed, (this.#closed = this.#tree(undefined)))
   }
 
+  /** As Entries.prepareAppend(), for an entry of `bytes` at most. */
+  prepareAppend(bytes: number, limits: NodeLimits): void {
+    if (this.open !== undefined && !isFull(this.open, bytes, limits)) return
+    const node = this.#closed?.last()
+    if (node !== undefined) this.#closed?.page(node)
+  }
+
   /**
    * Counts an entry that is being appended: its `pairs` fields and values are RESP bulk strings from `from` on.
    * @param entries those before it

@@ -29,6 +29,7 @@ import { LastId } from './last-id.js'
 import { MacroNodes } from './macro-nodes.js'
 import type { MacroNode, NodeLimits } from './macro-nodes.js'
 import { salvageGroup } from './group-salvage.js'
+import type { StreamCapacity } from './stream-capacity.js'
 import { digestStream } from './stream-digest.js'
 import { decodeHead, encodeHead } from './stream-head.js'
 import type { OpenNode, StreamHead } from './stream-head.js'
@@ -39,18 +40,6 @@ const STREAM_BYTES = 2000
 
 /** Objects of a group that are dropped at once. */
 const PIECES_AT_ONCE = 200
-
-/** Bytes are those of encoded pages and records, whether they are in memory or on the disk. */
-export interface StreamCapacity {
-  readonly payloadEntries: number
-  readonly payloadBytes: number
-  /** Of payloadBytes, those in pages that are in memory. */
-  readonly payloadBytesCached: number
-  readonly groups: number
-  readonly consumers: number
-  readonly pending: number
-  readonly deliveryBytes: number
-}
 
 /** What stream-node-max-entries and -bytes are unless they are set. */
 const NODE_LIMITS_DEFAULT: NodeLimits = { entriesMax: 100, bytesMax: 4096 }
@@ -173,6 +162,9 @@ export class Stream extends Row implements KeyValue, GroupStream {
    * The ID must be above lastId (asserted).
    */
   append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number, limits: NodeLimits): void {
+    assert(compareIds(id, this.lastId) > 0, 'an ID is above the last one')
+    this.#entries.prepareAppend()
+    this.#nodes.prepareAppend(to - from, limits)
     this.rows.touch(this)
     this.#nodes.append(id, pairs, fields, from, limits, this.#entries)
     this.adoptEntry(id, pairs, fields, from, to)

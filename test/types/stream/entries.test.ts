@@ -107,3 +107,17 @@ t.test('appends that the tree was not told of are stored, also when the root is 
   const stored = new Entries(rows, object, () => undefined, entries.encodeRoot())
   t.equal(textOf(stored.range(ID_MIN, ID_MAX, Infinity)), wires(2, 6000))
 })
+
+t.test('an append reads a last page that has left the cache only when it is short', async t => {
+  const rows = new MemoryRows()
+  const entries = new Entries(rows, new StoreObject(rows.newId()), () => undefined)
+  const fields = wireOf(['f', 'x'.repeat(100)])
+  const residentAfter = (count: number): number => {
+    for (let i = 0; i < count; i++) entries.append(idOf(2 * entries.count + 2), 1, fields, 0, fields.length)
+    const bytes = entries.residentBytes()
+    rows.flushAndEvict()
+    return bytes
+  }
+  t.same([2, 30, 1].map(residentAfter), [wires(2, 4).length, wires(2, 64).length, wire(66).length])
+  t.equal(textOf(entries.range(ID_MIN, ID_MAX, Infinity)), wires(2, 66))
+})

@@ -260,3 +260,21 @@ t.test('entries deleted together are told one by one, whatever lies between them
   t.equal(stream.deleteAll(rest).filter(Boolean).length, 593)
   t.match(stream, { length: 0, nodeCount: 0, firstId: ID_MIN })
 })
+
+t.test('an append misses its last page, and that of the macro nodes, before it changes anything', async t => {
+  for (const count of [3, 200]) {
+    const rows = new MemoryRows()
+    const stream = Stream.create(rows)
+    for (let ms = 1; ms <= count; ms++) append(stream, idOf(ms))
+    rows.flushAndEvict()
+    rows.misses.arm(undefined)
+    let missed: unknown
+    try {
+      append(stream, idOf(1000))
+    } catch (error) {
+      missed = error
+    }
+    t.type(missed, 'PageMiss')
+    t.same([stream.length, rows.dirtyCount], [count, 0])
+  }
+})
