@@ -197,7 +197,11 @@ int CollectProtected(lua_State* L) {
   return 0;
 }
 
-int Enter(lua_State* L) { return static_cast<Job*>(lua_touserdata(L, 1))->body(L); }
+int Enter(lua_State* L) {
+  // It lies among the scripts, where a wrong reference may find it.
+  const Job* job = static_cast<Job*>(lua_touserdata(L, 1));
+  return job == nullptr ? 0 : job->body(L);
+}
 
 int KeepFunctions(lua_State* L) {
   lua_pushcfunction(L, Enter);
