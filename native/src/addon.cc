@@ -250,7 +250,7 @@ napi_value CanMap(napi_env env, napi_callback_info info) {
   return result;
 }
 
-// mapFile(fd, bytes): a Buffer that cannot be written to, or undefined unless all of it could be brought into memory
+// mapFile(fd, bytes): a Buffer whose changes stay in memory, or undefined unless all of it could be brought into memory
 napi_value MapFile(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
   int64_t fd = 0;
@@ -259,7 +259,7 @@ napi_value MapFile(napi_env env, napi_callback_info info) {
   napi_value result = nullptr;
 #ifdef MADV_POPULATE_READ
   const auto length = static_cast<size_t>(bytes);
-  void* data = mmap(nullptr, length, PROT_READ, MAP_SHARED, static_cast<int>(fd), 0);
+  void* data = mmap(nullptr, length, PROT_READ | PROT_WRITE, MAP_PRIVATE, static_cast<int>(fd), 0);
   if (data == MAP_FAILED) return nullptr;
   const auto unmap = [](napi_env, void* at, void* size) { munmap(at, reinterpret_cast<size_t>(size)); };
   if (madvise(data, length, MADV_POPULATE_READ) != 0) munmap(data, length);

@@ -1,5 +1,5 @@
 // The bytes of a file without a copy: fresh memory for one costs 2 ms a MiB in faults, a mapping of what the kernel has
-// a twentieth of that. Used by: store/recovery.
+// a tenth of that. Used by: store/recovery.
 
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { addon } from './addon.js'
@@ -13,8 +13,8 @@ export interface MappedFileAddon {
 export const MAPPED_BYTES_MIN = 8 << 20
 
 /**
- * As readFileSync(), of a file that nobody else writes to. The bytes cannot be changed, and what is cut off the file
- * afterwards must not be looked at: either ends the process.
+ * As readFileSync(), of a file that nobody else writes to. A look at what is cut off the file afterwards ends the
+ * process.
  */
 export function mappedFile(path: string): Buffer {
   const fd = openSync(path, 'r')

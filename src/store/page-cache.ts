@@ -130,6 +130,9 @@ export class ClockCache implements PageCache {
     this.tick++
     this.#admittedBytes = 0
     this.#admittedItems = 0
+    // After a DEL or a flush the list would keep pages of what has gone, and no read may come to push them out.
+    if (this.#probationBytes > 0 && this.bytesUsed < this.#bytesMax / 2)
+      this.#probation.length = this.#probationBytes = 0
     if (this.bytesUsed <= this.#bytesMax || this.#rest-- > 0) return
     const before = this.bytesUsed
     this.#evict(STEPS_PER_TICK)
