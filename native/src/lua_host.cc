@@ -30,11 +30,6 @@ void* Allocate(void* user, void* block, size_t old_size, size_t new_size) {
 
 int OpenProtected(lua_State* L) {
   OpenSandbox(L);
-  // Lua collects when its memory has doubled, and goes through all the libraries each time. This is never touched.
-  constexpr size_t kBallastBytes = 256 * 1024;
-  lua_newuserdata(L, kBallastBytes);
-  luaL_ref(L, LUA_REGISTRYINDEX);
-  HostOf(L)->memory_used -= kBallastBytes;
   return 0;
 }
 
