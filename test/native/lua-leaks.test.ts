@@ -35,7 +35,8 @@ t.test(`${CALLS} calls leave the memory as it was`, async t => {
     state.drop(reference as number)
   }
   const settle = () => {
-    state.collect()
+    // A collection only halves the buffer in which LuaJIT builds strings.
+    for (let bytes = Infinity; state.bytes < bytes; state.collect()) bytes = state.bytes
     globalThis.gc?.()
     return { rss: process.memoryUsage.rss(), lua: state.bytes }
   }
