@@ -13,7 +13,7 @@
 // copied, and V8's own part is right.
 //
 // After a collection of the whole heap another thread goes through all buffers, and the next collection of new objects
-// waits for it: 30 to 45 ms with 200,000 of them. So beside a large heap the space is larger, but collected at as many
+// waits for it: 30 to 45 ms with 100,000 streams. So beside a large heap the space is larger, but collected at as many
 // bytes as before, except in those moments.
 
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
