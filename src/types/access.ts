@@ -5,8 +5,8 @@
 // The two are told apart by the sign, so a change of the policy makes no key look older or busier than it was: a
 // stamp of the other kind is read as what it says about the time.
 
-/** Access times are kept as small integers: whole seconds from here on. */
-const BASE_S = 1_600_000_000
+/** Access times are kept as small integers: whole seconds from here on. A full minute: counters decay at those. */
+const BASE_S = 1_500_000_000
 const SECONDS_MAX = 0x7fffffff
 const MINUTES_MASK = 0x7fffff
 const COUNTER_MAX = 255

@@ -6,8 +6,8 @@ const MINUTE = 60_000
 
 t.test('a stamp keeps the second of an access', async t => {
   t.equal(stampMs(stampOf(NOW + 999)), NOW)
-  t.equal(stampMs(stampOf(0)), 1_600_000_000_000, 'nothing lies before the base')
-  t.equal(stampMs(stampOf(1e15)), 1_600_000_000_000 + 0x7fffffff * 1000, 'nor beyond its end')
+  t.equal(stampMs(stampOf(0)), 1_500_000_000_000, 'nothing lies before the base')
+  t.equal(stampMs(stampOf(1e15)), 1_500_000_000_000 + 0x7fffffff * 1000, 'nor beyond its end')
 })
 
 t.test('a counter grows with each use while the chance is one, and with the logarithm beyond', async t => {
@@ -51,4 +51,13 @@ t.test('each kind reads the stamps of the other as what they say about the time'
   t.equal(frequencies.of(entry, NOW + 2 * MINUTE), 3, 'as one that was new at its last access')
   frequencies.set(entry, 255, NOW)
   t.ok(Math.abs(stampMs(entry.stamp) - NOW) < MINUTE)
+})
+
+t.test('a counter decays when the minute of the clock turns, as in redis-server', async t => {
+  const entry = { stamp: 0 }
+  const frequencies = new Frequencies(() => 0)
+  const fullMinute = Date.UTC(2026, 0, 1, 12, 30)
+  frequencies.set(entry, 9, fullMinute)
+  t.equal(frequencies.of(entry, fullMinute + MINUTE - 1), 9)
+  t.equal(frequencies.of(entry, fullMinute + MINUTE), 8)
 })

@@ -55,6 +55,8 @@ t.test('OBJECT FREQ and IDLETIME follow the policy as in redis-server', needsRed
   await answersAlike(t, [
     'CONFIG SET maxmemory-policy allkeys-lfu',
     'CONFIG SET lfu-log-factor 0',
+    // Else the clock's minute may turn between the command to one server and that to the other.
+    'CONFIG SET lfu-decay-time 0',
     'SET k v',
     'OBJECT FREQ k',
     'GET k',
