@@ -1,6 +1,7 @@
 import { closeSync, openSync, readFileSync, truncateSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { FakeClock } from '../src/base/clock.js'
 import { CorruptionError, UsageError } from '../src/base/errors.js'
 import { startServer } from '../src/index.js'
 import { segmentEnd } from '../src/store/journal-segment.js'
@@ -97,11 +98,12 @@ t.test('a blocked reader is woken by another client, also out of a transaction',
 })
 
 t.test('EXEC runs nothing after a watched key expired', async t => {
-  const { connect } = await startInProcess(t, tempDir(t))
+  const clock = new FakeClock(Date.now())
+  const { connect } = await startInProcess(t, tempDir(t), {}, undefined, { clock })
   const client = await connect()
   await client.command('SET', 'k', 'v', 'PX', '20')
   await client.command('WATCH', 'k')
-  await new Promise(resolve => setTimeout(resolve, 40))
+  clock.advance(21)
   await client.command('MULTI')
   await client.command('PING')
   t.equal(await client.text('EXEC'), '*-1\r\n')
@@ -136,11 +138,13 @@ t.test('expired keys are removed without being asked for, and stay away after a 
 })
 
 t.test('CLIENT PAUSE holds everybody back for its time', async t => {
-  const { connect } = await startInProcess(t, tempDir(t))
+  const clock = new FakeClock(Date.now())
+  const { connect } = await startInProcess(t, tempDir(t), {}, undefined, { clock })
   const [client, other] = [await connect(), await connect()]
   await client.command('CLIENT', 'PAUSE', '30', 'WRITE')
   other.send('SET k v\r\n')
   t.equal(await client.text('GET', 'k'), '$-1\r\n')
+  clock.advance(31)
   t.equal((await other.reply()).toString(), '+OK\r\n')
 })
 

@@ -29,7 +29,7 @@ for (const save of [true, false]) {
     const before = idOf(await client.text('XADD', 's', '*', 'n', 1))
     await client.text('XGROUP', 'CREATE', 's', 'g', '0')
     await client.text('XREADGROUP', 'GROUP', 'g', 'ann', 'STREAMS', 's', '>')
-    await client.text('SET', 'short', 'value', 'PX', 200)
+    await client.text('SET', 'short', 'value', 'PX', 60_000)
     await client.text('SET', 'long', 'value', 'EX', 100)
     await client.text('SET', 'absolute', 'value', 'PXAT', clock.nowMs() + 2 * HOUR_MS)
 

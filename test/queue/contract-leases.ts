@@ -120,7 +120,7 @@ export const leaseCases: Cases = {
     t.equal(running, 0)
   },
   'work extends the leases of handlers that take longer': async (t, at) => {
-    const queue = await at.storage.declareQueue('q', { leaseMs: 200 })
+    const queue = await at.storage.declareQueue('q', { leaseMs: 2000 })
     await fill(at, 'q', 1)
     const stop = new AbortController()
     let extended: (() => void) | undefined

@@ -2,8 +2,11 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
+import { FakeClock } from '../../src/base/clock.js'
+import { startInProcess } from '../support/in-process.js'
 import { RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
+import { tempDir } from '../support/temp-dir.js'
 
 const FAR = 4_000_000_000_000
 const FIELDS = Array.from({ length: 400 }, (_, i) => `field ${i}`)
@@ -18,6 +21,7 @@ async function fill(client: RespClient): Promise<void> {
   await client.command('HSET', 'partly', 'f', 'v', 'g', 'v')
   await client.command('HPEXPIRE', 'gone', 1, 'FIELDS', 2, 'f', 'g')
   await client.command('HPEXPIRE', 'partly', 1, 'FIELDS', 1, 'f')
+  await new Promise(resolve => setTimeout(resolve, 5))
 }
 
 async function check(t: Test, client: RespClient, when: string): Promise<void> {
@@ -108,16 +112,13 @@ t.test('subscribers hear of each step', async t => {
 })
 
 t.test('a watched hash whose field falls due breaks the transaction', async t => {
-  const server = await startServer()
-  const client = await RespClient.connect(server.port)
-  t.teardown(async () => {
-    client.close()
-    await server.stop()
-  })
+  const clock = new FakeClock(Date.now())
+  const { connect } = await startInProcess(t, tempDir(t), {}, undefined, { clock })
+  const client = await connect()
   await client.command('HSET', 'h', 'a', '1', 'b', '2')
   await client.command('HPEXPIRE', 'h', 20, 'FIELDS', 1, 'a')
   await client.command('WATCH', 'h')
-  await new Promise(resolve => setTimeout(resolve, 40))
+  clock.advance(21)
   await client.command('MULTI')
   await client.command('HGET', 'h', 'b')
   t.equal(await client.text('EXEC'), '*-1\r\n')

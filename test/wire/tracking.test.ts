@@ -35,8 +35,8 @@ const STEPS = [
   'a SMEMBERS s ; LRANGE l 0 -1',
   'x SADD s a ; SREM s none ; SMOVE s s2 a ; RPOPLPUSH l l2 ; GETEX g',
   'x SELECT 3 ; SET k 1 ; SELECT 0',
-  'a GET k ; SET ex 1 PX 40 ; GET ex',
-  'x ~60 GET ex ; SWAPDB 0 1 ; SWAPDB 1 0',
+  'a GET k ; SET ex 1 PX 2000 ; GET ex',
+  'x ~2050 GET ex ; SWAPDB 0 1 ; SWAPDB 1 0',
   // All keys at once.
   'a GET k ; FLUSHALL',
   'a GET k',
@@ -85,8 +85,8 @@ const STEPS = [
   'a SET foo1 1',
   'a EVAL redis.call("set","foo1",1) 1 foo1',
   'x SET foo1 1',
-  'a SET foo1 1 PX 40',
-  'x ~60 GET foo1',
+  'a SET foo1 1 PX 2000',
+  'x ~2050 GET foo1',
   'a FLUSHALL',
   'a CLIENT TRACKING OFF',
   // Redirection.

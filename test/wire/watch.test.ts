@@ -17,7 +17,7 @@ const CASES: readonly (readonly string[])[] = [
   ['SET x foo PX 1', 'sleep', 'WATCH x', 'SET x new', ...EXEC],
   ['SET x foo PX 1', 'sleep', 'WATCH x', 'DEL x', ...EXEC],
   ['SET x foo PX 1', 'sleep', 'WATCH x', 'FLUSHALL', ...EXEC],
-  ['SET x foo PX 300', 'WATCH x', 'long sleep', ...EXEC],
+  ['SET x foo PX 3000', 'WATCH x', 'long sleep', ...EXEC],
   ['SET x foo', 'WATCH x', 'PEXPIRE x 1', 'sleep', ...EXEC],
   ['WATCH x', 'SET x foo PX 1', 'sleep', ...EXEC],
   ['SELECT 1', 'SET x foo PX 1', 'SELECT 0', 'sleep', 'WATCH x', 'SWAPDB 0 1', 'GET x', 'SWAPDB 0 1', ...EXEC],
@@ -29,7 +29,7 @@ t.test('EXEC fails after the same changes as in redis-server', needsRedis, async
   for (const lines of CASES) {
     const { reference, ours } = await pair.connect(t)
     for (const line of ['FLUSHALL', ...lines]) {
-      const ms = line === 'sleep' ? 5 : line === 'long sleep' ? 350 : 0
+      const ms = line === 'sleep' ? 5 : line === 'long sleep' ? 3050 : 0
       if (ms > 0) await new Promise(resolve => setTimeout(resolve, ms))
       else t.equal(await ours.text(...words(line)), await reference.text(...words(line)), line)
     }

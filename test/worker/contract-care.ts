@@ -48,11 +48,13 @@ export const careCases: Cases = {
   },
   'a long job is kept by its heartbeats, and is not taken for dead': async (t, at) => {
     const { begun, open, handler } = gate()
-    const first = await at.start({ handler })
+    // Far longer than a machine stands still.
+    const options = { handler, idleMs: 2000 }
+    const first = await at.start(options)
     await at.add('long')
     await eventually('it runs', async () => begun.length === 1)
-    const second = await at.start({ handler })
-    await sleep(QUICK.idleMs * 3)
+    const second = await at.start(options)
+    await sleep(options.idleMs * 1.5)
     t.same(begun, ['long'], 'the other one did not claim it')
     t.equal(second.heard.claimed.length, 0)
     const [row] = (await at.redis.xpending(at.stream, GROUP, '-', '+', 1)) as [string, string, number, number][]
@@ -62,7 +64,7 @@ export const careCases: Cases = {
   },
   'a job that another consumer took over is told to end, and not taken back': async (t, at) => {
     const { begun, handler } = gate()
-    const { heard } = await at.start({ handler })
+    const { heard } = await at.start({ handler, idleMs: 60_000 })
     const [id] = await at.add('long')
     await eventually('it runs', async () => begun.length === 1)
     await at.redis.xclaim(at.stream, GROUP, 'thief', 0, id)
