@@ -15,8 +15,8 @@ constexpr size_t kReceiveBytesMax = 64 * 1024;
 constexpr size_t kReceiveBytesMin = 16 * 1024;
 // What a turn is to take: its replies wait for its end, and so does all else on the loop.
 constexpr uint64_t kTurnNs = 1000 * 1000;
-// However long turns take, so much shares a write of the journal.
-constexpr size_t kTurnBytesMin = 4 * 1024;
+// Between two looks at the clock. What a byte will cost is not known before: after a cut, twenty times the usual.
+constexpr size_t kBatchBytes = 2 * 1024;
 // The loop names every socket in the queue again each time it is asked, so a long queue gets several turns in a row.
 constexpr uint64_t kNsPerQueued = 2000;
 constexpr uint64_t kTurnsNsMax = 10 * kTurnNs;
@@ -26,7 +26,6 @@ constexpr uint64_t kTurnsNsMax = 10 * kTurnNs;
 Reactor::Reactor(uint8_t* input, size_t input_bytes, ReactorEvent* events, size_t events_max, Turn turn, void* context)
     : input_(input),
       input_bytes_(input_bytes),
-      turn_bytes_(input_bytes),
       events_(events),
       events_max_(events_max),
       turn_(turn),
@@ -131,7 +130,8 @@ void Reactor::OnReady(uv_poll_t* poll, int status, int ready) {
 }
 
 void Reactor::ReceiveQueued() {
-  while (!queue_.empty() && used_ <= turn_bytes_ && input_bytes_ - used_ >= kReceiveBytesMin && count_ < events_max_) {
+  const size_t enough = used_ + kBatchBytes;
+  while (!queue_.empty() && used_ < enough && input_bytes_ - used_ >= kReceiveBytesMin && count_ < events_max_) {
     Socket* socket = sockets_[static_cast<size_t>(queue_.front())];
     queue_.pop_front();
     if (socket == nullptr) continue;
@@ -171,14 +171,16 @@ void Reactor::OnCheck(uv_check_t* check) {
   } while (!reactor->queue_.empty() && uv_is_active(reinterpret_cast<uv_handle_t*>(check)) && uv_hrtime() < until);
 }
 
+size_t Reactor::ReceiveMore() {
+  if (!queue_.empty() && uv_hrtime() < turn_over_ns_) ReceiveQueued();
+  return count_;
+}
+
 void Reactor::RunTurn() {
   ReceiveQueued();
   if (count_ == 0) return;
-  const uint64_t began = uv_hrtime();
+  turn_over_ns_ = uv_hrtime() + kTurnNs;
   turn_(context_, count_);
-  // By steps: one slow command, or one quick turn between two of the collector, says little about the next.
-  if (uv_hrtime() - began > kTurnNs) turn_bytes_ = std::max(turn_bytes_ - turn_bytes_ / 4, kTurnBytesMin);
-  else turn_bytes_ = std::min(turn_bytes_ + turn_bytes_ / 8, input_bytes_);
   count_ = 0;
   used_ = 0;
 }

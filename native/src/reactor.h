@@ -1,5 +1,5 @@
 // The sockets of all clients on Node's own event loop, without Node's streams: what arrives in one turn of the loop is
-// received into one buffer and told in one call, after all sockets were looked at.
+// received into one buffer and told in one call.
 // What would make the turn long waits for the next (docs/decisions/0017).
 //
 // Life of a socket: Add, any number of Watch, Close; its slot is used again only in a later turn, so that what was
@@ -31,7 +31,7 @@ constexpr int kWatchWrite = 2;
 
 class Reactor {
  public:
-  // Called once a turn with the number of events; must not throw.
+  // Called once a turn with the number of its first events; must not throw.
   using Turn = void (*)(void* context, size_t events);
 
   // `input` and `events` stay the caller's and must outlive the reactor.
@@ -45,6 +45,8 @@ class Reactor {
   int Add(int fd);
   // What to look for from now on: kWatchRead, kWatchWrite, both, or 0.
   void Watch(size_t slot, int watched);
+  // Within a turn: hears some more sockets if there is time left. Returns the number of all its events.
+  size_t ReceiveMore();
   // Closes the descriptor.
   void Close(size_t slot);
   // The loop forgets the reactor, which deletes itself when the loop has let go of it. No sockets are left.
@@ -71,14 +73,13 @@ class Reactor {
 
   uint8_t* const input_;
   const size_t input_bytes_;
-  // No further socket is heard in a turn that has so many: about what was handled in a millisecond lately.
-  size_t turn_bytes_;
   ReactorEvent* const events_;
   const size_t events_max_;
   const Turn turn_;
   void* const context_;
   uv_loop_t* loop_ = nullptr;
   uv_check_t check_ = {};
+  uint64_t turn_over_ns_ = 0;
   size_t used_ = 0;
   size_t count_ = 0;
   // Slots of readable sockets, those first that found no room in the turn before.

@@ -116,6 +116,12 @@ napi_value Watch(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
+// reactorReceiveMore(handle): the number of the turn's events, or -errno
+napi_value ReceiveMore(napi_env env, napi_callback_info info) {
+  const Door* door = Arguments(env, info).Opened();
+  return Number(env, door == nullptr ? -EINVAL : static_cast<int64_t>(door->reactor->ReceiveMore()));
+}
+
 // reactorClose(handle, slot)
 napi_value Close(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
@@ -142,6 +148,7 @@ napi_value Stop(napi_env env, napi_callback_info info) {
 bool ExportReactor(napi_env env, napi_value exports) {
   return Export(env, exports, "reactorOpen", Open) && Export(env, exports, "reactorDuplicate", Duplicate) &&
          Export(env, exports, "reactorAdd", Add) && Export(env, exports, "reactorWatch", Watch) &&
+         Export(env, exports, "reactorReceiveMore", ReceiveMore) &&
          Export(env, exports, "reactorClose", Close) && Export(env, exports, "reactorStop", Stop);
 }
 

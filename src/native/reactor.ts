@@ -14,6 +14,7 @@ export interface ReactorAddon {
   reactorDuplicate(fd: number): number
   reactorAdd(handle: unknown, fd: number): number
   reactorWatch(handle: unknown, slot: number, watched: number): void
+  reactorReceiveMore(handle: unknown): number
   reactorClose(handle: unknown, slot: number): void
   reactorStop(handle: unknown): void
 }
@@ -122,7 +123,10 @@ export class Reactor {
     this.#at = 0
     this.#count = count
     this.#turn.turnBegins()
-    this.tell()
+    while (this.#at < this.#count) {
+      this.tell()
+      this.#count = this.#native.reactorReceiveMore(this.#handle)
+    }
     this.#turn.turnEnds()
   }
 }

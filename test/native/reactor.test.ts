@@ -195,3 +195,18 @@ t.test('a turn takes a bounded number of bytes, and whoever had to wait comes fi
   const first = names.map(name => order.indexOf(name))
   t.ok(Math.max(...first) < 2 * names.length, `first heard at ${first} of ${order.length}`)
 })
+
+t.test('a turn that has used up its time hears no further socket', async t => {
+  const { heard, reactor, pairs } = await start(t, 'a', 'b', 'c')
+  for (const { peer } of pairs) await new Promise(resolve => peer.write(Buffer.alloc(3000), resolve))
+  let count = 0
+  for (const { user } of pairs) {
+    user.received = () => {
+      heard.push(String(++count))
+      for (const overMs = performance.now() + 3; performance.now() < overMs;);
+    }
+    reactor.watch(user.slot, Watch.Read)
+  }
+  await until(t, heard, '3')
+  t.equal(heard.join(''), '(1)(2)(3)')
+})
