@@ -9,6 +9,8 @@ import type { Pack } from './row-pack.js'
 
 /** Packs on their way before the sender is asked to wait. */
 const PACKS_IN_FLIGHT_MAX = 8
+/** Nothing that the writer makes stays, and V8 would let its space for new objects grow to 32 MiB. */
+const HEAP_LIMITS = { maxYoungGenerationSizeMb: 3 }
 
 export class CheckpointThread {
   readonly #folder: string
@@ -116,7 +118,7 @@ export class CheckpointThread {
 }
 
 function startWorker(data: WriterData): Worker {
-  const options = { workerData: data, transferList: [data.packs] }
+  const options = { workerData: data, transferList: [data.packs], resourceLimits: HEAP_LIMITS }
   if (!import.meta.url.endsWith('.ts')) return new Worker(new URL('./checkpoint-writer.js', import.meta.url), options)
   // From source a thread cannot read TypeScript, whatever loader the main thread runs under: it brings its own.
   const loader = import.meta.resolve('tsx/esm/api')

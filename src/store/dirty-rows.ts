@@ -13,6 +13,9 @@ import type { Row, RowImage } from './row.js'
 /** Rows that are looked through for one that is withdrawn: what a command makes, it soon unmakes or keeps. */
 const WITHDRAWN_LOOK_MAX = 16
 
+/** In place of an epoch, downwards: where the cut keeps the row's image. A Map grows by pauses of 10 ms and more. */
+const FIRST_IMAGE = NEVER_STORED - 1
+
 export class DirtyRows {
   /** The epoch that changes belong to now. Rows of the running cut, if any, have the one before or an older one. */
   epoch = 1
@@ -75,6 +78,7 @@ export class DirtyRows {
     this.#encoding = undefined
     const list = new LongList<Row>()
     for (const row of cut.rows) {
+      if (row.capturedEpoch <= FIRST_IMAGE) row.capturedEpoch = cut.epoch
       if (row.dirtyEpoch !== cut.epoch || cut.isMoot(row)) continue
       row.dirtyEpoch = this.epoch
       list.push(row)
@@ -87,7 +91,7 @@ export class DirtyRows {
 
 export class Cut {
   /** Encodings of rows that were touched before their turn came; undefined for a removed row. */
-  readonly #captured = new Map<Row, RowImage | undefined>()
+  readonly #captured = new LongList<RowImage | undefined>()
   #next = 0
   #nextClean = 0
 
@@ -110,8 +114,7 @@ export class Cut {
   /** Encodes a row of this cut now, because it is about to change. */
   capture(row: Row): void {
     if (row.dirtyEpoch !== this.epoch || row.capturedEpoch === this.epoch || this.isMoot(row)) return
-    row.capturedEpoch = this.epoch
-    this.#captured.set(row, row.removed ? undefined : row.imageRow())
+    row.capturedEpoch = FIRST_IMAGE - this.#captured.push(row.removed ? undefined : row.imageRow())
   }
 
   /** Takes the next row and hands its key and value (undefined: to be deleted) to `put`. Not when all are encoded. */
@@ -119,13 +122,11 @@ export class Cut {
     const row = this.rows.at(this.#next++)
     assert(row !== undefined, 'there are rows left to encode')
     if (this.isMoot(row)) return
-    if (row.capturedEpoch === this.epoch) {
-      put(row, this.#captured.get(row))
-      this.#captured.delete(row)
-      return
-    }
+    const place = FIRST_IMAGE - row.capturedEpoch
     row.capturedEpoch = this.epoch
-    put(row, row.removed ? undefined : row.imageRow())
+    if (place < 0) return put(row, row.removed ? undefined : row.imageRow())
+    put(row, this.#captured.at(place))
+    this.#captured.set(place, undefined)
   }
 
   /** After the commit: marks up to `max` rows clean unless they were touched again. True while there are more. */

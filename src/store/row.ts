@@ -55,7 +55,7 @@ export type RowImage = Buffer | TwoPieces
 export abstract class Row {
   /** Epoch of the last touch, 0 when clean. Owned by the store. */
   dirtyEpoch = 0
-  /** Epoch whose cut this row was last encoded for, or NEVER_STORED. Owned by the store. */
+  /** Epoch whose cut this row was last encoded for, or NEVER_STORED; below that see dirty-rows.ts, its owner. */
   capturedEpoch = 0
   /** True once the row is to be deleted. */
   removed = false

@@ -170,3 +170,14 @@ t.test('rows given back by a failed checkpoint are known to the store as far as 
   t.ok(dirty.withdraw(two))
   t.same(encodeAll(dirty.cut()), [1])
 })
+
+t.test('after a failed checkpoint a row that was captured for it is written as it is now', async t => {
+  const dirty = new DirtyRows()
+  const one = row(1)
+  dirty.touch(one)
+  const failed = dirty.cut()
+  dirty.touch(one)
+  one.value = 2
+  dirty.giveBack(failed)
+  t.same(encodeAll(dirty.cut()), [2])
+})
