@@ -53,12 +53,17 @@ export class ByteWriter {
   /** As sized(), from a latin1 string. */
   sizedText(text: string): void {
     this.varint(text.length)
+    this.text(text)
+  }
+
+  /** The bytes of a latin1 string. */
+  text(text: string): void {
     this.#reserve(text.length)
     this.#bytes.latin1Write(text, this.#used)
     this.#used += text.length
   }
 
-  /** What was written. The writer is not used afterwards. */
+  /** What was written until now. */
   done(): Buffer {
     return this.#bytes.subarray(0, this.#used)
   }

@@ -44,12 +44,15 @@ export class BlockBody<K, P extends Page<K>> {
   #summaries: number[] = NO_NUMBERS
   /** The prefix of nodes[i].firstKey; empty when the codec has none. */
   #prefixes: number[] = NO_NUMBERS
+  /** The descriptors of the first nodes as they were last encoded: a stream changes its last ones only. */
+  #settled: { readonly count: number; readonly latin1: string } | undefined = undefined
 
   constructor(public block: DescriptorBlock<K, P>) {}
 
   insert(at: number, node: PageNode<K, P>): void {
     const { codec } = node.tree
     node.body = this
+    this.#changedAt(at)
     if (this.nodes.length === 0) {
       // Arrays of just one: of very many small trees most never have another, and a push makes room for seventeen.
       node.index = 0
@@ -76,6 +79,8 @@ export class BlockBody<K, P extends Page<K>> {
   }
 
   remove(at: number): void {
+    // The one before may be the last from now on, which is never settled.
+    this.#changedAt(at - 1)
     this.nodes.splice(at, 1)
     if (this.#isSingle) return
     this.#counts.splice(at, 1)
@@ -84,14 +89,17 @@ export class BlockBody<K, P extends Page<K>> {
     this.#renumber(at)
   }
 
-  /** The node at `at` has another count. */
-  setCount(at: number, count: number): void {
+  /** The node at `at` has other sizes. */
+  setSizes(at: number, count: number, bodyBytes: number): void {
+    this.#changedAt(at)
     this.nodes[at].count = count
+    this.nodes[at].bodyBytes = bodyBytes
     if (!this.#isSingle) this.#counts[at] = count
   }
 
   /** The node at `at` has another summary. */
   setSummary(at: number, summary: number): void {
+    this.#changedAt(at)
     this.nodes[at].summary = summary
     if (!this.#isSingle) this.#summaries[at] = summary
   }
@@ -130,6 +138,7 @@ export class BlockBody<K, P extends Page<K>> {
 
   /** Gives the first node another separator. */
   beginAt(firstKey: K): void {
+    this.#changedAt(0)
     const node = this.nodes[0]
     const { codec } = node.tree
     node.firstKey = firstKey
@@ -199,6 +208,7 @@ export class BlockBody<K, P extends Page<K>> {
   /** Moves nodes [at, end) behind the nodes of `target`. */
   moveTo(target: BlockBody<K, P>, at: number): void {
     const moved = this.nodes.splice(at)
+    this.#changedAt(at - 1)
     if (!this.#isSingle) {
       this.#counts.splice(at)
       this.#summaries.splice(at)
@@ -214,6 +224,23 @@ export class BlockBody<K, P extends Page<K>> {
     let sum = 0
     for (let i = 0; i < at; i++) sum += counts[i]
     return sum
+  }
+
+  /** All descriptors, of which there is one at least. */
+  encode(): Buffer {
+    const { nodes } = this
+    const last = nodes.length - 1
+    const writer = new ByteWriter(nodes.length * DESCRIPTOR_BYTES_EXPECTED)
+    if (this.#settled !== undefined) writer.text(this.#settled.latin1)
+    for (let i = this.#settled?.count ?? 0; i < last; i++) writeDescriptor(writer, nodes[i])
+    // Not a view, which would keep a whole slab of Node's pool.
+    this.#settled = { count: last, latin1: writer.done().toString('latin1') }
+    writeDescriptor(writer, nodes[last])
+    return writer.done()
+  }
+
+  #changedAt(at: number): void {
+    if (this.#settled !== undefined && at < this.#settled.count) this.#settled = undefined
   }
 
   #renumber(from: number): void {
@@ -288,9 +315,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
   encodeRow(): Buffer {
     const body = this.body
     assert(body !== undefined, 'a dirty block is resident')
-    const writer = new ByteWriter(body.nodes.length * DESCRIPTOR_BYTES_EXPECTED)
-    for (const node of body.nodes) writeDescriptor(writer, node)
-    return encodePageRow(PAGE_KIND.descriptors, body.nodes.length, writer.done())
+    return encodePageRow(PAGE_KIND.descriptors, body.nodes.length, body.encode())
   }
 
   rowBytes(): number {

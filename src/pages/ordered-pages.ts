@@ -190,13 +190,12 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     const { count, bodyBytes, summary, visibleSummary, memoryBytes } = page
     const countDelta = count - node.count
     if (countDelta !== 0) {
-      body.setCount(node.index, count)
       block.count += countDelta
       this.itemCount += countDelta
       this.list.countChanged(block.index)
     }
     const bytesDelta = bodyBytes - node.bodyBytes
-    node.bodyBytes = bodyBytes
+    body.setSizes(node.index, count, bodyBytes)
     block.bodyBytes += bytesDelta
     this.itemBytes += bytesDelta
     body.setSummary(node.index, summary)

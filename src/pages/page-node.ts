@@ -83,7 +83,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
     const page = this.resident
     assert(page !== undefined, 'a dirty page is resident')
     const { kind } = this.tree.codec
-    if (page.putBody === undefined) return encodePageRow(kind, page.count, page.encodeBody())
+    if (page.putBody === undefined) return encodePageRow(kind, page.count, page.lendBody?.() ?? page.encodeBody())
     const value = newPageRow(kind, page.count, page.bodyBytes)
     page.putBody(value, PAGE_HEADER.BODY)
     return value
@@ -92,7 +92,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   override imageRow(): RowImage {
     const page = this.resident
     if (page === undefined || page.putBody !== undefined) return this.encodeRow()
-    const body = page.encodeBody()
+    const body = page.lendBody?.() ?? page.encodeBody()
     return new TwoPieces(pageRowHead(this.tree.codec.kind, page.count, body.length), body)
   }
 
@@ -102,6 +102,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
 
   evict(): boolean {
     if (this.dirtyEpoch !== 0) return false
+    if (this.pin === undefined) this.resident?.evicted?.()
     this.resident = undefined
     return true
   }

@@ -46,6 +46,10 @@ export interface Page<K> {
   encodeBody(): Buffer
   /** Writes the body to `to` at `at`: for pages whose encodeBody() would be a copy made for one more copy. */
   putBody?(to: Buffer, at: number): void
+  /** As encodeBody(), for who needs the bytes only while the page is dirty. */
+  lendBody?(): Buffer
+  /** It has left the cache, and no reply has pinned it. A command that has looked at its items may still hold it. */
+  evicted?(): void
 }
 
 export interface PageCodec<K, P extends Page<K>> {

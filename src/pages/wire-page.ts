@@ -3,6 +3,8 @@
 // Invariant, on which replies rest that hold slices of `bytes`: bytes in [0, used) of a buffer never change once they
 // were written. Appends go into the room behind; removal from the front moves `start`; every other change makes a new
 // buffer; removal from the end gives up the room behind.
+// Only a buffer that no reader has seen is used again, for another page: the collector frees buffers late and in
+// heaps, and a backlog that nobody reads yet would keep twice the cache's memory.
 // Used by: types/stream. Uses: wire-entry (bytes of an entry), wire-index (offsets and IDs, derived when needed).
 
 import { assert } from '../base/assert.js'
@@ -20,21 +22,30 @@ export const WIRE_BODY_BYTES_MAX = bodyBytesFilling(4)
 const CAPACITY_BYTES_MIN = 256
 const OBJECT_BYTES = 200
 const NO_BYTES = Buffer.alloc(0)
+const SPARES_MAX = 512
+const spares: Buffer[] = []
 
 export class WirePage implements Page<StreamId> {
-  bytes: Buffer
+  #bytes: Buffer
   /** Offset of the first entry. */
   start: number
   /** Offset behind the last entry. */
   used: number
   count: number
   #index: WireIndex | undefined = undefined
+  /** Its buffer is that of a full page, and was only appended to and checkpointed. */
+  #unseen = false
 
   constructor(bytes: Buffer, count: number) {
-    this.bytes = bytes
+    this.#bytes = bytes
     this.start = 0
     this.used = bytes.length
     this.count = count
+  }
+
+  get bytes(): Buffer {
+    this.#unseen = false
+    return this.#bytes
   }
 
   get bodyBytes(): number {
@@ -43,7 +54,7 @@ export class WirePage implements Page<StreamId> {
 
   /** The index is counted as a quarter of the capacity whether it is there or not: it comes and goes with reads. */
   get memoryBytes(): number {
-    return this.bytes.length + (this.bytes.length >>> 2) + OBJECT_BYTES
+    return this.#bytes.length + (this.#bytes.length >>> 2) + OBJECT_BYTES
   }
 
   get summary(): number {
@@ -61,12 +72,12 @@ export class WirePage implements Page<StreamId> {
 
   /** Whether it also fits without the page taking more memory. */
   hasRoom(fieldBytes: number): boolean {
-    return this.used + ENTRY_HEADER_BYTES_MAX + fieldBytes <= this.bytes.length && this.fits(fieldBytes)
+    return this.used + ENTRY_HEADER_BYTES_MAX + fieldBytes <= this.#bytes.length && this.fits(fieldBytes)
   }
 
   /** Makes room for a full page at once, so that it is not copied from buffer to buffer while it grows. */
   reserve(): void {
-    if (this.bytes.length < WIRE_BODY_BYTES_MAX) this.#grow(WIRE_BODY_BYTES_MAX - this.bodyBytes)
+    if (this.#bytes.length < WIRE_BODY_BYTES_MAX) this.#grow(WIRE_BODY_BYTES_MAX - this.bodyBytes)
   }
 
   /**
@@ -75,8 +86,8 @@ export class WirePage implements Page<StreamId> {
    */
   append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     const length = to - from
-    if (this.used + ENTRY_HEADER_BYTES_MAX + length > this.bytes.length) this.#grow(ENTRY_HEADER_BYTES_MAX + length)
-    const bytes = this.bytes
+    if (this.used + ENTRY_HEADER_BYTES_MAX + length > this.#bytes.length) this.#grow(ENTRY_HEADER_BYTES_MAX + length)
+    const bytes = this.#bytes
     const fieldsAt = putEntryHeader(bytes, this.used, id, pairs)
     if (this.#index !== undefined) this.#index.push(this.used, id)
     this.used = copyBytes(fields, from, to, bytes, fieldsAt)
@@ -135,7 +146,7 @@ export class WirePage implements Page<StreamId> {
       this.#index?.dropFirst(removed)
     } else if (to === this.count) {
       this.used = this.offsetOf(from)
-      this.bytes = this.bytes.subarray(0, this.used)
+      this.#bytes = this.#bytes.subarray(0, this.used)
       this.#index?.dropLast(removed)
     } else {
       this.#cut(from, to)
@@ -146,7 +157,7 @@ export class WirePage implements Page<StreamId> {
 
   splitOff(at: number): WirePage {
     const offset = this.offsetOf(at)
-    const right = new WirePage(copyOf(this.bytes, offset, this.used), this.count - at)
+    const right = new WirePage(copyOf(this.#bytes, offset, this.used), this.count - at)
     right.#index = this.#index?.slice(at, this.count, -offset)
     this.removeRange(at, this.count)
     return right
@@ -154,8 +165,8 @@ export class WirePage implements Page<StreamId> {
 
   absorb(next: WirePage): void {
     const index = this.#index !== undefined ? next.index() : undefined
-    if (this.used + next.bodyBytes > this.bytes.length) this.#grow(next.bodyBytes)
-    next.bytes.copy(this.bytes, this.used, next.start, next.used)
+    if (this.used + next.bodyBytes > this.#bytes.length) this.#grow(next.bodyBytes)
+    next.#bytes.copy(this.#bytes, this.used, next.start, next.used)
     if (index !== undefined) this.#index?.append(index, this.used - next.start)
     this.used += next.bodyBytes
     this.count += next.count
@@ -165,23 +176,34 @@ export class WirePage implements Page<StreamId> {
     return this.bytes.subarray(this.start, this.used)
   }
 
+  lendBody(): Buffer {
+    return this.#bytes.subarray(this.start, this.used)
+  }
+
+  evicted(): void {
+    if (!this.#unseen || spares.length === SPARES_MAX) return
+    spares.push(this.#bytes)
+    this.#empty()
+  }
+
   /** Takes entries out of the middle. */
   #cut(from: number, to: number): void {
     const index = this.index()
     const head = index.offsetAt(from)
     const tail = index.offsetAt(to)
     const bytes = Buffer.allocUnsafe(this.bodyBytes - (tail - head))
-    const kept = this.bytes.copy(bytes, 0, this.start, head)
-    this.bytes.copy(bytes, kept, tail, this.used)
+    const kept = this.#bytes.copy(bytes, 0, this.start, head)
+    this.#bytes.copy(bytes, kept, tail, this.used)
     this.#index = index.slice(0, from, -this.start)
     this.#index.append(index.slice(to, this.count, 0), kept - tail)
-    this.bytes = bytes
+    this.#bytes = bytes
     this.start = 0
     this.used = bytes.length
   }
 
   #empty(): void {
-    this.bytes = NO_BYTES
+    this.#unseen = false
+    this.#bytes = NO_BYTES
     this.start = 0
     this.used = 0
     this.#index = undefined
@@ -192,12 +214,14 @@ export class WirePage implements Page<StreamId> {
     const needed = this.bodyBytes + bytes
     // Powers of two: among free pieces of all sizes the allocator searches for tens of milliseconds.
     const doubled = Math.max(needed, Math.min(2 ** (32 - Math.clz32(needed)), WIRE_BODY_BYTES_MAX), CAPACITY_BYTES_MIN)
-    const grown = Buffer.allocUnsafe(doubled)
-    this.bytes.copy(grown, 0, this.start, this.used)
+    const isFull = doubled === WIRE_BODY_BYTES_MAX
+    const grown = (isFull ? spares.pop() : undefined) ?? Buffer.allocUnsafe(doubled)
+    this.#unseen = isFull && this.#index === undefined
+    this.#bytes.copy(grown, 0, this.start, this.used)
     if (this.start > 0) this.#index?.shift(-this.start)
     this.used -= this.start
     this.start = 0
-    this.bytes = grown
+    this.#bytes = grown
   }
 }
 

@@ -105,7 +105,7 @@ t.test('one node answers as many do, before others come and after they have gone
     bounds: [7, 8].map(bound => body.firstWithSummaryAtMost(0, bound)?.pageNo),
     behind: body.firstWithSummaryAtMost(1, 8),
   })
-  body.setCount(0, 6)
+  body.setSizes(0, 6, 96)
   body.setSummary(0, 8)
   const alone = answers()
   const first = { at: 0, index: 0 }
@@ -124,6 +124,35 @@ t.test('one node answers as many do, before others come and after they have gone
   t.equal(body.nodeFor(idOf(20)), second)
   body.remove(1)
   t.same(answers(), alone)
-  body.setCount(0, 4)
+  body.setSizes(0, 4, 64)
   t.same([body.countBefore(1), body.nodes[0].count], [4, 4])
+})
+
+t.test('a block that was encoded before encodes as one that never was, whatever has changed', async t => {
+  const node = () => Object.assign(new PageNode<StreamId, RecordPage>(tree, 9, idOf(15)), { count: 1 })
+  const changes: ((body: BlockBody<StreamId, RecordPage>, at: number) => void)[] = [
+    (body, at) => body.setSizes(at, body.nodes[at].count, 1000),
+    (body, at) => body.setSummary(at, 3),
+    (body, at) => body.remove(at),
+    (body, at) => body.insert(at + 1, node()),
+    (body, at) => body.moveTo(block(1).body!, at + 1),
+    body => body.beginAt(idOf(1)),
+  ]
+  for (const change of changes) {
+    for (let at = 0; at < 4; at++) {
+      const [used, fresh] = [block(5, 6, 7, 8).body!, block(5, 6, 7, 8).body!]
+      used.encode()
+      change(used, at)
+      change(fresh, at)
+      t.same(used.encode(), fresh.encode())
+    }
+  }
+})
+
+t.test('descriptors before a changed last one are not looked at again', async t => {
+  const body = block(5, 6, 7).body!
+  const before = body.encode()
+  Object.defineProperty(body.nodes[1], 'firstKey', { get: () => t.fail('it was looked at') })
+  body.setSizes(2, 8, 128)
+  t.notSame(body.encode(), before)
 })

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { formatId, ID_MAX, ID_MIN, idOf } from '../../../src/base/stream-id.js'
+import { WIRE_BODY_BYTES_MAX } from '../../../src/pages/wire-page.js'
 import { MemoryRows } from '../../../src/store/memory-rows.js'
 import { StoreObject } from '../../../src/store/row.js'
 import { Entries } from '../../../src/types/stream/entries.js'
@@ -9,10 +10,9 @@ import { entryWire, textOf, wireOf } from './stream-fixture.js'
 const COUNT = 1000
 
 /** Entries 2-0, 4-0 … in pages of their own size. */
-function filled(): Entries {
-  const rows = new MemoryRows()
+function filled(rows = new MemoryRows(), letter = 'x'): Entries {
   const entries = new Entries(rows, new StoreObject(rows.newId()), () => undefined)
-  const fields = wireOf(['f', 'x'.repeat(100)])
+  const fields = wireOf(['f', letter.repeat(100)])
   for (let i = 1; i <= COUNT; i++) entries.append(idOf(2 * i), 1, fields, 0, fields.length)
   return entries
 }
@@ -120,4 +120,22 @@ t.test('an append reads a last page that has left the cache only when it is shor
   }
   t.same([2, 30, 1].map(residentAfter), [wires(2, 4).length, wires(2, 64).length, wire(66).length])
   t.equal(textOf(entries.range(ID_MIN, ID_MAX, Infinity)), wires(2, 66))
+})
+
+t.test('buffers of evicted pages serve again, unless a reply may still hold them', async t => {
+  const allocations = t.capture(Buffer, 'allocUnsafe', Buffer.allocUnsafe)
+  const pagesMade = () => allocations().filter(({ args }) => args[0] === WIRE_BODY_BYTES_MAX).length
+  const rows = new MemoryRows()
+  const [read, pinned, unread] = [filled(rows), filled(rows), filled(rows)]
+  const slices = read.runsFrom(ID_MIN, COUNT)
+  const long = pinned.longRead(0, COUNT, false)
+  t.ok(pagesMade() > 20)
+  unread.encodeRoot()
+  rows.flushAndEvict()
+  filled(rows, 'y')
+  t.equal(pagesMade(), 0)
+  for (let i = 0; i < 3; i++) filled(rows, 'z')
+  let shown = ''
+  while (long.next((bytes, from, to) => (shown += bytes.toString('latin1', from, to))));
+  for (const text of [textOf(slices), shown, textOf(unread.runsFrom(ID_MIN, COUNT))]) t.ok(text === wires(2, 2 * COUNT))
 })
