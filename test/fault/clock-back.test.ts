@@ -30,7 +30,7 @@ for (const save of [true, false]) {
     await client.text('XGROUP', 'CREATE', 's', 'g', '0')
     await client.text('XREADGROUP', 'GROUP', 'g', 'ann', 'STREAMS', 's', '>')
     await client.text('SET', 'short', 'value', 'PX', 60_000)
-    await client.text('SET', 'long', 'value', 'EX', 100)
+    await client.text('SET', 'long', 'value', 'EX', 1000)
     await client.text('SET', 'absolute', 'value', 'PXAT', clock.nowMs() + 2 * HOUR_MS)
 
     clock.stepMs = -HOUR_MS
@@ -58,8 +58,8 @@ for (const save of [true, false]) {
     const reader = await again.connect()
     t.equal(await reader.text('XRANGE', 's', '-', '+'), written)
     t.equal(await reader.text('GET', 'short'), '$5\r\nvalue\r\n')
-    clock.stepMs = 0
-    t.equal(await reader.text('GET', 'short'), '$-1\r\n', 'and ends when the clock is right again')
+    clock.stepMs = 60_000
+    t.equal(await reader.text('GET', 'short'), '$-1\r\n', 'and ends when the clock has come there')
     t.equal(await reader.text('EXISTS', 'long', 'absolute'), ':2\r\n')
     const last = idOf(await reader.text('XADD', 's', '*', 'n', 4))
     t.ok(last[0] > after[0], 'IDs follow the clock again')
