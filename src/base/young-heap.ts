@@ -59,7 +59,6 @@ export class YoungHeap {
   readonly #sizes: () => HeapSizes
   /** Only a collection of the whole heap finds that what is registered has gone. */
   readonly #collections = new FinalizationRegistry<undefined>(() => this.collected())
-  #factor = 0
   #oldBytes: number
   #trigger = TRIGGER_PERCENT
   /** Looks until new objects are taken to stay no longer. */
@@ -81,8 +80,8 @@ export class YoungHeap {
     this.#setTrigger(Math.ceil(percent * Math.min(HALF_BYTES / halfBytes, 1)))
     this.#oldBytes = oldBytes
     const factor = growthFactor(halfBytes, oldBytes)
-    if (factor !== this.#factor) this.#setFlag(`--semi-space-growth-factor=${factor}`)
-    this.#factor = factor
+    // Each time: the start of a thread sets it back to two.
+    this.#setFlag(`--semi-space-growth-factor=${factor}`)
     return factor === 1 ? LOOK_MS : GROWING_LOOK_MS
   }
 

@@ -13,35 +13,34 @@ t.test('the space grows to its limit and not beyond', async t => {
   t.equal(growthFactor(16 * MIB), 1)
 })
 
-t.test(
-  'the flag follows the space, is set only when it changes, and is looked at more often while it grows',
-  async t => {
-    const flags: string[] = []
-    let halfBytes = MIB
-    const young = new YoungHeap(
-      flag => flags.push(flag),
-      () => ({ halfBytes, oldBytes: 0 }),
-    )
-    t.equal(young.look(), 100)
-    t.equal(young.look(), 100)
-    halfBytes = 4 * MIB
-    t.equal(young.look(), 250)
-    t.same(flags, ['--semi-space-growth-factor=4', '--semi-space-growth-factor=1'])
-    young.start()
-    young.stop()
-    t.equal(flags.length, 2)
-  },
-)
+t.test('the flag follows the space, is set again at each look, and is looked at more often while it grows', async t => {
+  const flags: string[] = []
+  let halfBytes = MIB
+  const young = new YoungHeap(
+    flag => flags.push(flag),
+    () => ({ halfBytes, oldBytes: 0 }),
+  )
+  t.equal(young.look(), 100)
+  t.equal(young.look(), 100)
+  halfBytes = 4 * MIB
+  t.equal(young.look(), 250)
+  t.same(
+    flags,
+    [4, 4, 1].map(factor => `--semi-space-growth-factor=${factor}`),
+  )
+  young.start()
+  young.stop()
+  t.equal(flags.length, 4)
+})
 
 t.test('while much of what is made stays, the space is collected earlier', async t => {
   const flags: string[] = []
   let oldBytes = 50 * MIB
   const young = new YoungHeap(
-    flag => flags.push(flag),
+    flag => flag.includes('trigger') && flags.push(flag),
     () => ({ halfBytes: 4 * MIB, oldBytes }),
   )
   young.look()
-  t.same(flags.splice(0), ['--semi-space-growth-factor=1'])
   oldBytes += MIB - 1
   young.look()
   t.same(flags, [], 'a little always stays')
