@@ -12,6 +12,7 @@
 // (4) while `writeFault` is set, ticks that recorded something stay unacknowledged; they are retried until it works.
 
 import { assert } from '../base/assert.js'
+import type { Clock } from '../base/clock.js'
 import type { Log } from '../base/log.js'
 import { Acknowledgements } from './acknowledgements.js'
 import type { Done } from './acknowledgements.js'
@@ -30,6 +31,7 @@ export interface JournalOptions {
   readonly policy: FsyncPolicy
   readonly files: JournalFiles
   readonly log: Log
+  readonly clock: Clock
   /** Sequence number of the next record. */
   readonly nextSequence: number
   /** Segments found at the start, lowest first. */
@@ -57,7 +59,7 @@ export class Journal implements EffectSink {
   readonly #onRecordsLost: () => void
   readonly #segments: SegmentChain
   readonly #waiting = new Acknowledgements()
-  readonly #group = new SyncGroup(() => this.#startSync())
+  readonly #group: SyncGroup
   /** Records of this tick, and in `always` those of earlier ticks that the running sync does not cover. */
   #records = new RecordBuffer()
   /** How much of #records is written. */
@@ -82,6 +84,7 @@ export class Journal implements EffectSink {
     this.#log = options.log
     this.#onRecordsLost = options.onRecordsLost
     this.#segments = new SegmentChain(options.folder, options.files, options.log, options.segments)
+    this.#group = new SyncGroup(options.clock, () => this.#startSync())
     this.policy = options.policy
     this.nextSequence = options.nextSequence
     this.#sequenceAtCommit = options.nextSequence

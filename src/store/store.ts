@@ -185,13 +185,14 @@ export class Store implements Rows, EffectSink {
    */
   *replaying(apply: (record: JournalRecord) => void, postpone?: Postpone): Generator<number, number, undefined> {
     assert(this.#journal === undefined, 'the journal was replayed already')
-    const { log, journalFiles } = this.#options
+    const { log, clock, journalFiles } = this.#options
     const recovered = yield* recoveryOf(this.#folder.journal, this.#position.sequence, log, apply, postpone)
     this.#journal = new Journal({
       folder: this.#folder.journal,
       policy: this.#fsync,
       files: journalFiles ?? systemFiles,
       log,
+      clock,
       nextSequence: recovered.nextSequence,
       segments: recovered.segments,
       onRecordsLost: () => this.#checkpoints.wantSoon(),

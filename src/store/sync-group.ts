@@ -2,25 +2,34 @@
 // a thousand, and clients answered together send their next commands together. A sync that began with the first of
 // them would leave the others to the one after it: two syncs, each for half of the clients, for ever. So the next one
 // is put off until about as many clients wait for it as can be expected, but never for long.
+// Where half of them take longer to come than half a sync, two halves are better: one is executed while the other is
+// synced.
 // Used by: journal.ts.
 //
 // Invariant: whoever waits is put off only for as long as others join, each within GATHER_MS of the one before, and not
 // at all when nobody came for GATHER_MS after the last sync.
+
+import type { Clock } from '../base/clock.js'
 
 /** How long clients may wait for company. Expectations that fail are lowered, so it is rarely spent twice. */
 const GATHER_MS = 1
 
 export class SyncGroup {
   readonly #begin: () => void
+  readonly #clock: Clock
   /** Clients that the running sync covers, or the last one did; that wait for the next. */
   #covered = 0
   #waiting = 0
   /** Clients worth waiting for; 0 when the next sync may begin at once. */
   #expected = 0
+  /** When the running sync began; from when on half of those expected are enough. */
+  #startedUs = 0
+  #halfFromUs = 0
   #timer: NodeJS.Timeout | undefined
 
   /** @param begin starts a sync; called when the time to gather is over and somebody waits */
-  constructor(begin: () => void) {
+  constructor(clock: Clock, begin: () => void) {
+    this.#clock = clock
     this.#begin = begin
   }
 
@@ -31,10 +40,12 @@ export class SyncGroup {
 
   /** Whether those who wait are company enough for a sync of their own. */
   get complete(): boolean {
-    return this.#waiting >= this.#expected
+    if (this.#waiting >= this.#expected) return true
+    return 2 * this.#waiting >= this.#expected && this.#clock.monotonicUs() > this.#halfFromUs
   }
 
   syncStarted(): void {
+    this.#startedUs = this.#clock.monotonicUs()
     this.#covered = this.#waiting
     this.#waiting = 0
     this.#stopGathering()
@@ -42,6 +53,8 @@ export class SyncGroup {
 
   /** Those it covered are about to be answered, and come again if they have more to say. */
   syncEnded(): void {
+    const nowUs = this.#clock.monotonicUs()
+    this.#halfFromUs = nowUs + (nowUs - this.#startedUs) / 2
     const both = this.#covered + this.#waiting
     this.#covered = 0
     // A few may have nothing more to say.

@@ -2,6 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { checkJournal } from '../../src/admin/journal-check.js'
+import { FakeClock } from '../../src/base/clock.js'
 import { Journal } from '../../src/store/journal.js'
 import { systemFiles } from '../../src/store/journal-segment.js'
 import { createLog } from '../../src/base/log.js'
@@ -14,6 +15,7 @@ import { tempDir } from '../support/temp-dir.js'
 async function journalOf(t: Teardown, commands: readonly (readonly string[])[], first = 1): Promise<string> {
   const folder = tempDir(t)
   const journal = new Journal({
+    clock: new FakeClock(0),
     folder,
     policy: 'no',
     files: systemFiles,

@@ -4,6 +4,7 @@ import { fstatSync, ftruncateSync, mkdtempSync, readdirSync, rmSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
+import { FakeClock } from '../../src/base/clock.js'
 import { silentLog } from '../../src/base/log.js'
 import { Journal } from '../../src/store/journal.js'
 import type { JournalOptions } from '../../src/store/journal.js'
@@ -93,6 +94,7 @@ export class FaultyFiles implements JournalFiles {
 
 export function openJournal(folder: string, options: Partial<JournalOptions> = {}): Journal {
   return new Journal({
+    clock: new FakeClock(0),
     folder,
     policy: 'always',
     files: systemFiles,

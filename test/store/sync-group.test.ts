@@ -1,8 +1,9 @@
 import t from 'tap'
+import { FakeClock } from '../../src/base/clock.js'
 import { SyncGroup } from '../../src/store/sync-group.js'
 
 t.test('the first who comes begins at once', async t => {
-  const group = new SyncGroup(() => t.fail('nobody is put off'))
+  const group = new SyncGroup(new FakeClock(0), () => t.fail('nobody is put off'))
   t.ok(group.complete)
   group.add(1)
   t.ok(group.complete)
@@ -10,7 +11,7 @@ t.test('the first who comes begins at once', async t => {
 })
 
 t.test('after a sync, company is waited for: those it answered and those who came meanwhile', async t => {
-  const group = new SyncGroup(() => t.fail('the company came in time'))
+  const group = new SyncGroup(new FakeClock(0), () => t.fail('the company came in time'))
   group.add(25)
   group.syncStarted()
   group.add(23)
@@ -26,7 +27,7 @@ t.test('after a sync, company is waited for: those it answered and those who cam
 })
 
 t.test('one client alone never waits', async t => {
-  const group = new SyncGroup(() => t.fail('nobody is put off'))
+  const group = new SyncGroup(new FakeClock(0), () => t.fail('nobody is put off'))
   for (let i = 0; i < 3; i++) {
     group.add(1)
     t.ok(group.complete)
@@ -39,7 +40,7 @@ t.test('one client alone never waits', async t => {
 t.test('who waits in vain begins without the others, and expects fewer from then on', async t => {
   let begun = 0
   await new Promise<void>(resolve => {
-    const group = new SyncGroup(() => {
+    const group = new SyncGroup(new FakeClock(0), () => {
       begun++
       t.ok(group.complete)
       group.syncStarted()
@@ -60,12 +61,30 @@ t.test('who waits in vain begins without the others, and expects fewer from then
 })
 
 t.test('nobody comes: the next one begins at once again', async t => {
-  const group = new SyncGroup(() => t.fail('nobody waits'))
+  const group = new SyncGroup(new FakeClock(0), () => t.fail('nobody waits'))
   group.add(50)
   group.syncStarted()
   group.syncEnded()
   while (!group.complete) await new Promise(resolve => setImmediate(resolve))
   group.add(1)
   t.ok(group.complete)
+  group.close()
+})
+
+t.test('half of them are enough once they have been waited for longer than half a sync', async t => {
+  const clock = new FakeClock(0)
+  const group = new SyncGroup(clock, () => t.fail('nobody is put off'))
+  const completeAfter = (ms: number, clients: number) => {
+    group.syncStarted()
+    clock.advance(10)
+    group.syncEnded()
+    clock.advance(ms)
+    group.add(clients)
+    const { complete } = group
+    group.add(48 - clients)
+    return complete
+  }
+  group.add(48)
+  t.same([completeAfter(5, 24), completeAfter(6, 24), completeAfter(6, 16)], [false, true, false])
   group.close()
 })
