@@ -39,13 +39,16 @@ export class TurnShares {
 
   /** As add(), of a piece of a scan by `client`: it comes when the pace allows. */
   addScan(work: Work, client: object): void {
-    if (this.pace.mustRest) {
-      if (this.#resting.push(() => this.addScan(work, client)) === 1) setTimeout(this.#wake, REST_MS)
-      return
-    }
     this.add(isOver => {
+      // Not asked before: several that wake together would all go on the same credit.
+      if (this.pace.mustRest) {
+        if (this.#resting.push(() => this.addScan(work, client)) === 1) setTimeout(this.#wake, REST_MS)
+        return
+      }
       const fromUs = this.#clock.monotonicUs()
       work(isOver)
+      // Sending what it has answered is part of its cost.
+      this.#afterwards()
       this.pace.scanned(client, fromUs)
     })
   }

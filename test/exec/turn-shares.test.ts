@@ -78,3 +78,21 @@ t.test('a scan that has had its share rests, other work does not, and the scan g
   await scanned
   t.same(log, ['other', 'scan'])
 })
+
+t.test('a scan pays for its sends, and the next one cannot go on the credit that it has used up', async t => {
+  const clock = new FakeClock(1000)
+  let unsent = false
+  const shares = new TurnShares(clock, () => {
+    if (unsent) clock.advance(50)
+    unsent = false
+    shares.pace.served([{}])
+  })
+  shares.pace.percent = 10
+  let second = false
+  shares.addScan(() => (unsent = true), {})
+  const scanned = new Promise(resolve => shares.addScan(() => resolve((second = true)), {}))
+  for (let i = 0; i < 5; i++) await turn()
+  t.notOk(second)
+  clock.advance(50)
+  await scanned
+})
