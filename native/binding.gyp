@@ -35,6 +35,7 @@
         "src/reactor_door.cc",
         "src/socket_now.cc",
         "src/socket_send.cc",
+        "src/thread_cores.cc",
         "src/turn_meter.cc",
         "src/turn_meter_door.cc"
       ],

@@ -24,6 +24,7 @@
 #include "reactor_door.h"
 #include "socket_now.h"
 #include "socket_send.h"
+#include "thread_cores.h"
 #include "turn_meter_door.h"
 
 namespace {
@@ -170,6 +171,12 @@ napi_value RestorePages(napi_env env, napi_callback_info) { return Number(env, m
 napi_value MakeThreadMortal(napi_env env, napi_callback_info) {
   millrace::MakeThreadMortal();
   return Number(env, 0);
+}
+
+// leaveOneCore(threadId): 0, or -errno
+napi_value LeaveOneCore(napi_env env, napi_callback_info info) {
+  int64_t id = 0;
+  return Number(env, Arguments(env, info).Integer(0, &id) ? millrace::LeaveOneCore(static_cast<int>(id)) : -EINVAL);
 }
 
 // lockFile(fd): 0, or -errno
@@ -349,6 +356,7 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "readFaults", ReadFaults) &&
                         Export(env, exports, "restorePages", RestorePages) &&
                         Export(env, exports, "makeThreadMortal", MakeThreadMortal) &&
+                        Export(env, exports, "leaveOneCore", LeaveOneCore) &&
                         Export(env, exports, "lockFile", LockFile) && millrace::ExportLua(env, exports) &&
                         millrace::ExportHeapTrim(env, exports) && millrace::ExportReactor(env, exports) &&
                         millrace::ExportTurnMeter(env, exports);

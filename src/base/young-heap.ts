@@ -8,9 +8,9 @@
 // costs the start a fifth of its time), and shrinks by itself when little is done.
 //
 // Between two turns of the event loop V8 collects it when it is fuller than a part that it reads each time: while much
-// of what is made stays, at a fifth, so that the next turn does not meet a full one (the longest pauses are a third
-// shorter, for 2.6 µs of collections an append to 100,000 new streams instead of 2.1). Otherwise nearly nothing is
-// copied, and V8's own part is right.
+// of what is made stays, at a fifth, so that the next turn does not meet a full one. Otherwise little is copied: then
+// V8's own part is right (beside a heap of 200 MB a collection takes 0.6 ms even when it finds nothing), and waking
+// other threads to help takes longer than the work.
 //
 // After a collection of the whole heap another thread goes through all buffers, and the next collection of new objects
 // waits for it: 30 to 45 ms with 100,000 streams. So beside a large heap the space is larger, but collected at as many
@@ -29,9 +29,9 @@ const GROWING_LOOK_MS = 100
 const TRIGGER_PERCENT = 80
 const TRIGGER_STAYING_PERCENT = 20
 /** By so much what is kept grows from one look to the next when new objects stay; */
-const STAYING_BYTES = 1024 * 1024
+const STAYING_BYTES = 6 * 1024 * 1024
 /** so many looks later it is over: a collection of old objects hides the growth for one. */
-const STAYING_LOOKS = 8
+const STAYING_LOOKS = 3
 
 /** Value of V8's semi-space-growth-factor for halves of that size. */
 export function growthFactor(halfBytes: number, oldBytes = 0): number {
@@ -78,6 +78,7 @@ export class YoungHeap {
     else if (this.#stayingLooks > 0) this.#stayingLooks--
     const percent = this.#stayingLooks > 0 ? TRIGGER_STAYING_PERCENT : TRIGGER_PERCENT
     this.#setTrigger(Math.ceil(percent * Math.min(HALF_BYTES / halfBytes, 1)))
+    this.#setFlag(this.#stayingLooks > 0 ? '--parallel-scavenge' : '--no-parallel-scavenge')
     this.#oldBytes = oldBytes
     const factor = growthFactor(halfBytes, oldBytes)
     // Each time: the start of a thread sets it back to two.

@@ -17,7 +17,7 @@ t.test('the flag follows the space, is set again at each look, and is looked at 
   const flags: string[] = []
   let halfBytes = MIB
   const young = new YoungHeap(
-    flag => flags.push(flag),
+    flag => flag.includes('factor') && flags.push(flag),
     () => ({ halfBytes, oldBytes: 0 }),
   )
   t.equal(young.look(), 100)
@@ -41,16 +41,16 @@ t.test('while much of what is made stays, the space is collected earlier', async
     () => ({ halfBytes: 4 * MIB, oldBytes }),
   )
   young.look()
-  oldBytes += MIB - 1
+  oldBytes += 6 * MIB - 1
   young.look()
   t.same(flags, [], 'a little always stays')
-  oldBytes += MIB
+  oldBytes += 6 * MIB
   young.look()
   oldBytes -= 20 * MIB
   young.look()
   t.same(flags.splice(0), ['--minor-gc-task-trigger=20'], 'a collection of old objects does not end it')
-  oldBytes += MIB
-  for (let look = 0; look < 8; look++) {
+  oldBytes += 6 * MIB
+  for (let look = 0; look < 3; look++) {
     young.look()
     t.same(flags, [], `look ${look}`)
   }
@@ -120,4 +120,17 @@ t.test('beside a large heap the space is larger, and used up only after a collec
     flags.filter(flag => flag.includes('trigger')).map(flag => flag.split('=')[1]),
     ['20', '100', '20'],
   )
+})
+
+t.test('other threads help only while much stays', async t => {
+  const flags: string[] = []
+  const sizes = { halfBytes: 4 * MIB, oldBytes: 0 }
+  const young = new YoungHeap(
+    flag => flag.includes('parallel') && flags.push(flag),
+    () => sizes,
+  )
+  young.look()
+  sizes.oldBytes += 20 * MIB
+  young.look()
+  t.same(flags, ['--no-parallel-scavenge', '--parallel-scavenge'])
 })

@@ -4,6 +4,7 @@
 
 import { readdirSync } from 'node:fs'
 import { constants, getPriority, setPriority } from 'node:os'
+import { addon } from './addon.js'
 
 /** Node starts them before all others: one that keeps time and four that work. Those that sync files come later. */
 const V8_THREADS = 5
@@ -11,12 +12,22 @@ const V8_THREADS = 5
 const NICE_STEPS = 5
 const CALLING_THREAD = 0
 
+/** They also keep off one core: four of them together outweigh the main thread, however nice each is. */
 export function lowerV8Threads(): void {
-  lower(() => laterThreads().slice(0, V8_THREADS))
+  wherePossible(() => {
+    for (const id of laterThreads().slice(0, V8_THREADS)) {
+      lower(id)
+      addon?.leaveOneCore(id)
+    }
+  })
 }
 
 export function lowerThisThread(): void {
-  lower(() => [CALLING_THREAD])
+  wherePossible(() => lower(CALLING_THREAD))
+}
+
+function lower(id: number): void {
+  setPriority(id, Math.min(getPriority(id) + NICE_STEPS, constants.priority.PRIORITY_LOW))
 }
 
 /** Those that were started after the main thread, the first one first. */
@@ -25,10 +36,10 @@ function laterThreads(): number[] {
   return ids.filter(id => id > process.pid).sort((a, b) => a - b)
 }
 
-function lower(threads: () => number[]): void {
+function wherePossible(change: () => void): void {
   if (process.platform !== 'linux') return
   try {
-    for (const id of threads()) setPriority(id, Math.min(getPriority(id) + NICE_STEPS, constants.priority.PRIORITY_LOW))
+    change()
   } catch {
     // Without /proc, or where a sandbox forbids it, pauses are longer and nothing else.
   }
