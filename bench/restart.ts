@@ -1,8 +1,9 @@
-// Start-up time and anonymous memory with N entries in 1,000 streams, after kill -9 and after a clean stop.
+// Start-up time and anonymous memory with N entries in 1,000 streams, after kill -9 and after a clean stop; and with
+// many keys.
 
 import { Peer, type PeerName } from './peer.js'
-import { fill } from './rows.js'
-import { encode, WireClient } from './wire-client.js'
+import { fill, V16 } from './rows.js'
+import { encode, sendAll, WireClient } from './wire-client.js'
 
 export interface Restart {
   peer: string
@@ -21,6 +22,7 @@ export interface Restart {
 }
 
 const STREAMS = 1000
+const KEYS_AT_ONCE = 10_000
 /** Redis' best case, a log that begins with a snapshot, and the log as it was written. */
 const SERVERS: readonly { name: string; peer: PeerName; flags?: readonly string[] }[] = [
   { name: 'redis', peer: 'redis' },
@@ -66,6 +68,33 @@ export async function measureRestart(entries: number, progress: (text: string) =
     }
   }
   return results
+}
+
+/** A table of the times from a clean stop to the first answer with so many strings, three starts of each server. */
+export async function measureDirectoryStart(keys: number): Promise<string> {
+  const lines = [`| start with ${keys.toLocaleString('en')} strings | ms |`, '|---|---|']
+  for (const name of ['redis', 'millrace'] as const) {
+    const peer = new Peer(name, 'everysec')
+    try {
+      await peer.start()
+      for (let from = 0; from < keys; from += KEYS_AT_ONCE) {
+        const length = Math.min(KEYS_AT_ONCE, keys - from)
+        await sendAll(
+          peer.port,
+          Array.from({ length }, (_, i) => encode('SET', `key:${from + i}`, V16)),
+        )
+      }
+      const ms: number[] = []
+      while (ms.length < 3) {
+        await peer.end('SIGTERM')
+        ms.push(Math.round(await peer.start()))
+      }
+      lines.push(`| ${name} | ${ms.join(', ')} |`)
+    } finally {
+      await peer.remove()
+    }
+  }
+  return lines.join('\n')
 }
 
 export function restartTable(restarts: readonly Restart[]): string {

@@ -10,7 +10,7 @@ import { growthRows } from './growth-rows.js'
 import type { Row } from './load.js'
 import type { PeerName } from './peer.js'
 import { conditions, costTable, legend, speedTable } from './report.js'
-import { measureRestart, restartTable } from './restart.js'
+import { measureDirectoryStart, measureRestart, restartTable } from './restart.js'
 import type { Restart } from './restart.js'
 import { pendingRows } from './pending-rows.js'
 import { rows } from './rows.js'
@@ -140,7 +140,8 @@ async function main(): Promise<void> {
   progress('')
   const about = conditions(peer, rounds)
   const tables = [speedTable(results, peerName), costTable(results, peerName)]
-  if (restarts.length > 0) tables.push(restartTable(restarts))
+  if (restarts.length > 0)
+    tables.push(restartTable(restarts), await measureDirectoryStart(Math.ceil(restarts[0].entries / 10)))
   process.stdout.write(`${about}\n\n${tables.join('\n\n')}\n`)
   const json = samplesAsJson(about, results, restarts)
   if (options.json !== undefined) writeFileSync(options.json, json)
