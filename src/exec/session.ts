@@ -10,6 +10,8 @@ import type { AclUser } from '../commands/acl-user.js'
 import type { Session, TrackingState } from '../commands/server.js'
 import type { LargeRequest } from '../resp/large-request.js'
 import type { Request } from '../resp/request.js'
+import type { Keyspace } from '../types/keyspace.js'
+import { prefetchKeys } from './key-prefetch.js'
 import type { Waiter } from './blocked-clients.js'
 import { ClientReply } from './client-reply.js'
 import type { ColdRead } from './cold-reads.js'
@@ -43,6 +45,7 @@ export interface SessionHost {
   /** Whether the client will be closed for its output. */
   outputFull(session: ClientSession): boolean
   readonly nowMs: number
+  readonly keyspace: Keyspace
   /** Whether new clients must authenticate first. */
   readonly passwordRequired: boolean
   /** Whom new clients are. */
@@ -216,6 +219,10 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     if (request.large === undefined) this.#host.execute(this, request)
     else this.#host.executeLarge(this, request as LargeRequest)
     return this.halted ? 'stop' : 'go-on'
+  }
+
+  onPipeline(bytes: Buffer, from: number, to: number): number {
+    return prefetchKeys(this.#host.keyspace.database(this.databaseIndex), bytes, from, to)
   }
 
   onFault(text: string): void {

@@ -65,6 +65,8 @@ export class Connection implements Transport, SocketUser {
   #endsAfterSend = false
   #inputEnded = false
   #paused = false
+  /** Requests until the handler is shown what follows them. */
+  #foreseen = 0
 
   constructor(accepted: AcceptedSocket, host: ConnectionHost, limits: ParserLimits) {
     this.#host = host
@@ -207,6 +209,7 @@ export class Connection implements Transport, SocketUser {
     while (!this.#stopped && !this.#ending) {
       const request = parser.next()
       if (request === undefined) break
+      if (--this.#foreseen <= 0) this.#foreseen = parser.showRest(this.#handler)
       this.#resumed = false
       if (this.#handler.onRequest(request) === 'stop') this.#stopped = !this.#resumed
     }

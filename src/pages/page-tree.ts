@@ -114,6 +114,11 @@ export abstract class PageTree<K, P extends Page<K>> {
     return nodes[nodes.length - 1]
   }
 
+  /** Brings the way to the last page into the processor's cache, as far as it is in memory. Returns any number. */
+  prefetchLast(): number {
+    return this.list.blocks.at(-1)?.body?.nodes.at(-1)?.resident?.count ?? 0
+  }
+
   next(node: PageNode<K, P>): PageNode<K, P> | undefined {
     const body = this.homeOf(node)
     if (node.index + 1 < body.nodes.length) return body.nodes[node.index + 1]

@@ -19,7 +19,9 @@ import { WireIndex } from './wire-index.js'
 
 /** Four pages of LMDB: large enough for LZ4 to find the repetition, small enough to copy when an entry is deleted. */
 export const WIRE_BODY_BYTES_MAX = bodyBytesFilling(4)
-const CAPACITY_BYTES_MIN = 256
+/** Few sizes: among free pieces of all sizes the allocator searches for tens of milliseconds. */
+const CAPACITIES = [256, 1024, 4096, 8192, WIRE_BODY_BYTES_MAX]
+const LINE_BYTES = 64
 const OBJECT_BYTES = 200
 const NO_BYTES = Buffer.alloc(0)
 const SPARES_MAX = 512
@@ -73,6 +75,13 @@ export class WirePage implements Page<StreamId> {
   /** Whether it also fits without the page taking more memory. */
   hasRoom(fieldBytes: number): boolean {
     return this.used + ENTRY_HEADER_BYTES_MAX + fieldBytes <= this.#bytes.length && this.fits(fieldBytes)
+  }
+
+  /** Brings the place of the next entry into the processor's cache. Returns any number. */
+  prefetch(): number {
+    const bytes = this.#bytes
+    const at = this.used
+    return at + 2 * LINE_BYTES < bytes.length ? bytes[at] ^ bytes[at + LINE_BYTES] ^ bytes[at + 2 * LINE_BYTES] : 0
   }
 
   /** Makes room for a full page at once, so that it is not copied from buffer to buffer while it grows. */
@@ -212,10 +221,9 @@ export class WirePage implements Page<StreamId> {
   /** Moves the entries to a buffer with room for at least `bytes` more. */
   #grow(bytes: number): void {
     const needed = this.bodyBytes + bytes
-    // Powers of two: among free pieces of all sizes the allocator searches for tens of milliseconds.
-    const doubled = Math.max(needed, Math.min(2 ** (32 - Math.clz32(needed)), WIRE_BODY_BYTES_MAX), CAPACITY_BYTES_MIN)
-    const isFull = doubled === WIRE_BODY_BYTES_MAX
-    const grown = (isFull ? spares.pop() : undefined) ?? Buffer.allocUnsafe(doubled)
+    const capacity = CAPACITIES.find(size => size >= needed) ?? needed
+    const isFull = capacity === WIRE_BODY_BYTES_MAX
+    const grown = (isFull ? spares.pop() : undefined) ?? Buffer.allocUnsafe(capacity)
     this.#unseen = isFull && this.#index === undefined
     this.#bytes.copy(grown, 0, this.start, this.used)
     if (this.start > 0) this.#index?.shift(-this.start)

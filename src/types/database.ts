@@ -98,6 +98,11 @@ export class Database {
     return this.#slot.keys.nameOf(bytes, from, length)
   }
 
+  /** See KeyTable.prefetch(). */
+  prefetch(hashes: Int32Array, count: number): void {
+    this.#slot.keys.prefetch(hashes, count)
+  }
+
   /** The entry as it lies there: one whose time has come too. */
   held(key: string): KeyEntry | undefined {
     return this.#slot.keys.find(key)

@@ -78,6 +78,12 @@ export class KeyEntry extends Row {
     return typeof held === 'number' ? this.#load(held) : held
   }
 
+  /** See KeyValue.prefetch(). */
+  prefetch(depth: number): number {
+    const held = this.#held
+    return typeof held === 'number' ? 0 : (held.prefetch?.(depth) ?? 0)
+  }
+
   /** Until release(), whoever asks for the value calls `catchUp` first, which must release it or throw. */
   withhold(catchUp: (entry: KeyEntry) => void): void {
     const spec = this.#spec

@@ -13,6 +13,7 @@
 import { randomBytes } from 'node:crypto'
 import { assert } from '../base/assert.js'
 import type { KeyEntry } from './key-entry.js'
+import { PREFETCH_DEPTHS } from './key-value.js'
 
 /** A cache line of hashes is 16, of entries 8. */
 const GROUP_SLOTS = 8
@@ -21,6 +22,8 @@ const FILL = 4
 const SEGMENT_BITS = 12
 const SEGMENT_GROUPS = 1 << SEGMENT_BITS
 const SEGMENT_MASK = SEGMENT_GROUPS - 1
+const SEGMENT_SLOT_MASK = SEGMENT_GROUPS * GROUP_SLOTS - 1
+const SEGMENT_SLOT_BITS = 32 - Math.clz32(SEGMENT_SLOT_MASK)
 const HASH_SPACE = 4294967296
 /** Groups a SCAN passes per key it was asked for, as Redis does with buckets that are empty. */
 const SCAN_GROUPS_PER_KEY = 10
@@ -39,7 +42,7 @@ export function hashName(name: string): number {
 }
 
 /** hashName() of the latin1 text bytes[from, from + length). */
-function hashBytes(bytes: Buffer, from: number, length: number): number {
+export function hashBytes(bytes: Buffer, from: number, length: number): number {
   let h = SEED
   for (let i = from, end = from + length; i < end; i++) h = Math.imul(h ^ bytes[i], PRIME)
   return mixed(h)
@@ -81,6 +84,39 @@ export class KeyTable {
     const entry = this.#look(hashBytes(bytes, from, length), undefined, bytes, from, length)
     if (entry !== undefined) this.#named = entry
     return entry?.name
+  }
+
+  /**
+   * Brings the keys with the first `count` of these hashes, and their values, into the processor's cache. A loop for
+   * each step, so that the same steps of all keys are waited for together. Leaves any numbers in `wanted`: else the
+   * compiler would leave the reads out.
+   */
+  prefetch(wanted: Int32Array, count: number): void {
+    let sum = 0
+    for (let k = 0; k < count; k++) {
+      const first = this.#groupOf(wanted[k]) * GROUP_SLOTS
+      sum ^= this.#hashAt(first) ^ (this.#entryAt(first + GROUP_SLOTS - 1) === undefined ? 0 : 1)
+    }
+    // Places, not entries: to keep a reference V8 reads the head of its memory page, which is one more miss.
+    for (let k = 0; k < count; k++) {
+      let place = this.#groupOf(wanted[k]) * GROUP_SLOTS
+      for (const last = place + GROUP_SLOTS - 1; place < last && this.#hashAt(place) !== wanted[k];) place++
+      wanted[k] = place
+    }
+    for (let k = 0; k < count; k++) sum ^= this.#entryAt(wanted[k])?.name.length ?? 0
+    for (let depth = 0; depth < PREFETCH_DEPTHS; depth++) {
+      for (let k = 0; k < count; k++) sum ^= this.#entryAt(wanted[k])?.prefetch(depth) ?? 0
+    }
+    wanted[0] = sum
+  }
+
+  /** @param place of a slot among those of all groups */
+  #hashAt(place: number): number {
+    return this.#hashes[place >>> SEGMENT_SLOT_BITS][place & SEGMENT_SLOT_MASK]
+  }
+
+  #entryAt(place: number): KeyEntry | undefined {
+    return this.#entries[place >>> SEGMENT_SLOT_BITS][place & SEGMENT_SLOT_MASK]
   }
 
   /** Looks for `name`, or without one for bytes[from, from + length). */
@@ -182,7 +218,7 @@ export class KeyTable {
       const place = Math.floor(pick() * GROUP_SAMPLED)
       const entry =
         place < GROUP_SLOTS
-          ? this.#entries[group >>> SEGMENT_BITS][(group & SEGMENT_MASK) * GROUP_SLOTS + place]
+          ? this.#entryAt(group * GROUP_SLOTS + place)
           : this.#overflow.get(group)?.[place - GROUP_SLOTS]
       if (entry !== undefined) return entry
     }

@@ -6,6 +6,8 @@ import type { StoreObject } from '../store/row.js'
 
 export type TypeName = 'string' | 'list' | 'set' | 'zset' | 'hash' | 'stream'
 
+export const PREFETCH_DEPTHS = 3
+
 export interface KeyValue {
   readonly type: TypeName
   /** As OBJECT ENCODING says it. */
@@ -22,6 +24,11 @@ export interface KeyValue {
    * nobody uses it otherwise any more.
    */
   dropSome?(max: number): boolean
+  /**
+   * Reads a number of each object in memory that its commonest command needs, the farther ones at a greater `depth`
+   * (below PREFETCH_DEPTHS), and returns any mix of them. Loads and changes nothing. See exec/key-prefetch.
+   */
+  prefetch?(depth: number): number
   /** A deep copy under a new object id, for COPY. */
   copy(): KeyValue
   /** Bytes of the value, in memory and on disk together, for MEMORY USAGE; an estimate from descriptors. */

@@ -7,6 +7,9 @@ import { requestOf } from '../../src/resp/request.js'
 import { FakeTransport } from '../support/exec-harness.js'
 
 class FakeHost implements SessionHost {
+  get keyspace(): never {
+    throw new Error('no pipeline is shown here')
+  }
   nowMs = 1000
   passwordRequired = false
   readonly defaultUser = {} as SessionHost['defaultUser']

@@ -16,6 +16,11 @@ export class LastId {
     return { msHi: this.#msHi >>> 0, msLo: this.#msLo >>> 0, seqHi: this.#seqHi >>> 0, seqLo: this.#seqLo >>> 0 }
   }
 
+  /** See KeyValue.prefetch(). */
+  prefetch(): number {
+    return this.#seqLo
+  }
+
   set(id: StreamId): void {
     this.#msHi = id.msHi | 0
     this.#msLo = id.msLo | 0

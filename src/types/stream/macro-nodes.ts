@@ -85,6 +85,10 @@ class GrowingNode extends LastId implements OpenNode {
     return this.#first.get()
   }
 
+  override prefetch(): number {
+    return this.#first.prefetch()
+  }
+
   get lastId(): StreamId {
     return this.get()
   }

@@ -83,7 +83,8 @@ const SECTIONS_AT = {
 const NOTHING = Buffer.alloc(0)
 
 export function encodeHead(head: StreamHead): Buffer {
-  const fixed = Buffer.alloc(HEAD.SECTIONS)
+  const fixed = Buffer.allocUnsafe(HEAD.SECTIONS)
+  fixed[HEAD.VERSION + 1] = 0
   fixed[HEAD.VERSION] = head.dropped === undefined ? VERSION_WITHOUT_DROPPED : HEAD_VERSION
   putCount(fixed, HEAD.LENGTH, head.length)
   putId(fixed, HEAD.LAST_ID, head.lastId)

@@ -171,6 +171,11 @@ export class Stream extends Row implements KeyValue, GroupStream {
     this.#entriesAdded = addCounts(this.#entriesAdded, 1)
   }
 
+  prefetch(depth: number): number {
+    if (depth === 0) return this.#last.prefetch() ^ (this.#nodes.open?.live ?? 0)
+    return this.#entries.prefetch(depth) ^ (this.#nodes.open?.prefetch() ?? 0)
+  }
+
   /** All macro nodes, ascending. The stream must not change meanwhile. */
   macroNodes(): Iterable<MacroNode> {
     return this.#nodes.all()

@@ -88,6 +88,10 @@ export class StringValue extends Row implements KeyValue, Evictable {
     return this.#content ?? this.#read()
   }
 
+  prefetch(depth: number): number {
+    return depth === 0 ? this.#spareBytes : (this.#content?.length ?? 0)
+  }
+
   /** The bytes, not to be changed; good until the next change of the value. */
   bytes(): Buffer {
     const content = this.content()
