@@ -20,6 +20,7 @@ import { ChangeFeed } from './exec/change-feed.js'
 import { Damages } from './exec/damages.js'
 import { Executor } from './exec/executor.js'
 import { ExpireCycle } from './exec/expire-cycle.js'
+import { stopText } from './exec/failures.js'
 import { Latency } from './exec/latency.js'
 import { followConfig } from './exec/live-config.js'
 import { Loading } from './exec/loading.js'
@@ -436,8 +437,7 @@ export class MillraceServer implements Server {
 
   /** A defect of ours: what was executed before it goes to the journal, then the process must end. */
   #panic(error: unknown, doing: string): void {
-    const what = error instanceof Error ? (error.stack ?? error.message) : String(error)
-    this.log.warning(`A defect was met while running '${doing}'; the server stops. Please report this: ${what}`)
+    this.log.warning(stopText(error, doing))
     if (this.#stopped) return
     this.#stopped = true
     this.#store

@@ -2,16 +2,13 @@
 // words. The damaged folder stays as it is and must not be in use. Keys without damage keep their rows; a damaged value
 // is made anew of what can be read of it (KeyValue.salvaged); what belongs to nobody is retired.
 //
-// The journal is copied up to its first damage, without the commands that concern a damaged key, or a key that such a
-// command would have changed: they can only be done again on the values that they were done on.
+// The journal is copied up to its first damage, without what lost-effects names.
 
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Clock } from '../base/clock.js'
 import { CorruptionError, UsageError } from '../base/errors.js'
 import type { ToolOutput } from '../base/tool.js'
-import { viewCommand } from '../exec/replay.js'
-import { Request } from '../resp/request.js'
 import { placesIn } from '../store/data-folder.js'
 import { Environment } from '../store/environment.js'
 import { RecordBuffer } from '../store/journal-record.js'
@@ -23,6 +20,7 @@ import { decodeDirectoryRow, encodeDirectoryKey, encodeDirectoryValue } from '..
 import { typeByCode } from '../types/types.js'
 import { findingText, quoted } from './finding-text.js'
 import { copyOthers, copyStore, makeFolder, syncPath } from './folder-copy.js'
+import { LostEffects } from './lost-effects.js'
 import { RepairRows } from './repair-rows.js'
 import { checkStore } from './store-check.js'
 import type { StoreReport } from './store-check.js'
@@ -140,21 +138,10 @@ class Repair {
   }
 }
 
-/** They change keys that they do not name; what they do to others is right without the damaged ones. */
 function copyJournal(from: string, to: string, position: number, damaged: Set<string>, done: string[]): void {
   const buffer = new RecordBuffer()
-  const request = new Request()
+  const lost = new LostEffects(damaged)
   let next = position
-  let dropped = 0
-  const isConcerned = (bytes: Buffer): boolean => {
-    if (!viewCommand(request, bytes)) return true
-    const names: string[] = []
-    for (let i = 1; i < request.argc; i++) names.push(request.bytes(i).latin1Slice())
-    if (!names.some(name => damaged.has(name))) return false
-    // Values among the arguments taint as well: too much is given up, never too little.
-    for (const name of names) damaged.add(name)
-    return true
-  }
   const warnings: string[] = []
   const nothing = { remove: () => undefined, cut: () => undefined, settle: () => undefined }
   const log = { warning: (message: string) => void warnings.push(message) }
@@ -165,8 +152,7 @@ function copyJournal(from: string, to: string, position: number, damaged: Set<st
     ({ nowMs, effects }) => {
       buffer.begin(next, nowMs)
       for (const { database, bytes } of effects) {
-        if (damaged.size > 0 && isConcerned(bytes)) dropped++
-        else buffer.add(database, bytes, 0, bytes.length)
+        if (!lost.isLost(bytes)) buffer.add(database, bytes, 0, bytes.length)
       }
       if (buffer.end()) next++
     },
@@ -174,8 +160,7 @@ function copyJournal(from: string, to: string, position: number, damaged: Set<st
     0,
   )
   for (const warning of warnings) done.push(`journal: ${warning}`)
-  if (dropped > 0)
-    done.push(`journal: ${dropped} commands on damaged keys, and on what they would have changed, are lost`)
+  for (const sentence of lost.sentences()) done.push(sentence)
   if (buffer.used > 0) {
     const fd = systemFiles.create(join(to, segmentName(position)))
     systemFiles.writeHeader(fd, encodeSegmentHeader(position))

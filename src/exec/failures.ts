@@ -49,3 +49,10 @@ export class Failures {
     return unchanged && isAllocationFailure(error) ? replyErrors.noMemory : undefined
   }
 }
+
+/** For the log, when `error` ends the server. */
+export function stopText(error: unknown, doing: string): string {
+  if (error instanceof CorruptionError) return `The server stops in '${doing}': ${error.message}`
+  const what = error instanceof Error ? (error.stack ?? error.message) : String(error)
+  return `A defect was met while running '${doing}'; the server stops. Please report this: ${what}`
+}

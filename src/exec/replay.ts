@@ -89,6 +89,7 @@ export class Replay {
     try {
       row.run(context, row.parse(new Args(request, row.argsAt, context.db)))
     } catch (error) {
+      if (error instanceof CorruptionError) throw needsDamaged(sequence, row.name, error)
       if (!(error instanceof ReplyError)) throw error
       this.#reply.error(error.message)
     }
@@ -105,6 +106,14 @@ function refused(sequence: number, what: string): CorruptionError {
   return new CorruptionError(
     `Journal record ${sequence} ${what}. The journal was written by another version, or data and journal do not ` +
       'belong together.',
+  )
+}
+
+function needsDamaged(sequence: number, command: string, cause: CorruptionError): CorruptionError {
+  return new CorruptionError(
+    `Journal record ${sequence} (${command}) needs damaged data (${cause.message}). To go on would lose it: restore ` +
+      "a backup, or save what is whole with 'millrace check <folder> --repair <new folder>'.",
+    { cause },
   )
 }
 

@@ -119,10 +119,27 @@ t.test('the journal is kept up to its damage, without commands on what is damage
   const target = join(tempDir(t), 'saved')
   const { out } = await runTool(checkTool, folder, '--repair', target)
   t.match(out, /^key "hash": nothing could be saved$/m)
-  t.match(out, /commands on damaged keys, and on what they would have changed, are lost$/m)
+  t.match(out, /^journal: of key "twin" the last changes are lost \(2\)$/m)
   const again = await startInProcess(t, target)
   const reader = await again.connect()
   t.equal(await reader.text('GET', 'after'), '$4\r\nkept\r\n')
   t.equal(await reader.text('EXISTS', 'twin', 'stream', 'hash'), ':0\r\n')
   await again.server.close({ save: false })
+})
+
+t.test('a replay that needs a damaged row says what to do, and that brings back all other streams whole', async t => {
+  const folder = tempDir(t)
+  const first = await startInProcess(t, folder)
+  const client = await first.connect()
+  for (const id of [1, 2]) {
+    for (const key of ['good', 'bad']) await client.text('XADD', key, id, 'field', 'value')
+    if (id === 1) await client.text('SAVE')
+  }
+  await first.server.close({ save: false })
+  await damage(join(folder, 'store'), Table.Pages, (_, place) => place === 1, flip)
+  await t.rejects(startInProcess(t, folder), { message: /\(xadd\) needs damaged data.*of table pages.*--repair/ })
+  const target = join(tempDir(t), 'saved')
+  await runTool(checkTool, folder, '--repair', target)
+  const reader = await (await startInProcess(t, target)).connect()
+  t.equal(await reader.text('XLEN', 'good'), ':2\r\n')
 })

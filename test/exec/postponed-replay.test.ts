@@ -116,6 +116,7 @@ t.test('one that cannot be run stops the server by name, and the journal stays',
   await until(() => stopped.length > 0)
   t.same(stopped, [1])
   t.match(lines.join(''), 'Journal record 2002 (xadd) cannot be done again')
+  t.notMatch(lines.join(''), 'defect')
   await server.close({ save: false })
   t.same(
     listSegments(folder)
