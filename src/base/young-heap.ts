@@ -8,9 +8,9 @@
 // costs the start a fifth of its time), and shrinks by itself when little is done.
 //
 // Between two turns of the event loop V8 collects it when it is fuller than a part that it reads each time: while much
-// of what is made stays, at a fifth, so that the next turn does not meet a full one. Otherwise little is copied: then
-// V8's own part is right (beside a heap of 200 MB a collection takes 0.6 ms even when it finds nothing), and waking
-// other threads to help takes longer than the work.
+// of what is made stays, at a fifth, so that the next turn does not meet a full one. Beside a large heap at two fifths:
+// there a collection takes 0.6 ms even when it finds nothing, and 10 ms when it comes late. Otherwise little is copied:
+// V8's own part is right, and waking other threads to help takes longer than the work.
 //
 // After a collection of the whole heap another thread goes through all buffers, and the next collection of new objects
 // waits for it: 30 to 45 ms with 100,000 streams. So beside a large heap the space is larger, but collected at as many
@@ -25,8 +25,9 @@ const SWEEP_MS = 100
 const LOOK_MS = 250
 /** While it is to grow: no more than its size may be made and kept meanwhile, or it grows too far. */
 const GROWING_LOOK_MS = 100
-/** V8's own minor-gc-task-trigger, and that for times when new objects stay. */
+/** V8's own minor-gc-task-trigger, that beside a large heap, and that for times when new objects stay. */
 const TRIGGER_PERCENT = 80
+const TRIGGER_LARGE_PERCENT = 40
 const TRIGGER_STAYING_PERCENT = 20
 /** By so much what is kept grows from one look to the next when new objects stay; */
 const STAYING_BYTES = 6 * 1024 * 1024
@@ -74,11 +75,12 @@ export class YoungHeap {
   /** Returns milliseconds until the next look. */
   look(): number {
     const { halfBytes, oldBytes } = this.#sizes()
+    const isLarge = oldBytes >= LARGE_HEAP_BYTES
     if (oldBytes - this.#oldBytes >= STAYING_BYTES) this.#stayingLooks = STAYING_LOOKS
     else if (this.#stayingLooks > 0) this.#stayingLooks--
-    const percent = this.#stayingLooks > 0 ? TRIGGER_STAYING_PERCENT : TRIGGER_PERCENT
+    const percent = this.#stayingLooks > 0 ? TRIGGER_STAYING_PERCENT : isLarge ? TRIGGER_LARGE_PERCENT : TRIGGER_PERCENT
     this.#setTrigger(Math.ceil(percent * Math.min(HALF_BYTES / halfBytes, 1)))
-    this.#setFlag(this.#stayingLooks > 0 ? '--parallel-scavenge' : '--no-parallel-scavenge')
+    this.#setFlag(percent < TRIGGER_PERCENT ? '--parallel-scavenge' : '--no-parallel-scavenge')
     this.#oldBytes = oldBytes
     const factor = growthFactor(halfBytes, oldBytes)
     // Each time: the start of a thread sets it back to two.

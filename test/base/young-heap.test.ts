@@ -118,11 +118,11 @@ t.test('beside a large heap the space is larger, and used up only after a collec
   young.collected()
   t.same(
     flags.filter(flag => flag.includes('trigger')).map(flag => flag.split('=')[1]),
-    ['20', '100', '20'],
+    ['10', '100', '10'],
   )
 })
 
-t.test('other threads help only while much stays', async t => {
+t.test('other threads help once much stays', async t => {
   const flags: string[] = []
   const sizes = { halfBytes: 4 * MIB, oldBytes: 0 }
   const young = new YoungHeap(
