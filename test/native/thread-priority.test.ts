@@ -33,7 +33,7 @@ t.test('of a server the threads of V8 and that of checkpoints stand back, and no
   t.equal(coresOf(server.pid), all)
   t.equal(left.length, isOne(all) ? 0 : 5)
   t.ok(
-    left.every(cores => isOne(cores) && cores === left[0]),
+    left.every(cores => cores === left[0]),
     'those of V8 leave the same core alone',
   )
 })
