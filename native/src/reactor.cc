@@ -15,7 +15,7 @@ constexpr size_t kReceiveBytesMax = 64 * 1024;
 constexpr size_t kReceiveBytesMin = 16 * 1024;
 // What a turn is to take: its replies wait for its end, and so does all else on the loop.
 constexpr uint64_t kTurnNs = 1000 * 1000;
-// Between two looks at the clock. What a byte will cost is not known before: after a cut, twenty times the usual.
+// Between two looks at the clock. What a byte will cost is not known before: after a cut, far more than usual.
 constexpr size_t kBatchBytes = 2 * 1024;
 // The loop names every socket in the queue again each time it is asked, so a long queue gets several turns in a row.
 constexpr uint64_t kNsPerQueued = 2000;
