@@ -1,6 +1,10 @@
 // How much garbage may gather before V8 looks for it. V8 goes by the size of its own heap, which is small here since
 // pages and buffers lie outside of it, yet it counts those as garbage to be: under load it would mark the whole heap
 // several times a second (a tenth of the server's CPU, measured). Used by: main.
+//
+// And at what pace it marks. V8's marking task wants any heap marked within 500 ms, and what the other threads do not
+// manage by then is made up for on the main thread, in steps of 10 ms and more. Without the task marking keeps pace
+// with allocation alone, in steps below a millisecond.
 
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 
@@ -36,6 +40,7 @@ export class HeapGrowth {
   }
 
   start(): void {
+    this.#setFlag('--no-incremental-marking-task')
     this.look()
     this.#timer = setInterval(() => this.look(), LOOK_MS).unref()
   }

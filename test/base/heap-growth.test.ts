@@ -25,10 +25,6 @@ t.test('the flag follows the heap and is set only when it changes', async t => {
   t.same(flags, ['--heap-growing-percent=200', '--heap-growing-percent=100'])
   growth.start()
   growth.stop()
-  t.equal(flags.length, 2)
-})
-
-t.test('V8 knows the flag', async t => {
-  t.doesNotThrow(() => execFileSync(process.execPath, ['--heap-growing-percent=200', '-e', '']))
-  t.throws(() => execFileSync(process.execPath, ['--heap-growing-percents=200', '-e', ''], { stdio: 'ignore' }))
+  t.same(flags.slice(2), ['--no-incremental-marking-task'])
+  t.doesNotThrow(() => execFileSync(process.execPath, [...flags, '-e', '']), 'V8 knows them')
 })
