@@ -1,11 +1,13 @@
 // A RESP client for loads that redis-benchmark cannot make: sends ready-made bytes and counts whole replies, without
-// building values.
+// building values. It reads into one buffer: a client that makes garbage of each reply has its collector's threads
+// take the cores from what is measured.
 
 import { once } from 'node:events'
 import net from 'node:net'
 import type { Histogram } from 'hdr-histogram-js'
 
 const CR = 13
+const ROOM_BYTES_MIN = 64 * 1024
 
 /** Where all load of this process goes: one process measures one server. */
 export const target = { host: '127.0.0.1' }
@@ -47,26 +49,28 @@ export function encode(...args: (string | number)[]): Buffer {
 
 export class WireClient {
   #socket: net.Socket
-  #pending: Buffer = Buffer.alloc(0)
+  /** [#from, #to) is a reply that is not all there. */
+  #bytes = Buffer.allocUnsafe(ROOM_BYTES_MIN)
+  #from = 0
+  #to = 0
   #owed = 0
   #done: (() => void) | undefined
   /** First error reply seen; a benchmark that errs measures nothing. */
   fault: string | undefined
   /** Takes how long each send() took, in microseconds. */
   latencies: Histogram | undefined
-  /** The bytes of the last whole reply. */
+  /** The bytes of the last whole reply; good until more come. */
   last: Buffer = Buffer.alloc(0)
 
-  private constructor(socket: net.Socket) {
-    this.#socket = socket
-    socket.setNoDelay(true)
-    socket.on('data', chunk => this.#take(chunk))
+  private constructor(port: number) {
+    const onread = { buffer: () => this.#room(), callback: (bytes: number) => (this.#take(bytes), true) }
+    this.#socket = net.connect({ port, host: target.host, noDelay: true, onread })
   }
 
   static async connect(port: number): Promise<WireClient> {
-    const socket = net.connect(port, target.host)
-    await once(socket, 'connect')
-    return new WireClient(socket)
+    const client = new WireClient(port)
+    await once(client.#socket, 'connect')
+    return client
   }
 
   /** Sends `commands` commands in one piece and resolves when as many replies have come. */
@@ -84,9 +88,21 @@ export class WireClient {
     this.#socket.destroy()
   }
 
-  #take(chunk: Buffer): void {
-    const bytes = this.#pending.length > 0 ? Buffer.concat([this.#pending, chunk]) : chunk
-    let at = 0
+  #room(): Buffer {
+    if (this.#from === this.#to) this.#from = this.#to = 0
+    if (this.#bytes.length - this.#to < ROOM_BYTES_MIN) {
+      const begun = this.#bytes.subarray(this.#from, this.#to)
+      const wanted = begun.length + ROOM_BYTES_MIN
+      if (wanted > this.#bytes.length) this.#bytes = Buffer.allocUnsafe(2 * wanted)
+      this.#from = 0
+      this.#to = begun.copy(this.#bytes)
+    }
+    return this.#bytes.subarray(this.#to)
+  }
+
+  #take(arrivedBytes: number): void {
+    const bytes = this.#bytes.subarray(0, (this.#to += arrivedBytes))
+    let at = this.#from
     while (at < bytes.length) {
       const end = replyEnd(bytes, at)
       if (end < 0) break
@@ -95,7 +111,7 @@ export class WireClient {
       at = end
       this.#owed--
     }
-    this.#pending = bytes.subarray(at)
+    this.#from = at
     if (this.#owed === 0) this.#done?.()
   }
 }

@@ -4,8 +4,8 @@
 
 import type { Clock } from '../base/clock.js'
 
-/** So much goes at full speed after a quiet time: a reply of some MiB is no scan. */
-const CREDIT_US_MAX = 20_000
+/** So much goes at full speed after a quiet time: a reply of a MiB is no scan. */
+const CREDIT_US_MAX = 5000
 /** One long piece, or a thread that was not running, is not made up for beyond this. */
 const DEBT_US_MAX = 2000
 /** Others are there when one was served so lately: a health check now and then slows nobody. */

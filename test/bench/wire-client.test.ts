@@ -1,5 +1,5 @@
 import t from 'tap'
-import { encode, replyEnd, WireClient } from '../../bench/wire-client.js'
+import { bulk, encode, replyEnd, WireClient } from '../../bench/wire-client.js'
 import { build } from 'hdr-histogram-js'
 import { startInProcess } from '../support/in-process.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -27,6 +27,9 @@ t.test('counts replies, times each round trip, and does not measure errors', asy
   await client.send(Buffer.concat([encode('SET', 'k', 1), encode('GET', 'k')]), 2)
   t.equal(client.last.toString(), '$1\r\n1\r\n')
   t.equal(client.latencies.totalCount, 1)
+  const long = Array.from({ length: 100_000 }, (_, i) => i).join()
+  await client.send(Buffer.concat([encode('ECHO', `-${long}`), encode('ECHO', long)]), 2)
+  t.ok(client.last.toString() === bulk(long), 'replies that come in many reads')
   await t.rejects(client.send(encode('LPUSH', 'k', 'v'), 1), { message: /WRONGTYPE/ })
   client.close()
 })

@@ -23,7 +23,8 @@ function scannedMs(percent: number, ms: number, client: object, everyMs = 1): nu
 }
 
 t.test('beside others a scan gets its share, after a beginning at full speed', async t => {
-  t.equal(scannedMs(10, 20, other), 20)
+  t.equal(scannedMs(10, 5, other), 5)
+  t.ok(scannedMs(10, 20, other) < 10)
   t.equal(Math.round(scannedMs(10, 10_000, other) / 100), 10)
   t.equal(Math.round(scannedMs(50, 10_000, other) / 100), 50)
   t.equal(scannedMs(100, 10_000, other), 10_000)
