@@ -316,8 +316,8 @@ export class MillraceServer implements Server {
 
   /** Loads the directory and runs the journal again; a little in each step. */
   *#recovery(loading?: Loading): Generator<void, void, undefined> {
-    const { config, clock } = this
-    const parts = { store: this.#store, keyspace: this.#keyspace, executor: this.#executor, config, clock }
+    const { config, clock, log } = this
+    const parts = { store: this.#store, keyspace: this.#keyspace, executor: this.#executor, config, clock, log }
     this.replayedRecords = yield* recoverySteps(parts, loading)
     this.#nodeLimits.makeDue()
   }

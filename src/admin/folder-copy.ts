@@ -26,7 +26,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import type { Clock } from '../base/clock.js'
 import { CorruptionError, UsageError } from '../base/errors.js'
 import type { ToolOutput } from '../base/tool.js'
-import { placesIn } from '../store/data-folder.js'
+import { placesIn, syncPath } from '../store/data-folder.js'
 import type { FolderPlaces } from '../store/data-folder.js'
 import { Environment } from '../store/environment.js'
 import { listSegments } from '../store/journal-segment.js'
@@ -203,14 +203,4 @@ function copyBytes(from: number, length: number, path: string): number {
     closeSync(to)
   }
   return length
-}
-
-/** Brings a file, or a folder's names, to the device. */
-export function syncPath(path: string): void {
-  const fd = openSync(path, 'r')
-  try {
-    fsyncSync(fd)
-  } finally {
-    closeSync(fd)
-  }
 }

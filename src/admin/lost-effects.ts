@@ -1,12 +1,14 @@
-// Which effects of the journal a repair must give up: those that name a damaged key, or a key that one of those would
+// Which effects of the journal a repair must set aside: those that name a damaged key, or a key that one of those would
 // have changed. They can only be done again on the values that they were done on. Used by: repair.
 //
 // A name stands for its keys in all databases: MOVE and SWAPDB are not followed.
 
+import { basename } from 'node:path'
 import { commandTable } from '../commands/all-commands.js'
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/staged.js'
-import { keysOf } from '../commands/table.js'
+import { namedKeys } from '../exec/named-keys.js'
 import { viewCommand } from '../exec/replay.js'
+import type { SetAside } from '../exec/set-aside.js'
 import { StagedArguments } from '../exec/staged-arguments.js'
 import { Request } from '../resp/request.js'
 import { quoted } from './finding-text.js'
@@ -17,26 +19,27 @@ export class LostEffects {
   readonly #request = new Request()
   /** Keys that are not what they were, and how many changes of each are lost. */
   readonly #lost: Map<string, number>
+  readonly #setAside: SetAside
   #unreadable = 0
 
-  constructor(damagedKeys: Iterable<string>) {
+  constructor(damagedKeys: Iterable<string>, setAside: SetAside) {
+    this.#setAside = setAside
     this.#lost = new Map(Array.from(damagedKeys, key => [key, 0]))
   }
 
-  /** To be asked once about each effect, in their order. */
-  isLost(effect: Buffer): boolean {
+  /** To be shown each effect once, in their order; true when it must leave the journal. */
+  take(effect: Buffer, database: number): boolean {
     if (this.#lost.size === 0) return false
     const request = this.#commandOf(effect)
-    const specs = request && this.#table.lookup(request)?.spec.keys
-    if (request === undefined || specs === undefined) {
+    const row = request && this.#table.lookup(request)
+    if (request === undefined || !row?.takes(request.argc)) {
       this.#unreadable++
       return true
     }
-    const namesOf = (keys: typeof specs) => (keysOf({ keys }, request) ?? []).map(at => request.text(at))
-    if (!namesOf(specs).some(name => this.#lost.has(name))) return false
-    // XREADGROUP says of its keys that it only reads them, as in Redis.
-    const written = specs.filter(({ flags }) => !flags.includes('RO'))
-    const changed = new Set(namesOf(written.length > 0 ? written : specs))
+    const keys = namedKeys(row, request, database)
+    if (!keys.some(({ name }) => this.#lost.has(name))) return false
+    this.#setAside.add(request, database)
+    const changed = new Set(keys.filter(key => key.written).map(key => key.name))
     for (const name of changed) this.#lost.set(name, (this.#lost.get(name) ?? 0) + 1)
     return true
   }
@@ -49,8 +52,9 @@ export class LostEffects {
   }
 
   *sentences(): Generator<string> {
+    const file = basename(this.#setAside.path)
     for (const [key, count] of this.#lost) {
-      if (count > 0) yield `journal: of key ${quoted(key)} the last changes are lost (${count})`
+      if (count > 0) yield `journal: of key ${quoted(key)} the last changes are set aside in ${file} (${count})`
     }
     if (this.#unreadable > 0) yield `journal: what is no command of this version is lost (${this.#unreadable})`
   }

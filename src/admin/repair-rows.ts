@@ -33,7 +33,8 @@ export class RepairRows implements Rows {
 
   constructor(environment: Environment, position: StorePosition) {
     this.#environment = environment
-    this.#position = position
+    // It counts as a checkpoint: what it sets aside is named after the one before, and must not be written over.
+    this.#position = { ...position, checkpoints: position.checkpoints + 1 }
     this.#nextId = position.nextId
   }
 

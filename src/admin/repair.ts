@@ -2,14 +2,15 @@
 // words. The damaged folder stays as it is and must not be in use. Keys without damage keep their rows; a damaged value
 // is made anew of what can be read of it (KeyValue.salvaged); what belongs to nobody is retired.
 //
-// The journal is copied up to its first damage, without what lost-effects names.
+// The journal is copied up to its first damage, without what lost-effects sets aside.
 
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Clock } from '../base/clock.js'
 import { CorruptionError, UsageError } from '../base/errors.js'
 import type { ToolOutput } from '../base/tool.js'
-import { placesIn } from '../store/data-folder.js'
+import { SetAside } from '../exec/set-aside.js'
+import { placesIn, syncPath } from '../store/data-folder.js'
 import { Environment } from '../store/environment.js'
 import { RecordBuffer } from '../store/journal-record.js'
 import { encodeSegmentHeader, SEGMENT, segmentName, systemFiles } from '../store/journal-segment.js'
@@ -17,9 +18,11 @@ import { recoverJournal } from '../store/recovery.js'
 import { RetiredKind } from '../store/retirement.js'
 import { getU48, Table } from '../store/row.js'
 import { decodeDirectoryRow, encodeDirectoryKey, encodeDirectoryValue } from '../types/directory-row.js'
+import type { KeyValue } from '../types/key-value.js'
+import { Stream } from '../types/stream/stream.js'
 import { typeByCode } from '../types/types.js'
 import { findingText, quoted } from './finding-text.js'
-import { copyOthers, copyStore, makeFolder, syncPath } from './folder-copy.js'
+import { copyOthers, copyStore, makeFolder } from './folder-copy.js'
 import { LostEffects } from './lost-effects.js'
 import { RepairRows } from './repair-rows.js'
 import { checkStore } from './store-check.js'
@@ -35,6 +38,7 @@ export async function repairFolder(from: string, to: string, output: ToolOutput,
     mkdirSync(store)
     mkdirSync(journal)
     await copyStore(places.store, store, output, clock)
+    copyOthers(places.path, draft)
     const environment = new Environment(store)
     try {
       const report = checkStore(environment, () => undefined)
@@ -43,7 +47,9 @@ export async function repairFolder(from: string, to: string, output: ToolOutput,
         throw new UsageError(`${findingText(lost)}: without this row nothing can be saved. Restore a backup.`)
       }
       const damagedKeys = new Repair(environment, report, done).run()
-      copyJournal(places.journal, journal, report.position.sequence, damagedKeys, done)
+      const setAside = new SetAside(draft, report.position.checkpoints)
+      copyJournal(places.journal, journal, report.position.sequence, new LostEffects(damagedKeys, setAside), done)
+      setAside.finish()
       environment.refresh()
       const after = checkStore(environment, () => undefined)
       if (after.findings.length > 0) throw new CorruptionError(`After the repair: ${findingText(after.findings[0])}.`)
@@ -51,7 +57,6 @@ export async function repairFolder(from: string, to: string, output: ToolOutput,
       await environment.close()
     }
     syncPath(join(store, 'data.mdb'))
-    copyOthers(places.path, draft)
   })
   return done
 }
@@ -95,15 +100,14 @@ class Repair {
       const before = spec?.load(rows, row.objectId)
       const twin = before?.salvaged(() => rows.flushIfLarge())
       const slot = directoryKey.readUInt32BE(0)
-      // A value with nothing in it is none, but for streams.
-      if (twin === undefined || (twin.type !== 'stream' && (twin as { count?: number }).count === 0)) {
+      if (twin === undefined || isNothing(twin)) {
         twin?.drop()
         return this.#lose(directoryKey, row.name)
       }
       rows.put(
         Table.Directory,
         encodeDirectoryKey(slot, row.name),
-        encodeDirectoryValue({ ...row, objectId: twin.object.id }),
+        encodeDirectoryValue({ ...row, objectId: twin.object.id, quarantined: false }),
       )
       this.#done.push(`key ${quoted(row.name)}: what is whole was saved (${twin.type})`)
     } catch (error) {
@@ -138,9 +142,14 @@ class Repair {
   }
 }
 
-function copyJournal(from: string, to: string, position: number, damaged: Set<string>, done: string[]): void {
+/** A stream is something while it is empty, unless it never had anything: so is one that the quarantine made. */
+function isNothing(value: KeyValue): boolean {
+  if (value instanceof Stream) return value.entriesAdded === 0 && value.groupCount === 0
+  return (value as { count?: number }).count === 0
+}
+
+function copyJournal(from: string, to: string, position: number, lost: LostEffects, done: string[]): void {
   const buffer = new RecordBuffer()
-  const lost = new LostEffects(damaged)
   let next = position
   const warnings: string[] = []
   const nothing = { remove: () => undefined, cut: () => undefined, settle: () => undefined }
@@ -152,7 +161,7 @@ function copyJournal(from: string, to: string, position: number, damaged: Set<st
     ({ nowMs, effects }) => {
       buffer.begin(next, nowMs)
       for (const { database, bytes } of effects) {
-        if (!lost.isLost(bytes)) buffer.add(database, bytes, 0, bytes.length)
+        if (!lost.take(bytes, database)) buffer.add(database, bytes, 0, bytes.length)
       }
       if (buffer.end()) next++
     },

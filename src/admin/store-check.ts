@@ -11,6 +11,7 @@ import type { StorePosition } from '../store/store-position.js'
 import { DatabaseMap } from '../types/database-map.js'
 import { decodeDirectoryRow, DIRECTORY_KEY, encodeDirectoryKey } from '../types/directory-row.js'
 import type { DirectoryRow } from '../types/directory-row.js'
+import { QUARANTINED } from '../types/key-entry.js'
 import { Libraries } from '../types/libraries.js'
 import { typeByCode } from '../types/types.js'
 import { ReadRows } from '../store/read-rows.js'
@@ -117,6 +118,7 @@ class StoreCheck {
       if (mapped && !this.#databaseOfSlot.has(slot)) {
         this.#inspection.found(`the directory row is of slot ${slot}, which no database has`)
       }
+      if (row.quarantined && database !== undefined) this.#inspection.found(QUARANTINED)
       this.#value(row)
     }, '; the key is lost')
     this.#rows.cache.advance()

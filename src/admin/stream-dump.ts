@@ -11,7 +11,7 @@ import type { StreamId } from '../base/stream-id.js'
 import type { ToolOutput, ToolRun } from '../base/tool.js'
 import { viewCommand } from '../exec/replay.js'
 import { Request } from '../resp/request.js'
-import { placesIn } from '../store/data-folder.js'
+import { placesIn, syncPath } from '../store/data-folder.js'
 import { Environment } from '../store/environment.js'
 import { recoverJournal } from '../store/recovery.js'
 import { Table } from '../store/row.js'
@@ -22,7 +22,6 @@ import { Stream, streamType } from '../types/stream/stream.js'
 import { quoted } from './finding-text.js'
 import { findKey } from './directory-walk.js'
 import { STORE_FILE } from './folder-check.js'
-import { syncPath } from './folder-copy.js'
 import { Progress } from './progress.js'
 import { ReadRows } from '../store/read-rows.js'
 import { SECTION, StreamFileWriter } from './stream-file.js'
@@ -119,6 +118,7 @@ function dumpStream(environment: Environment, db: number, name: string, path: st
   const rows = new ReadRows(environment)
   const row = findKey(rows, db, name)
   if (row === undefined) throw new UsageError(`Database ${db} has no key ${quoted(name)}.`)
+  if (row.quarantined) throw new UsageError(`The key ${quoted(name)} is quarantined: repair the folder first.`)
   if (row.typeCode !== streamType.code) throw new UsageError(`The key ${quoted(name)} is not a stream.`)
   const stream = Stream.load(rows, row.objectId)
   const file = new StreamFileWriter(path)

@@ -39,7 +39,7 @@ export class Damages {
   #keysIn(request: Request | undefined): string {
     const row = request === undefined || request.argc === 0 ? undefined : this.#table.lookup(request)
     if (request === undefined || row === undefined) return ''
-    const names = new Set((keysOf(row.spec, request) ?? []).map(at => shown(request.text(at))))
+    const names = new Set((keysOf(row.spec, request) ?? []).map(at => shownKey(request.text(at))))
     if (names.size === 0) return ''
     const named = [...names].slice(0, KEYS_NAMED_MAX).join(', ')
     return ` (${names.size === 1 ? 'key' : 'one of the keys'} ${named}${names.size > KEYS_NAMED_MAX ? ', …' : ''})`
@@ -51,6 +51,6 @@ export class Damages {
 }
 
 /** In an error reply, which is one line of text. */
-function shown(name: string): string {
+export function shownKey(name: string): string {
   return `'${name.slice(0, KEY_CHARACTERS_MAX).replace(/[^\x20-\x7e]/g, '.')}'`
 }

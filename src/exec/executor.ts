@@ -36,6 +36,7 @@ import { keyspaceHooks, keyspaceNotifier } from './keyspace-events.js'
 import { Monitors } from './monitors.js'
 import { Pause } from './pause.js'
 import { PubSub } from './pubsub.js'
+import { refuseQuarantined } from './quarantine.js'
 import { Removals } from './removals.js'
 import { ReplyStreams } from './reply-streams.js'
 import type { ClientSession, SessionHost } from './session.js'
@@ -48,7 +49,6 @@ import { WatchedKeys } from './watched-keys.js'
 
 /** A reply beyond it is held against the output limits when its command ends; shorter ones when they leave. */
 const OUTPUT_LOOK_BYTES = 16_384
-const UNBLOCKED = 'UNBLOCKED client unblocked via CLIENT UNBLOCK'
 
 export class Executor implements SessionHost, ContextParts, AdmissionState {
   readonly server: Server
@@ -165,8 +165,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
 
   /** Unix ms of the running command, or of now. */
   get nowMs(): number {
-    if (!this.tick.begun) return this.#clock.nowMs()
-    return this.#frozenMs()
+    return this.tick.begun ? this.#frozenMs() : this.#clock.nowMs()
   }
 
   execute(session: ClientSession, request: Request): void {
@@ -299,6 +298,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
     let failed = false
     if (this.monitors.size > 0 && session.cold === undefined) this.monitors.before(session, row, request)
     try {
+      if (this.keyspace.hasQuarantined) refuseQuarantined(this.keyspace, row, request, context.db.index)
       row.run(context, row.parse(new Args(request, row.argsAt, context.db)))
     } catch (error) {
       if (error instanceof PageMiss) {
@@ -401,7 +401,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
       return true
     }
     const position = session.reply.position
-    session.reply.error(UNBLOCKED)
+    session.reply.error('UNBLOCKED client unblocked via CLIENT UNBLOCK')
     this.accounting.served(session, waiter.command, 0, true, this.#frozenMs())
     this.#unblocked(session, position)
     return true

@@ -78,11 +78,11 @@ export class PostponedReplay {
     this.#stretch = undefined
   }
 
-  /** The journal was read to its end. @throws CorruptionError */
-  workOff(): void {
+  /** The journal was read to its end. @param beforeCut called when all have run @throws CorruptionError */
+  workOff(beforeCut: () => void): void {
     if (this.#failure !== undefined) throw this.#failure
     this.endStretch()
-    if (this.#runs.size === 0) return
+    if (this.#runs.size === 0) return beforeCut()
     const { store, executor } = this.#parts
     const entries = this.#runs.keys()
     let entry = entries.next().value
@@ -93,8 +93,9 @@ export class PostponedReplay {
           if (this.#runs.has(entry)) left -= OPENING_RECORDS + this.#runSome(entry, left)
           else entry = entries.next().value
         }
-        if (entry === undefined && !executor.dead) store.staging.holders--
-        else setImmediate(slice)
+        if (entry !== undefined || executor.dead) return void setImmediate(slice)
+        beforeCut()
+        store.staging.holders--
       })
     }
     store.staging.holders++
@@ -109,7 +110,7 @@ export class PostponedReplay {
       return undefined
     }
     const entry = this.#parts.keyspace.databases[database]?.held(request.text(1))
-    if (entry?.type !== 'stream') return undefined
+    if (entry?.type !== 'stream' || entry.quarantined) return undefined
     let runs = this.#runs.get(entry)
     if (runs === undefined) {
       this.#runs.set(entry, (runs = []))
@@ -134,12 +135,21 @@ export class PostponedReplay {
   /** Returns how many were run. */
   #runSome(entry: KeyEntry, max: number): number {
     const runs = this.#runs.get(entry)!
+    entry.release()
+    const count = this.#runFirst(entry, runs, max)
+    // Nobody will ask for it again, and what is set aside next must stand behind these.
+    while (entry.quarantined && runs.length > 0) this.#runFirst(entry, runs, Infinity)
+    if (runs.length > 0) entry.withhold(this.#catchUp)
+    else this.#runs.delete(entry)
+    return count
+  }
+
+  #runFirst(entry: KeyEntry, runs: Run[], max: number): number {
     const [run] = runs
     const db = this.#parts.keyspace.databases.find(one => one.holds(entry))
     const offsets = run.offsets.slice(run.done, run.done + max)
     run.done += offsets.length
     if (run.done === run.offsets.length) runs.shift()
-    entry.release()
     // Those of a key that has gone are of no use, and who has removed it cannot come back for more.
     if (db === undefined) for (const left of runs.splice(0)) left.done = left.offsets.length
     else {
@@ -147,8 +157,6 @@ export class PostponedReplay {
         for (const at of offsets) this.#replay.run(recordAt(run.stretch.bytes, at), db.index)
       })
     }
-    if (runs.length > 0) entry.withhold(this.#catchUp)
-    else this.#runs.delete(entry)
     return offsets.length
   }
 

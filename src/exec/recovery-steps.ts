@@ -2,16 +2,20 @@
 // server.ts, at a start (loading.ts drives it between the turns of the event loop) and for DEBUG RELOAD (at once).
 
 import type { Clock } from '../base/clock.js'
+import type { Log } from '../base/log.js'
 import { journaledLimits, setLimits } from '../commands/node-limits.js'
 import type { Loading } from './loading.js'
 import { NO_TRANSPORT } from './no-transport.js'
 import { PostponedReplay } from './postponed-replay.js'
 import type { PostponedParts } from './postponed-replay.js'
+import { Quarantine } from './quarantine.js'
 import { Replay } from './replay.js'
 import { ClientSession } from './session.js'
+import { SetAside } from './set-aside.js'
 
 export interface RecoveredParts extends PostponedParts {
   readonly clock: Clock
+  readonly log: Log
 }
 
 /** Returns the number of journal records that were or will be run again. @throws CorruptionError, UsageError */
@@ -21,8 +25,16 @@ export function* recoverySteps(parts: RecoveredParts, loading?: Loading): Genera
   keyspace.replaying = true
   for (const keys of keyspace.loading()) yield loading?.keysLoaded(keys)
   const limits = journaledLimits(config.values)
+  const setAside = new SetAside(config.values.dir, store.figures().checkpoints)
+  const quarantine = new Quarantine(keyspace, setAside, parts.log)
   const newReplay = () =>
-    new Replay(executor.replayContext(), executor.table, keyspace, new ClientSession(0, NO_TRANSPORT, executor))
+    new Replay(
+      executor.replayContext(),
+      executor.table,
+      keyspace,
+      new ClientSession(0, NO_TRANSPORT, executor),
+      quarantine,
+    )
   const replay = newReplay()
   const postponed = new PostponedReplay(parts, newReplay())
   replay.onKeyless = () => postponed.endStretch()
@@ -41,6 +53,6 @@ export function* recoverySteps(parts: RecoveredParts, loading?: Loading): Genera
     setLimits(config, limits)
   }
   keyspace.nowMs = parts.clock.nowMs()
-  postponed.workOff()
+  postponed.workOff(() => setAside.finish())
   return records
 }

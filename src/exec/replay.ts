@@ -1,6 +1,7 @@
 // Runs the journal's effects again after a start: each is a command, looked up in the same table, run with the clock of
 // its record, with nobody waiting and replies going nowhere. What was journaled succeeded once, so a command that is
-// unknown or fails now means a journal this version cannot read, and the start is refused.
+// unknown or fails now means a journal this version cannot read, and the start is refused. One that meets
+// damaged data goes to the quarantine.
 
 import { CorruptionError, ReplyError } from '../base/errors.js'
 import { Args } from '../commands/args.js'
@@ -10,6 +11,8 @@ import { parseOne } from '../resp/request-parser.js'
 import { Request } from '../resp/request.js'
 import type { Keyspace } from '../types/keyspace.js'
 import type { ExecContext } from './context.js'
+import { meetsQuarantine } from './quarantine.js'
+import type { Quarantine } from './quarantine.js'
 import type { ClientSession } from './session.js'
 import { SinkReply } from './sink-reply.js'
 import { StagedArguments } from './staged-arguments.js'
@@ -25,6 +28,7 @@ export class Replay {
   readonly #table: CommandTable
   readonly #keyspace: Keyspace
   readonly #session: ClientSession
+  readonly #quarantine: Pick<Quarantine, 'take'>
   readonly #reply = new SinkReply()
   readonly #request = new Request()
   readonly #staged = new StagedArguments()
@@ -34,7 +38,14 @@ export class Replay {
   onKeyless: (() => void) | undefined
 
   /** @param session an internal one; it belongs to the replay until end() */
-  constructor(context: ExecContext, table: CommandTable, keyspace: Keyspace, session: ClientSession) {
+  constructor(
+    context: ExecContext,
+    table: CommandTable,
+    keyspace: Keyspace,
+    session: ClientSession,
+    quarantine: Pick<Quarantine, 'take'>,
+  ) {
+    this.#quarantine = quarantine
     this.#context = context
     this.#table = table
     this.#keyspace = keyspace
@@ -77,6 +88,9 @@ export class Replay {
     const row = this.#table.lookup(request)
     if (row === undefined) throw refused(sequence, `holds a command this version does not know: ${request.text(0)}`)
     if (!row.takes(request.argc)) throw refused(sequence, `holds a ${row.name} of ${request.argc} arguments`)
+    if (meetsQuarantine(this.#keyspace, row, request, database)) {
+      return this.#quarantine.take(row, request, database, `Journal record ${sequence} (${row.name}) needs such a key.`)
+    }
     const context = this.#context
     context.session = this.#session
     context.reply = this.#reply
@@ -89,7 +103,10 @@ export class Replay {
     try {
       row.run(context, row.parse(new Args(request, row.argsAt, context.db)))
     } catch (error) {
-      if (error instanceof CorruptionError) throw needsDamaged(sequence, row.name, error)
+      if (error instanceof CorruptionError && row.spec.keys.length > 0) {
+        const why = `Journal record ${sequence} (${row.name}) needs damaged data: ${error.message}`
+        return this.#quarantine.take(row, request, database, why)
+      }
       if (!(error instanceof ReplyError)) throw error
       this.#reply.error(error.message)
     }
@@ -106,14 +123,6 @@ function refused(sequence: number, what: string): CorruptionError {
   return new CorruptionError(
     `Journal record ${sequence} ${what}. The journal was written by another version, or data and journal do not ` +
       'belong together.',
-  )
-}
-
-function needsDamaged(sequence: number, command: string, cause: CorruptionError): CorruptionError {
-  return new CorruptionError(
-    `Journal record ${sequence} (${command}) needs damaged data (${cause.message}). To go on would lose it: restore ` +
-      "a backup, or save what is whole with 'millrace check <folder> --repair <new folder>'.",
-    { cause },
   )
 }
 

@@ -130,7 +130,15 @@ function writeFormat(path: string): void {
   fsyncSync(fd)
   closeSync(fd)
   renameSync(temporary, join(path, FORMAT_NAME))
-  const folder = openSync(path, 'r')
-  fsyncSync(folder)
-  closeSync(folder)
+  syncPath(path)
+}
+
+/** Brings a file, or a folder's names, to the device. */
+export function syncPath(path: string): void {
+  const fd = openSync(path, 'r')
+  try {
+    fsyncSync(fd)
+  } finally {
+    closeSync(fd)
+  }
 }

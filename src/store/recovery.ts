@@ -11,6 +11,7 @@ import type { Log } from '../base/log.js'
 import { INDEXED, indexRecords, NO_SUBJECT } from '../native/journal-index.js'
 import { beginWriteBack, RECORD } from '../native/journal-write.js'
 import { mappedFile } from '../native/mapped-file.js'
+import { syncPath } from './data-folder.js'
 import { readRecord, recordBytesAt, sequenceAt } from './journal-record.js'
 import type { JournalRecord } from './journal-record.js'
 import {
@@ -66,11 +67,7 @@ const MENDING: Mending = {
   settle(folder, paths, next) {
     const mark = join(folder, SYNC_MARK_NAME)
     systemFiles.writeMark(mark, encodeSyncMark(next))
-    for (const path of [...paths, mark, folder]) {
-      const fd = openSync(path, 'r')
-      fsyncSync(fd)
-      closeSync(fd)
-    }
+    for (const path of [...paths, mark, folder]) syncPath(path)
   },
 }
 

@@ -12,6 +12,7 @@ import { KeyEntry } from './key-entry.js'
 import type { KeyValue, TypeName } from './key-value.js'
 import type { Keyspace } from './keyspace.js'
 import type { Slot } from './slot.js'
+import { Stream } from './stream/stream.js'
 import { specOf } from './types.js'
 
 /** Expired keys that RANDOMKEY meets and removes before it gives up, so that one call stays short. */
@@ -272,6 +273,30 @@ export class Database {
     return this.#slot.fieldDeadlines.size
   }
 
+  /**
+   * See KeyEntry.quarantined. A key that is not there may have been, and is made: as a stream, the one type that may be
+   * empty. None expires, since the missing changes may have kept it. False when it was in quarantine before.
+   */
+  quarantine(key: string): boolean {
+    const entry = this.held(key) ?? this.put(key, Stream.create(this.#slot.rows))
+    // A value that is withheld catches up, and may come here itself.
+    if (!entry.quarantined) unlessDamaged(() => entry.value, undefined)
+    if (entry.quarantined) return false
+    this.setExpiry(entry, 0)
+    this.#clearFieldDeadline(entry)
+    this.#quarantine(entry)
+    return true
+  }
+
+  #quarantine(entry: KeyEntry): void {
+    entry.quarantine()
+    this.#keyspace.hasQuarantined = true
+  }
+
+  get quarantinedCount(): number {
+    return this.#slot.quarantined.size
+  }
+
   /** For Keyspace.swap. */
   exchangeSlots(other: Database): void {
     const slot = this.#slot
@@ -280,8 +305,9 @@ export class Database {
   }
 
   /** For Keyspace.load: a key as its row has it, without touching anything. */
-  adopt(entry: KeyEntry, { expireAtMs, fieldsExpireAtMs }: DirectoryRow): void {
+  adopt(entry: KeyEntry, { expireAtMs, fieldsExpireAtMs, quarantined }: DirectoryRow): void {
     this.#slot.keys.insert(entry)
+    if (quarantined) this.#quarantine(entry)
     if (fieldsExpireAtMs !== 0) this.#armFieldDeadline(entry, fieldsExpireAtMs)
     this.#keyspace.noteCreation(entry)
     if (expireAtMs === 0) return

@@ -20,7 +20,9 @@ export const DIRECTORY_VALUE = { VERSION: 0, TYPE: 1, FLAGS: 2, OBJECT: 3, REST:
 export const DIRECTORY_VERSION = 1
 /** Of rows with FIELDS_EXPIRE, which version 1 does not know. */
 export const DIRECTORY_VERSION_WITH_FIELDS = 2
-export const DIRECTORY_FLAG = { EXPIRES: 1, NAMED: 2, FIELDS_EXPIRE: 4 } as const
+/** Of rows with QUARANTINED: an older program would serve the value. */
+export const DIRECTORY_VERSION_QUARANTINED = 3
+export const DIRECTORY_FLAG = { EXPIRES: 1, NAMED: 2, FIELDS_EXPIRE: 4, QUARANTINED: 8 } as const
 
 const INT64_MAX = 0x7fffffffffffffffn
 const INT64_MIN = -0x8000000000000000n
@@ -33,6 +35,8 @@ export interface DirectoryRow {
   readonly expireAtMs: number
   /** Unix ms before which no field of the hash expires; 0 when none does. */
   readonly fieldsExpireAtMs: number
+  /** See KeyEntry.quarantined. */
+  readonly quarantined: boolean
 }
 
 export function encodeDirectoryKey(slot: number, name: string): Buffer {
@@ -59,12 +63,13 @@ export function encodeDirectoryValue(row: DirectoryRow): Buffer {
   const fieldsAt = DIRECTORY_VALUE.REST + (expires ? 8 : 0)
   const nameAt = fieldsAt + (fieldsExpire ? 8 : 0)
   const bytes = Buffer.allocUnsafe(nameAt + (named ? row.name.length : 0))
-  bytes[DIRECTORY_VALUE.VERSION] = fieldsExpire ? DIRECTORY_VERSION_WITH_FIELDS : DIRECTORY_VERSION
   bytes[DIRECTORY_VALUE.TYPE] = row.typeCode
   bytes[DIRECTORY_VALUE.FLAGS] =
     (expires ? DIRECTORY_FLAG.EXPIRES : 0) |
     (named ? DIRECTORY_FLAG.NAMED : 0) |
-    (fieldsExpire ? DIRECTORY_FLAG.FIELDS_EXPIRE : 0)
+    (fieldsExpire ? DIRECTORY_FLAG.FIELDS_EXPIRE : 0) |
+    (row.quarantined ? DIRECTORY_FLAG.QUARANTINED : 0)
+  bytes[DIRECTORY_VALUE.VERSION] = versionFor(bytes[DIRECTORY_VALUE.FLAGS])
   putU48(bytes, DIRECTORY_VALUE.OBJECT, row.objectId)
   if (expires) bytes.writeBigInt64BE(int64(row.expireAtMs), DIRECTORY_VALUE.REST)
   if (fieldsExpire) bytes.writeBigInt64BE(int64(row.fieldsExpireAtMs), fieldsAt)
@@ -84,8 +89,7 @@ export function decodeBorrowed(row: BorrowedRow): DirectoryRow {
   const version = value[DIRECTORY_VALUE.VERSION]
   const flags = value[DIRECTORY_VALUE.FLAGS]
   const fieldsExpire = (flags & DIRECTORY_FLAG.FIELDS_EXPIRE) !== 0
-  const expected = fieldsExpire ? DIRECTORY_VERSION_WITH_FIELDS : DIRECTORY_VERSION
-  if (version !== expected) throw damaged(row, `version ${version} is unknown`)
+  if (version !== versionFor(flags)) throw damaged(row, `version ${version} is unknown`)
   const expires = (flags & DIRECTORY_FLAG.EXPIRES) !== 0
   const named = (flags & DIRECTORY_FLAG.NAMED) !== 0
   if (named !== (key[keyFrom + DIRECTORY_KEY.FORM] === KEY_FORM.DIGEST))
@@ -99,7 +103,13 @@ export function decodeBorrowed(row: BorrowedRow): DirectoryRow {
     objectId: getU48(value, DIRECTORY_VALUE.OBJECT),
     expireAtMs: expires ? Number(value.readBigInt64BE(DIRECTORY_VALUE.REST)) : 0,
     fieldsExpireAtMs: fieldsExpire ? Number(value.readBigInt64BE(fieldsAt)) : 0,
+    quarantined: (flags & DIRECTORY_FLAG.QUARANTINED) !== 0,
   }
+}
+
+function versionFor(flags: number): number {
+  if ((flags & DIRECTORY_FLAG.QUARANTINED) !== 0) return DIRECTORY_VERSION_QUARANTINED
+  return (flags & DIRECTORY_FLAG.FIELDS_EXPIRE) !== 0 ? DIRECTORY_VERSION_WITH_FIELDS : DIRECTORY_VERSION
 }
 
 export function damaged({ key, keyFrom, keyTo }: BorrowedRow, why: string): CorruptionError {

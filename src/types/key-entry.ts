@@ -3,7 +3,7 @@
 // Used by: database, key-table, expiry.
 
 import { assert } from '../base/assert.js'
-import { unlessDamaged } from '../base/errors.js'
+import { CorruptionError, unlessDamaged } from '../base/errors.js'
 import { Row, StoreObject, Table } from '../store/row.js'
 import { stampMs, stampOf } from './access.js'
 import { encodeDirectoryKey, encodeDirectoryValue } from './directory-row.js'
@@ -14,6 +14,13 @@ import type { Slot } from './slot.js'
 /** Object header, fields and name of one entry in memory, about. */
 const ENTRY_BYTES = 165
 const DEADLINE_BYTES = 56
+
+export const QUARANTINED =
+  'The key is quarantined: its last changes needed damaged data, and are set aside in the data folder.'
+
+function refuse(): never {
+  throw new CorruptionError(QUARANTINED)
+}
 
 /** Stands for the type of a value that is withheld: that looks as if it were not loaded, and no other key pays. */
 interface Withheld extends TypeSpec {
@@ -102,6 +109,17 @@ export class KeyEntry extends Row {
     this.#held = withheld.held
   }
 
+  /** Its value lacks changes that were acknowledged, and is given to nobody. */
+  get quarantined(): boolean {
+    return this.slot.quarantined.size > 0 && this.slot.quarantined.has(this)
+  }
+
+  /** Until the value is dropped. */
+  quarantine(): void {
+    this.slot.quarantined.add(this)
+    this.withhold(refuse)
+  }
+
   /** False while only the object's id is in memory, and the store has all of the value. */
   get loaded(): boolean {
     return typeof this.#held !== 'number' || 'held' in this.#spec
@@ -119,6 +137,10 @@ export class KeyEntry extends Row {
 
   /** Drops the value, damaged or not; without loading it where its type can. */
   dropValue(): void {
+    if (this.quarantined) {
+      this.slot.quarantined.delete(this)
+      this.release()
+    }
     if (typeof this.#held === 'number' && this.#spec.dropUnloaded !== undefined) {
       this.#spec.dropUnloaded(this.slot.rows, this.#held)
     } else {
@@ -168,6 +190,7 @@ export class KeyEntry extends Row {
       objectId: this.objectId,
       expireAtMs: this.expireAtMs,
       fieldsExpireAtMs: this.slot.fieldDeadlines.get(this)?.atMs ?? 0,
+      quarantined: this.quarantined,
     })
   }
 

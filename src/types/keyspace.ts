@@ -47,6 +47,8 @@ export class Keyspace {
   expiryHeld = false
   /** True at replay: nothing expires by itself. */
   replaying = false
+  /** False until a key is quarantined: till then no command is asked for its keys. */
+  hasQuarantined = false
   readonly databases: readonly Database[]
   /** False while an access shall leave no trace in access times (CLIENT NO-TOUCH). */
   notesAccess = true

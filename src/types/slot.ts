@@ -15,6 +15,7 @@ export class Slot {
   /** Of the hashes with fields that expire: no field of the key expires before. Few keys have one. */
   readonly fieldDeadlines = new Map<KeyEntry, Deadline>()
   readonly fieldExpiries = new ExpiryHeap()
+  readonly quarantined = new Set<KeyEntry>()
   constructor(
     /** Unsigned 32-bit; never used twice in a data folder. */
     readonly number: number,

@@ -1,9 +1,13 @@
+import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { LostEffects } from '../../src/admin/lost-effects.js'
+import { SetAside } from '../../src/exec/set-aside.js'
+import { tempDir } from '../support/temp-dir.js'
 import { encodeCommand } from '../support/resp-client.js'
 
 t.test('what names a damaged key is lost, with what follows from it and no more', async t => {
-  const effects = new LostEffects(['bad', 'quiet'])
+  const setAside = new SetAside(tempDir(t), 4)
+  const effects = new LostEffects(['bad', 'quiet'], setAside)
   for (const [line, lost] of [
     ['XADD bad 1-1 field good', true],
     ['XADD good 1-1 field bad', false],
@@ -22,11 +26,13 @@ t.test('what names a damaged key is lost, with what follows from it and no more'
     ['SWAPDB 0 1', false],
     ['UNKNOWN good', true],
   ] as const) {
-    t.equal(effects.isLost(Buffer.from(encodeCommand(line.split(' ')))), lost, line)
+    t.equal(effects.take(Buffer.from(encodeCommand(line.split(' '))), 0), lost, line)
   }
+  setAside.finish()
+  t.match(readFileSync(setAside.path, 'latin1'), 'SET\r\n$3\r\nbad\r\n$5\r\nbytes', 'a staged one is whole')
   t.same(Array.from(effects.sentences()), [
-    'journal: of key "bad" the last changes are lost (5)',
-    'journal: of key "twin" the last changes are lost (2)',
+    'journal: of key "bad" the last changes are set aside in set-aside-4.resp (5)',
+    'journal: of key "twin" the last changes are set aside in set-aside-4.resp (2)',
     'journal: what is no command of this version is lost (1)',
   ])
 })

@@ -119,7 +119,7 @@ t.test('the journal is kept up to its damage, without commands on what is damage
   const target = join(tempDir(t), 'saved')
   const { out } = await runTool(checkTool, folder, '--repair', target)
   t.match(out, /^key "hash": nothing could be saved$/m)
-  t.match(out, /^journal: of key "twin" the last changes are lost \(2\)$/m)
+  t.match(out, /^journal: of key "twin" the last changes are set aside in set-aside-1.resp \(2\)$/m)
   const again = await startInProcess(t, target)
   const reader = await again.connect()
   t.equal(await reader.text('GET', 'after'), '$4\r\nkept\r\n')
@@ -127,7 +127,7 @@ t.test('the journal is kept up to its damage, without commands on what is damage
   await again.server.close({ save: false })
 })
 
-t.test('a replay that needs a damaged row says what to do, and that brings back all other streams whole', async t => {
+t.test('journaled appends to a damaged stream are set aside, those to others are kept', async t => {
   const folder = tempDir(t)
   const first = await startInProcess(t, folder)
   const client = await first.connect()
@@ -137,9 +137,9 @@ t.test('a replay that needs a damaged row says what to do, and that brings back 
   }
   await first.server.close({ save: false })
   await damage(join(folder, 'store'), Table.Pages, (_, place) => place === 1, flip)
-  await t.rejects(startInProcess(t, folder), { message: /\(xadd\) needs damaged data.*of table pages.*--repair/ })
   const target = join(tempDir(t), 'saved')
   await runTool(checkTool, folder, '--repair', target)
   const reader = await (await startInProcess(t, target)).connect()
+  t.match(readFileSync(join(target, 'set-aside-1.resp'), 'latin1'), 'bad')
   t.equal(await reader.text('XLEN', 'good'), ':2\r\n')
 })

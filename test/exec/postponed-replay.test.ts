@@ -12,11 +12,6 @@ import { tempDir } from '../support/temp-dir.js'
 
 t.setTimeout(300_000)
 
-function runAll(client: RespClient, commands: readonly string[]): Promise<string[]> {
-  client.send(commands.map(command => `${command}\r\n`).join(''))
-  return Promise.all(commands.map(async () => (await client.reply()).toString('latin1')))
-}
-
 const adds = (key: string, count: number, first = 1) =>
   Array.from({ length: count }, (_, i) => `XADD ${key} ${first + i}-1 f v${i}`)
 /** A slice runs in each turn: these keep the keys behind them waiting for 200 turns. */
@@ -26,7 +21,7 @@ const BALLAST = adds('ballast', 50_000)
 async function crashed(t: Test, commands: readonly string[]) {
   const [dir, copy] = [tempDir(t), tempDir(t)]
   const { connect } = await startInProcess(t, dir, { checkpointReplayRecords: 0 })
-  await runAll(await connect(), commands)
+  await (await connect()).lines(commands)
   cpSync(dir, copy, { recursive: true })
   rmSync(join(copy, 'LOCK'), { force: true })
   return { twin: await connect(), dir: copy }
@@ -53,7 +48,7 @@ t.test('a checkpoint that is asked for at once has them all', async t => {
 t.test('they break no WATCH, and who comes back for them is counted once', async t => {
   const { dir } = await crashed(t, [...BALLAST, ...adds('s', 2000)])
   const client = await (await startInProcess(t, dir)).connect()
-  const replies = await runAll(client, ['WATCH s', 'XLEN s', 'MULTI', 'XLEN ballast', 'EXEC', 'INFO stats'])
+  const replies = await client.lines(['WATCH s', 'XLEN s', 'MULTI', 'XLEN ballast', 'EXEC', 'INFO stats'])
   t.same(replies.slice(0, 5), ['+OK\r\n', ':2000\r\n', '+OK\r\n', '+QUEUED\r\n', '*1\r\n:50000\r\n'])
   t.match(replies[5], /keyspace_hits:2\r/)
 })
@@ -93,10 +88,10 @@ t.test('whatever happens to keys, databases and limits around them, all is as wi
       const { server } = await startInProcess(t, dir)
       const client = await RespClient.connect(server.tcpPort)
       commands.unshift('SELECT 0', 'CONFIG SET stream-node-max-entries 7')
-      const replies = await runAll(client, commands)
+      const replies = await client.lines(commands)
       await server.close({ save: false, now: true })
       client.close()
-      t.same(replies, await runAll(twin, commands))
+      t.same(replies, await twin.lines(commands))
     }
   }
 })

@@ -28,7 +28,9 @@ function setUp(t: { teardown(fn: () => void): void }) {
   t.teardown(() => harness.close())
   const { executor } = harness
   const session = new ClientSession(0, NO_TRANSPORT, executor)
-  const replay = new Replay(executor.context, harness.table, executor.keyspace, session)
+  const replay = new Replay(executor.context, harness.table, executor.keyspace, session, {
+    take: () => void seen.push('set aside'),
+  })
   const run = (...effects: [number, ...string[]][]) =>
     replay.run({
       sequence: 42,

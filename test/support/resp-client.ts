@@ -77,6 +77,12 @@ export class RespClient {
     return this.#ended
   }
 
+  /** Sends inline commands in one piece; their replies as latin1. */
+  lines(commands: readonly string[]): Promise<string[]> {
+    this.send(commands.map(command => `${command}\r\n`).join(''))
+    return Promise.all(commands.map(async () => (await this.reply()).toString('latin1')))
+  }
+
   close(): void {
     this.socket.destroy()
   }

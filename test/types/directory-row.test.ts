@@ -7,11 +7,19 @@ import {
   NAME_BYTES_IN_KEY_MAX,
 } from '../../src/types/directory-row.js'
 
-const row = { name: 'job', typeCode: 6, objectId: 258, expireAtMs: 1_700_000_000_000, fieldsExpireAtMs: 0 }
+const row = {
+  name: 'job',
+  typeCode: 6,
+  objectId: 258,
+  expireAtMs: 1_700_000_000_000,
+  fieldsExpireAtMs: 0,
+  quarantined: false,
+}
 
 t.test('the bytes are those of docs/format/directory.md', async t => {
   t.equal(encodeDirectoryKey(0, 'job').toString('hex'), '00000000006a6f62')
   t.equal(encodeDirectoryValue(row).toString('hex'), '0106010000000001020000018bcfe56800')
+  t.equal(encodeDirectoryValue({ ...row, expireAtMs: 0, quarantined: true }).toString('hex'), '030608000000000102')
 })
 
 t.test('a row survives the way to the store and back', async t => {
@@ -19,7 +27,14 @@ t.test('a row survives the way to the store and back', async t => {
   for (const name of ['', 'a', '\x00\xff', 'x'.repeat(NAME_BYTES_IN_KEY_MAX), long]) {
     for (const expireAtMs of [0, 1, -5, 1.7e12, Number.MAX_SAFE_INTEGER]) {
       for (const fieldsExpireAtMs of [0, 1.8e12]) {
-        const given = { name, typeCode: 5, objectId: 2 ** 47 + 5, expireAtMs, fieldsExpireAtMs }
+        const given = {
+          name,
+          typeCode: 5,
+          objectId: 2 ** 47 + 5,
+          expireAtMs,
+          fieldsExpireAtMs,
+          quarantined: name === 'a',
+        }
         const key = encodeDirectoryKey(4_294_967_295, name)
         t.ok(key.length <= 511, 'the store takes the key')
         t.same(decodeDirectoryRow(key, encodeDirectoryValue(given)), given)

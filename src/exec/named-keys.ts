@@ -1,0 +1,34 @@
+// The keys that a command names, each with its database, and which of them it may change. Used by: quarantine,
+// admin/lost-effects.
+
+import { keysOf } from '../commands/table.js'
+import type { TableRow } from '../commands/table.js'
+import type { Request } from '../resp/request.js'
+
+export interface NamedKey {
+  /** As the command has it: possibly no number of a database. */
+  readonly database: number
+  readonly name: string
+  /** If the command changes anything. */
+  readonly written: boolean
+}
+
+/** @param database the selected one */
+export function namedKeys(row: TableRow, request: Request, database: number): NamedKey[] {
+  const specs = row.spec.keys
+  // XREADGROUP says of its keys that it only reads them, as in Redis.
+  const allRead = specs.every(({ flags }) => flags.includes('RO'))
+  const keys = specs.flatMap(spec =>
+    (keysOf({ keys: [spec] }, request) ?? []).map(at => ({
+      database,
+      name: request.text(at),
+      written: allRead || !spec.flags.includes('RO'),
+    })),
+  )
+  // Key specifications know nothing of other databases.
+  if (row.name === 'move') keys.push({ ...keys[0], database: Number(request.text(2)) })
+  for (let i = 4; row.name === 'copy' && i < request.argc; i++) {
+    if (request.is(i - 1, 'DB')) keys[1].database = Number(request.text(i))
+  }
+  return keys
+}
