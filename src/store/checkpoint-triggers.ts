@@ -10,7 +10,7 @@ export interface CheckpointTriggers {
 }
 
 /** Writing a page into LMDB takes about as long as replaying ten records: then it costs a third of what it saves. */
-const RECORDS_PER_ROW = 60
+const RECORDS_PER_ROW = 30
 /** Large rows start a checkpoint at this share of what others do: until it is committed they are in memory twice. */
 const LARGE_ROWS_SHARE = 1 / 4
 const LARGE_ROW_BYTES = 8 * 1024

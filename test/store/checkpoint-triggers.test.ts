@@ -24,8 +24,8 @@ t.test('bytes of the journal and of rows start one, large rows sooner; 0 switche
 
 t.test('records start one when they are many for their rows, and not too often', async t => {
   const triggers = { ...OFF, replayRecords: 6000 }
-  t.ok(isTriggered(triggers, rows(100), 6000, 1, OLD))
+  t.ok(isTriggered(triggers, rows(200), 6000, 1, OLD))
   t.notOk(isTriggered(triggers, rows(1), 5999, 1, OLD))
-  t.notOk(isTriggered(triggers, rows(101), 6000, 1, OLD))
+  t.notOk(isTriggered(triggers, rows(201), 6000, 1, OLD))
   t.notOk(isTriggered(triggers, rows(100), 6000, 1, { ageMs: 10 }))
 })
