@@ -1,5 +1,6 @@
 #include "lua_door.h"
 
+#include <algorithm>
 #include <cstring>
 #include <new>
 
@@ -18,6 +19,9 @@ namespace {
 constexpr size_t kArgumentsMax = 4;
 // A scope of its own costs a call an allocation.
 constexpr int kUnscopedCalls = 256;
+// Of Enter: lua_setfield would look these names up anew for each run.
+constexpr int kKeysName = lua_upvalueindex(1);
+constexpr int kArgvName = lua_upvalueindex(2);
 
 // What a run is told, at the start of the reply buffer; src/native/lua.ts writes it.
 struct RunOrder {
@@ -127,17 +131,21 @@ int RunProtected(lua_State* L) {
   lua_rawgeti(L, LUA_REGISTRYINDEX, host->handler_ref);
   lua_rawgeti(L, LUA_REGISTRYINDEX, job->function_ref);
   ArgumentReader reader(job->bytes, job->length);
-  int64_t count = reader.Count() - job->skip;
+  const int64_t others = std::max<int64_t>(reader.Count() - job->skip - job->keys, 0);
   const char* bytes = nullptr;
   size_t length = 0;
   for (int i = 0; i < job->skip; i++) reader.Next(&bytes, &length);
-  if (!job->as_arguments) lua_rawgeti(L, LUA_REGISTRYINDEX, host->globals_ref);
-  PushArguments(L, &reader, job->keys);
-  if (!job->as_arguments) lua_setfield(L, -2, "KEYS");
-  count -= job->keys;
-  PushArguments(L, &reader, count > 0 ? count : 0);
-  if (!job->as_arguments) {
-    lua_setfield(L, -2, "ARGV");
+  if (job->as_arguments) {
+    PushArguments(L, &reader, job->keys);
+    PushArguments(L, &reader, others);
+  } else {
+    lua_rawgeti(L, LUA_REGISTRYINDEX, host->globals_ref);
+    lua_pushvalue(L, kKeysName);
+    PushArguments(L, &reader, job->keys);
+    lua_rawset(L, -3);
+    lua_pushvalue(L, kArgvName);
+    PushArguments(L, &reader, others);
+    lua_rawset(L, -3);
     lua_pop(L, 1);
   }
   const int status = lua_pcall(L, job->as_arguments ? 2 : 0, 1, 2);
@@ -204,7 +212,9 @@ int Enter(lua_State* L) {
 }
 
 int KeepFunctions(lua_State* L) {
-  lua_pushcfunction(L, Enter);
+  lua_pushliteral(L, "KEYS");
+  lua_pushliteral(L, "ARGV");
+  lua_pushcclosure(L, Enter, 2);
   HostOf(L)->enter_ref = luaL_ref(L, LUA_REGISTRYINDEX);
   lua_pushcfunction(L, ErrorHandler);
   HostOf(L)->handler_ref = luaL_ref(L, LUA_REGISTRYINDEX);
@@ -218,13 +228,13 @@ int64_t Protected(Job* job, lua_CFunction body) {
   host->killed = nullptr;
   BeginNesting(host->state);
   host->watchdog.Begin();
-  napi_get_reference_value(host->env, host->callback, &host->callback_now);
   host->unscoped_calls = kUnscopedCalls;
   job->body = body;
   lua_rawgeti(host->state, LUA_REGISTRYINDEX, host->enter_ref);
   lua_pushlightuserdata(host->state, job);
   const int status = lua_pcall(host->state, 1, 0, 0);
   host->callback_now = nullptr;
+  host->unscoped_calls = 0;
   host->watchdog.End();
   host->limited = false;
   lua_settop(host->state, 0);
@@ -304,18 +314,18 @@ napi_value LoadLibrary(napi_env env, napi_callback_info info) {
 
 // luaRun(handle, buffer), with a RunOrder: bytes of the reply on the wire, or -1 - those of the failure. The arguments
 // are those of the RESP array buffer[from, to) behind the first `skip`; flags: 1 for a library function, 2 for a RESP3
-// client.
+// client. Without a buffer it is that of the run before, which the caller must have kept.
 napi_value Run(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
   Job job = {};
   job.host = args.Host();
-  size_t length = 0;
-  if (job.host == nullptr || !args.Bytes(1, &job.bytes, &length)) return nullptr;
+  if (job.host == nullptr) return nullptr;
+  if (args.count > 1 && !args.Bytes(1, &job.host->input, &job.host->input_bytes)) return nullptr;
   RunOrder order;
   memcpy(&order, job.host->reply, sizeof(order));
-  if (order.to < order.from || order.to > length) return nullptr;
+  if (order.to < order.from || order.to > job.host->input_bytes) return nullptr;
   job.function_ref = static_cast<int>(order.reference);
-  job.bytes += order.from;
+  job.bytes = job.host->input + order.from;
   job.length = order.to - order.from;
   job.skip = static_cast<int>(order.skip);
   job.keys = static_cast<int>(order.keys);

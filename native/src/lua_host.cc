@@ -153,6 +153,7 @@ void WireBulk(lua_State* L, LuaHost* host, const char* bytes, size_t length) {
 bool Invoke(LuaHost* host, int32_t service, const uint8_t** reply, size_t* length) {
   napi_env env = host->env;
   napi_handle_scope scope = nullptr;
+  if (host->unscoped_calls > 0 && host->callback_now == nullptr) host->callback_now = ValueOf(env, host->callback);
   if (host->unscoped_calls > 0) host->unscoped_calls--;
   else if (napi_open_handle_scope(env, &scope) != napi_ok) return false;
   bool done = false;

@@ -35,7 +35,7 @@ struct LuaHost {
   napi_env env = nullptr;
   lua_State* state = nullptr;
   napi_ref callback = nullptr;
-  // For the time of a run: the callback as a handle, and how many more calls may leave theirs in the run's own scope.
+  // From a run's first call on: the callback as a handle, and how many more calls may leave theirs in the run's scope.
   napi_value callback_now = nullptr;
   int unscoped_calls = 0;
 
@@ -46,6 +46,9 @@ struct LuaHost {
   size_t wire_used = 0;
   napi_ref reply_ref = nullptr;
   const uint8_t* reply = nullptr;
+  // What held the arguments of the last run.
+  const uint8_t* input = nullptr;
+  size_t input_bytes = 0;
 
   // LuaJIT's own allocator.
   lua_Alloc allocate = nullptr;

@@ -1,5 +1,6 @@
 #include "lua_json.h"
 
+#include <charconv>
 #include <cmath>
 #include <cstdint>
 #include <cstdio>
@@ -113,14 +114,9 @@ void PutNumber(Output* out, int index) {
   }
   Reserve(out, 32);
   char* at = out->bytes + out->used;
-  const int64_t whole = std::fabs(number) < 1e9 ? static_cast<int64_t>(number) : 0;
-  int length = 0;
-  if (whole != 0 && static_cast<lua_Number>(whole) == number && config->precision > 9) {
-    length = snprintf(at, 32, "%d", static_cast<int>(whole));
-  } else {
-    length = snprintf(at, 32, "%.*g", config->precision, number);
-  }
-  out->used += static_cast<size_t>(length);
+  // The digits of "%.*g", several times as fast.
+  const char* end = std::to_chars(at, at + 32, number, std::chars_format::general, config->precision).ptr;
+  out->used += static_cast<size_t>(end - at);
 }
 
 // Number of elements when the table on the top is an array; -1 when it is an object.

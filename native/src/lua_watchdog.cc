@@ -53,7 +53,9 @@ void Watchdog::Begin() {
 
 void Watchdog::End() {
   // From here on the handler finds another run than the one it is meant for.
-  run_.fetch_add(1);
+  // It runs on this thread, the only one that counts: no locked instruction is needed.
+  run_.store(run_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
+  std::atomic_signal_fence(std::memory_order_seq_cst);
   if (armed_.load()) Disarm();
   running = nullptr;
 }

@@ -12,6 +12,8 @@ const LOOP_BYTES_MAX_BLIND = 36
 const WORDS_BYTES_MAX = 144
 /** Of longer buffers no views are kept: they would not be freed. */
 const VIEWED_BYTES_MAX = 1024 * 1024
+/** Returns before a view is made: where three buffers take turns, each would get a new one every time. */
+const RETURNS_PER_VIEW = 16
 
 /** Views of the two buffers that came again last; two, because what is stored goes to a page and to the journal. */
 class LastViews {
@@ -21,6 +23,7 @@ class LastViews {
   #secondView: DataView | undefined
   #seen: Buffer | undefined
   #seenBefore: Buffer | undefined
+  #returns = 0
 
   of(bytes: Buffer): DataView | undefined {
     if (bytes === this.#first) return this.#firstView
@@ -32,7 +35,9 @@ class LastViews {
     return undefined
   }
 
-  #keep(bytes: Buffer): DataView {
+  #keep(bytes: Buffer): DataView | undefined {
+    if (++this.#returns < RETURNS_PER_VIEW) return undefined
+    this.#returns = 0
     this.#second = this.#first
     this.#secondView = this.#firstView
     this.#first = bytes

@@ -43,10 +43,10 @@ export interface CallHost {
 /** The script that runs. */
 export interface CallRules {
   /** Flags of the script; undefined for one without a shebang. */
-  readonly flags: number | undefined
-  readonly readOnly: boolean
+  flags: number | undefined
+  readOnly: boolean
   /** Memory was short when it began. */
-  readonly outOfMemory: boolean
+  outOfMemory: boolean
 }
 
 export interface Registered extends LibraryFunction {
@@ -73,7 +73,7 @@ const ARGS_KEPT = 4096
 
 export class ScriptCalls {
   /** Set for the time of a run. */
-  rules: CallRules = { flags: undefined, readOnly: false, outOfMemory: false }
+  readonly rules: CallRules = { flags: undefined, readOnly: false, outOfMemory: false }
   /** See Scripts. */
   mayCallAll = false
   /** A write command was called since the run began. */

@@ -21,6 +21,7 @@ import type { Request } from '../resp/request.js'
 import type { Clock } from '../base/clock.js'
 import type { BusyClients } from './busy-clients.js'
 import type { ExecContext } from './context.js'
+import { DigestMap } from './digest-map.js'
 import { FunctionLibraries } from './function-libraries.js'
 import { ScriptCalls } from './script-calls.js'
 import type { CallHost } from './script-calls.js'
@@ -82,9 +83,10 @@ interface Run {
   readonly code: Code
   readonly client: ClientSession
   readonly request: Request
-  readonly startedUs: number
-  /** Monotonic reading of the last look at other clients; 0 before the first. */
-  lookedUs: number
+  /** Unix ms: the command's frozen clock, which costs no reading. */
+  readonly startedMs: number
+  /** Other clients have been heard in it. */
+  busy: boolean
   killed: boolean
 }
 
@@ -92,7 +94,7 @@ export class ScriptHost implements Scripts {
   readonly #parts: ScriptParts
   readonly #calls: ScriptCalls
   readonly #libraries: FunctionLibraries
-  readonly #bySha = new Map<string, Code>()
+  readonly #bySha = new DigestMap<Code>()
   readonly #bySource = new Map<string, Code>()
   #state: LuaState | undefined
   #thresholdMs = 0
@@ -129,8 +131,7 @@ export class ScriptHost implements Scripts {
   }
 
   evaluateSha(ctx: CommandContext, keys: number, readOnly: boolean): void {
-    const sha = ctx.request.text(1)
-    const script = this.#bySha.get(sha) ?? this.#bySha.get(sha.toLowerCase())
+    const script = this.#bySha.at(ctx.request.buffer, ctx.request.starts[1])
     if (script === undefined) throw new ReplyError(NO_SCRIPT)
     this.#start(ctx, script, keys, readOnly)
   }
@@ -141,18 +142,18 @@ export class ScriptHost implements Scripts {
   }
 
   knows(sha: string): boolean {
-    return this.#bySha.has(sha.toLowerCase())
+    return this.#bySha.get(sha) !== undefined
   }
 
   flush(): void {
-    for (const { reference } of this.#bySha.values()) this.#state!.drop(reference)
+    for (const { reference } of this.#bySource.values()) this.#state!.drop(reference)
     this.#bySha.clear()
     this.#bySource.clear()
     this.#state?.collect()
   }
 
   get scriptCount(): number {
-    return this.#bySha.size
+    return this.#bySource.size
   }
 
   get memoryBytes(): number {
@@ -169,7 +170,7 @@ export class ScriptHost implements Scripts {
       used_memory_vm_eval: bytes,
       used_memory_vm_total: bytes,
       used_memory_vm_total_human: humanBytes(bytes),
-      number_of_cached_scripts: this.#bySha.size,
+      number_of_cached_scripts: this.#bySource.size,
       number_of_libraries: libraries.length,
       number_of_functions: libraries.reduce((sum, { functions }) => sum + functions.length, 0),
     }
@@ -237,7 +238,7 @@ export class ScriptHost implements Scripts {
 
   #announced(command: string, argument: string): number | undefined {
     if (command.startsWith('fcall')) return this.#libraries.find(argument)?.flags
-    if (command.startsWith('evalsha')) return this.#bySha.get(argument.toLowerCase())?.flags
+    if (command.startsWith('evalsha')) return this.#bySha.get(argument)?.flags
     try {
       return readScriptHead(argument).flags
     } catch (error) {
@@ -271,11 +272,10 @@ export class ScriptHost implements Scripts {
       if (readOnly) throw new ReplyError(WRITES_BY_RO)
       if (outOfMemory && (flags & ScriptFlag.AllowOom) === 0) throw new ReplyError(OUT_OF_MEMORY)
     }
-    this.#calls.rules = {
-      flags,
-      readOnly: readOnly || (flags !== undefined && (flags & ScriptFlag.NoWrites) !== 0),
-      outOfMemory,
-    }
+    const { rules } = this.#calls
+    rules.flags = flags
+    rules.readOnly = readOnly || (flags !== undefined && (flags & ScriptFlag.NoWrites) !== 0)
+    rules.outOfMemory = outOfMemory
     this.#calls.wrote = false
     const errors = this.#parts.stats.totalErrorReplies
     const result = this.#runInside(executor.context, code, keys)
@@ -296,8 +296,7 @@ export class ScriptHost implements Scripts {
     context.reply = script.reply
     context.mayBlock = false
     context.enterGroup()
-    const startedUs = this.#parts.clock.monotonicUs()
-    this.#run = { code, client: session, request, startedUs, lookedUs: 0, killed: false }
+    this.#run = { code, client: session, request, startedMs: context.nowMs, busy: false, killed: false }
     script.runner = this.#run
     const { buffer, from, to } = request
     const result = this.#state!.run(
@@ -352,12 +351,15 @@ export class ScriptHost implements Scripts {
   get running(): RunningScript | undefined {
     const run = this.#run
     // Nobody can ask before others are heard.
-    if (run === undefined || run.lookedUs === 0) return undefined
+    if (run === undefined || !run.busy) return undefined
     const { code, request } = run
     const command: Buffer[] = []
     for (let i = 0; i < request.argc; i++) command.push(request.copy(i))
-    const durationMs = Math.floor((this.#parts.clock.monotonicUs() - run.startedUs) / 1000)
-    return { kind: code.kind, name: code.name, command, durationMs }
+    return { kind: code.kind, name: code.name, command, durationMs: this.#durationMs(run) }
+  }
+
+  #durationMs(run: Run): number {
+    return Math.max(this.#parts.clock.nowMs() - run.startedMs, 0)
   }
 
   kill(kind: 'script' | 'function'): void {
@@ -379,7 +381,7 @@ export class ScriptHost implements Scripts {
 
   /** What others are answered while a script keeps them waiting; undefined when none does. */
   get busyText(): string | undefined {
-    return this.#run === undefined || this.#run.lookedUs === 0 ? undefined : busyText(this.#run.code)
+    return this.#run === undefined || !this.#run.busy ? undefined : busyText(this.#run.code)
   }
 
   /** Called by the interrupted interpreter, again and again. */
@@ -391,16 +393,15 @@ export class ScriptHost implements Scripts {
   }
 
   #lookAround(run: Run): void {
-    const { clock, executor, log, lookNow } = this.#parts
-    const nowUs = clock.monotonicUs()
-    if (run.lookedUs === 0) {
-      const ms = Math.floor((nowUs - run.startedUs) / 1000)
+    const { executor, log, lookNow } = this.#parts
+    if (!run.busy) {
+      const ms = this.#durationMs(run)
       log?.warning(
         `Slow ${run.code.kind} detected: still in execution after ${ms} milliseconds. You can try killing it with ` +
           `${run.code.kind.toUpperCase()} KILL. Its name is: ${run.code.name}`,
       )
     }
-    run.lookedUs = nowUs
+    run.busy = true
     executor.busyClients.hear(run.client, busyText(run.code), lookNow)
   }
 }

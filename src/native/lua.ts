@@ -29,7 +29,7 @@ export interface LuaAddon {
   luaOpen(callback: LuaCallback, reply: Buffer, bytesMax: number, deprecated: number): unknown
   luaCompile(handle: unknown, source: Buffer, library: number): number
   luaLoad(handle: unknown, reference: number): number
-  luaRun(handle: unknown, buffer: Buffer): number
+  luaRun(handle: unknown, buffer?: Buffer): number
   luaDrop(handle: unknown, reference: number): void
   luaTidy(handle: unknown, collect: number): number
   luaThreshold(handle: unknown, ms: number): void
@@ -46,6 +46,7 @@ export type Serve = (service: number, used: number) => number | Buffer
 
 /** Room for replies; longer ones cross in a Buffer of their own. */
 const REPLY_BYTES = 64 * 1024
+const INPUT_BYTES_KEPT_MAX = 64 * 1024
 
 export interface LuaFailure {
   /** With its code: 'ERR …'. */
@@ -65,6 +66,8 @@ export class LuaState {
   readonly #addon: LuaAddon
   readonly #handle: unknown
   #thresholdMs = 0
+  /** The buffer of the last run, unless it is large: the addon still has its address, and this keeps it alive. */
+  #input: Buffer | undefined
 
   /**
    * Undefined when there is no addon, or no memory for an interpreter.
@@ -119,8 +122,13 @@ export class LuaState {
     order[ORDER.SKIP] = skip
     order[ORDER.KEYS] = keys
     order[ORDER.FLAGS] = (kind === 'function' ? 1 : 0) | (protocol === 3 ? 2 : 0)
-    const result = this.#addon.luaRun(this.#handle, buffer)
+    const result = buffer === this.#input ? this.#addon.luaRun(this.#handle) : this.#runIn(buffer)
     return result >= 0 ? result : this.#failure(-1 - result)
+  }
+
+  #runIn(buffer: Buffer): number {
+    this.#input = buffer.length <= INPUT_BYTES_KEPT_MAX ? buffer : undefined
+    return this.#addon.luaRun(this.#handle, buffer)
   }
 
   drop(reference: number): void {

@@ -4,7 +4,7 @@
 
 import { sameBytes } from '../base/copy-bytes.js'
 
-/** That of a script's digest. Longer texts are made anew: comparing them would cost what is saved. */
+/** Longer texts are made anew: comparing them would cost what is saved. */
 const TEXT_BYTES_MAX = 40
 const SLOTS = 1 << 14
 
