@@ -126,7 +126,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
       deadlines: this.deadlines,
       streamed: session => this.#streamed(session),
     })
-    this.tick = new Tick(parts.commit, sessions => {
+    this.tick = new Tick(parts.clock, parts.commit, sessions => {
       this.tracking.endTick()
       this.shares.pace.served(sessions)
     })

@@ -4,6 +4,7 @@
 // Invariants: (1) a reply never leaves before everything executed before it is as durable as the policy says; (2) the
 // replies of a client leave in order, see ClientSession.release.
 
+import type { Clock } from '../base/clock.js'
 import type { ClientSession, SealedOutput } from './session.js'
 
 /**
@@ -12,20 +13,35 @@ import type { ClientSession, SealedOutput } from './session.js'
  */
 export type Commit = (done: (fault?: string) => void, clients: number) => void
 
+/** The end of a checkpoint or a pause may set thousands free: so many go on at once, and more while there is time. */
+const RESUMED_AT_ONCE = 8
+const RESUMING_US = 2000
+
 export class Tick {
+  readonly #clock: Clock
   readonly #commit: Commit
   readonly #beforeOutput: (sessions: readonly ClientSession[]) => void
-  readonly #run = (): void => this.endIfDue()
+  readonly #run = (): void => {
+    this.#immediate = undefined
+    this.endIfDue()
+  }
+  /** One at most: each more would end another tick in the same turn of the event loop. */
+  #immediate: NodeJS.Immediate | undefined
   #scheduled = false
   /** What arrived in a turn of the event loop is being handled: the tick ends with it. */
   #turning = false
   #output: ClientSession[] = []
-  #resumable: ClientSession[] = []
+  readonly #resumable: ClientSession[] = []
   /** False from the end of a tick to the first command of the next. */
   begun = false
 
   /** @param beforeOutput may add to it; called at the end of each tick */
-  constructor(commit: Commit, beforeOutput: (sessions: readonly ClientSession[]) => void = () => undefined) {
+  constructor(
+    clock: Clock,
+    commit: Commit,
+    beforeOutput: (sessions: readonly ClientSession[]) => void = () => undefined,
+  ) {
+    this.#clock = clock
     this.#commit = commit
     this.#beforeOutput = beforeOutput
   }
@@ -38,7 +54,7 @@ export class Tick {
     this.schedule()
   }
 
-  /** The session may parse on; at the end of the tick, so that commands never run inside one another. */
+  /** The session may parse on; at the end of a tick, so that commands never run inside one another. */
   resume(session: ClientSession): void {
     this.#resumable.push(session)
     this.schedule()
@@ -48,7 +64,7 @@ export class Tick {
   schedule(): void {
     if (this.#scheduled) return
     this.#scheduled = true
-    if (!this.#turning) setImmediate(this.#run)
+    if (!this.#turning) this.#immediate ??= setImmediate(this.#run)
   }
 
   turnBegins(): void {
@@ -67,15 +83,22 @@ export class Tick {
   }
 
   end(): void {
-    while (this.#resumable.length > 0) {
-      const resumable = this.#resumable
-      this.#resumable = []
-      for (const session of resumable) session.goOn()
-    }
+    if (this.#resumable.length > 0) this.#resumeSome()
     this.#beforeOutput(this.#output)
     this.#scheduled = false
     this.begun = false
     this.flush()
+    if (this.#resumable.length > 0) this.schedule()
+  }
+
+  #resumeSome(): void {
+    const resumable = this.#resumable
+    const untilUs = this.#clock.monotonicUs() + RESUMING_US
+    let done = 0
+    while (done < resumable.length && (done < RESUMED_AT_ONCE || this.#clock.monotonicUs() < untilUs)) {
+      resumable[done++].goOn()
+    }
+    resumable.splice(0, done)
   }
 
   /**

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { FakeClock } from '../../src/base/clock.js'
 import type { ClientSession } from '../../src/exec/session.js'
 import { Tick } from '../../src/exec/tick.js'
 import type { Commit } from '../../src/exec/tick.js'
@@ -7,7 +8,8 @@ import type { Commit } from '../../src/exec/tick.js'
 function setUp() {
   const events: string[] = []
   const commits: Parameters<Commit>[0][] = []
-  const tick = new Tick(done => {
+  const clock = new FakeClock(0)
+  const tick = new Tick(clock, done => {
     events.push('commit')
     commits.push(done)
   })
@@ -25,7 +27,7 @@ function setUp() {
     }
     return self as unknown as ClientSession
   }
-  return { events, commits, tick, session }
+  return { clock, events, commits, tick, session }
 }
 
 t.test('output is sealed, then committed, and leaves when that is done', async t => {
@@ -104,4 +106,17 @@ t.test('what happens outside of a turn is seen to when the event loop comes roun
   t.same(events, [])
   await new Promise(resolve => setImmediate(resolve))
   t.same(events, ['seal a', 'commit'])
+})
+
+t.test('many that take their time go on in their order, some in each turn of the event loop', async t => {
+  const { clock, tick } = setUp()
+  const all = Array.from({ length: 100 }, (_, i) => i)
+  const gone: number[] = []
+  for (const i of all) tick.resume({ goOn: () => (gone.push(i), clock.advance(0.1)) } as ClientSession)
+  tick.end()
+  tick.end()
+  for (const count of [60, 80, 100]) {
+    await new Promise(resolve => setImmediate(resolve))
+    t.same(gone, all.slice(0, count))
+  }
 })
