@@ -1,6 +1,6 @@
-// npm run bench:pauses [-- --seconds N --streams N]: what clients wait for while a server is busy with others, under as
-// many writes as it takes: a client that asks PING now and then, on redis-server and on Millrace by turns, and what
-// Millrace itself says of its event loop and its pauses. What readers of cold data do to others: fairness.ts.
+// npm run bench:pauses [-- --seconds N --streams N --clients N]: what clients wait for while a server is busy with
+// others, under as many writes as it takes: a client that asks PING now and then, on redis-server and on Millrace by
+// turns, and what Millrace itself says of its event loop and its pauses. What scans do to others: fairness.ts.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,10 +16,11 @@ const { values: options } = parseArgs({
   options: {
     seconds: { type: 'string', default: '20' },
     streams: { type: 'string', default: '1000' },
+    clients: { type: 'string', default: '50' },
   },
 })
 const seconds = Number(options.seconds)
-const { streams } = options
+const { streams, clients } = options
 const PERCENTILES = [50, 99, 99.9, 99.99] as const
 const PROBE_PAUSE_MS = 1
 const EVENTS_FROM_MS = 5
@@ -45,9 +46,9 @@ async function probe(port: number, over: () => boolean): Promise<Histogram> {
   return latencies
 }
 
-/** Appends to the streams with 50 clients and a pipeline of 16 for so long; resolves with how many. */
+/** Appends to the streams with a pipeline of 16 for so long; resolves with how many. */
 async function writeLoad(port: number, ms: number): Promise<number> {
-  const words = ['-p', String(port), '-c', '50', '-P', '16', '-n', '1000000000', '-r', streams, '-q']
+  const words = ['-p', String(port), '-c', clients, '-P', '16', '-n', '1000000000', '-r', streams, '-q']
   const command = ['XADD', 'stream:__rand_int__', '*', 'field', 'x'.repeat(100)]
   const load = spawn('redis-benchmark', [...words, ...command], { stdio: 'ignore' })
   await sleep(ms)
@@ -110,7 +111,7 @@ async function underWrites(name: PeerName): Promise<void> {
 
 const HEAD = [...PERCENTILES.map(percent => `p${percent} ms`), 'max ms']
 const where = `${Number(streams).toLocaleString('en')} streams`
-console.log(`Under as many writes as it takes (XADD, 50 clients, pipeline 16, ${where}, everysec):\n`)
+console.log(`Under as many writes as it takes (XADD, ${clients} clients, pipeline 16, ${where}, everysec):\n`)
 row('server', 'who waits', 'XADD/s', ...HEAD)
 row(...Array.from({ length: 8 }, () => '---'))
 for (const name of PEERS) await underWrites(name)

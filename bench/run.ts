@@ -100,6 +100,8 @@ async function measureAll(options: Options, peer: PeerName, rounds: number): Pro
   for (const [i, row] of chosen.entries()) {
     progress(`[${i + 1}/${chosen.length}] ${row.name}`)
     results.push(await measure(row, peer, rounds, turns))
+    // A run of half an hour that is cut short keeps what it has.
+    report(options, conditions(peer, rounds), results)
   }
   return results
 }
@@ -117,6 +119,26 @@ function samplesAsJson(text: string, results: readonly Result[], restarts: reado
   return `${JSON.stringify({ conditions: text, results: lines, restarts }, null, 1)}\n`
 }
 
+/** Writes the files that are asked for, and returns the tables. */
+function report(
+  options: Options,
+  about: string,
+  results: readonly Result[],
+  restarts: readonly Restart[] = [],
+  startTables: readonly string[] = [],
+): string {
+  const peerName = options.compare ?? 'Redis'
+  const text = `${[about, speedTable(results, peerName), costTable(results, peerName), ...startTables].join('\n\n')}\n`
+  const json = samplesAsJson(about, results, restarts)
+  if (options.json !== undefined) writeFileSync(options.json, json)
+  if (options.out !== undefined) {
+    const name = options.growth ? 'growth' : 'rows'
+    publish(options.out, name, `# Measured ${name}\n\n${text}\n${legend(results)}\n`, results, peerName)
+    writeFileSync(join(options.out, `${name}.json`), json)
+  }
+  return text
+}
+
 function check(results: readonly Result[]): void {
   const found = worsened(readBaseline(), keep(results))
   for (const { row, was, is, allowed } of found) {
@@ -131,26 +153,17 @@ async function main(): Promise<void> {
   const options = program.parse().opts<Options>()
   const rounds = options.rounds ?? (options.quick ? QUICK.rounds : ROUNDS)
   const peer = options.compare ?? 'redis'
-  const peerName = peer === 'redis' ? 'Redis' : peer
   const results = await measureAll(options, peer, rounds)
   const restarts =
     options.restart && options.row === undefined && !options.growth && peer === 'redis'
       ? await measureRestart(options.entries ?? (options.quick ? QUICK.restartEntries : RESTART_ENTRIES), progress)
       : []
   progress('')
-  const about = conditions(peer, rounds)
-  const tables = [speedTable(results, peerName), costTable(results, peerName)]
-  if (restarts.length > 0)
-    tables.push(restartTable(restarts), await measureDirectoryStart(Math.ceil(restarts[0].entries / 10)))
-  process.stdout.write(`${about}\n\n${tables.join('\n\n')}\n`)
-  const json = samplesAsJson(about, results, restarts)
-  if (options.json !== undefined) writeFileSync(options.json, json)
-  if (options.out !== undefined) {
-    const name = options.growth ? 'growth' : 'rows'
-    const text = `# Measured ${name}\n\n${about}\n\n${tables.join('\n\n')}\n\n${legend(results)}\n`
-    publish(options.out, name, text, results, peerName)
-    writeFileSync(join(options.out, `${name}.json`), json)
-  }
+  const starts =
+    restarts.length === 0
+      ? []
+      : [restartTable(restarts), await measureDirectoryStart(Math.ceil(restarts[0].entries / 10))]
+  process.stdout.write(report(options, conditions(peer, rounds), results, restarts, starts))
   if (options.keep) writeBaseline(keep(results))
   if (options.check) check(results)
 }

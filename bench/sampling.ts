@@ -19,8 +19,9 @@ const TURNS = 20
 const SAMPLE_PROGRAM = fileURLToPath(new URL('sample.ts', import.meta.url))
 const run = promisify(execFile)
 
-/** @param turns of each server in a round */
-export async function measure(row: Row, peer: PeerName, rounds: number, turns: number): Promise<Result> {
+/** @param turnsMax of each server in a round; one, where a row has few operations since each takes seconds */
+export async function measure(row: Row, peer: PeerName, rounds: number, turnsMax: number): Promise<Result> {
+  const turns = row.operations < TURNS ? 1 : turnsMax
   const operations = Math.ceil(row.operations / TURNS)
   const request: SampleRequest = { row: row.name, peer, rounds, turns, operations }
   const { stdout } = await run(process.execPath, ['--import', 'tsx', SAMPLE_PROGRAM, JSON.stringify(request)])
