@@ -39,7 +39,7 @@
         "src/turn_meter.cc",
         "src/turn_meter_door.cc"
       ],
-      "include_dirs": ["/usr/include/luajit-2.1", "/usr/local/include/luajit-2.1", "/opt/homebrew/include/luajit-2.1"],
+      "include_dirs": ["/usr/include/luajit-2.1", "/usr/local/include/luajit-2.1"],
       "libraries": ["-lluajit-5.1"],
       "cflags": ["-Wall", "-Wextra", "-Werror", "-O3", "-fno-plt", "-flto", "-fvisibility=hidden"],
       "ldflags": ["-flto=auto"],
@@ -51,8 +51,7 @@
           "cflags": ["-O1", "-g", "-fno-omit-frame-pointer", "-fsanitize=address"],
           "ldflags": ["-fsanitize=address"]
         }
-      },
-      "xcode_settings": { "CLANG_CXX_LANGUAGE_STANDARD": "c++17", "OTHER_CFLAGS": ["-Wall", "-Wextra", "-Werror"] }
+      }
     }
   ]
 }

@@ -25,7 +25,7 @@ function runs(command, args, input = '') {
 }
 
 function hasLuaJit() {
-  const folders = ['/usr/include', '/usr/local/include', '/opt/homebrew/include']
+  const folders = ['/usr/include', '/usr/local/include']
   return folders.some(folder => existsSync(join(folder, 'luajit-2.1', 'lua.h')))
 }
 

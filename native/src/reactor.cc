@@ -1,10 +1,13 @@
 #include "reactor.h"
 
+#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
+#include <cstdlib>
 
 namespace millrace {
 namespace {
@@ -17,9 +20,16 @@ constexpr size_t kReceiveBytesMin = 16 * 1024;
 constexpr uint64_t kTurnNs = 1000 * 1000;
 // Between two looks at the clock. What a byte will cost is not known before: after a cut, far more than usual.
 constexpr size_t kBatchBytes = 2 * 1024;
-// The loop names every socket in the queue again each time it is asked, so a long queue gets several turns in a row.
-constexpr uint64_t kNsPerQueued = 2000;
-constexpr uint64_t kTurnsNsMax = 10 * kTurnNs;
+// Sockets that the kernel is asked for at once. It names them by turns, so a turn costs no more among thousands.
+constexpr int kPolledMax = 128;
+
+// 0 when it cannot be had.
+int OptionOf(int fd, int name) {
+  int value = 0;
+  socklen_t length = sizeof(value);
+  getsockopt(fd, SOL_SOCKET, name, &value, &length);
+  return value;
+}
 
 }  // namespace
 
@@ -32,143 +42,129 @@ Reactor::Reactor(uint8_t* input, size_t input_bytes, ReactorEvent* events, size_
       context_(context) {}
 
 int Reactor::Start(uv_loop_t* loop) {
-  loop_ = loop;
-  const int status = uv_check_init(loop, &check_);
+  epoll_fd_ = epoll_create1(EPOLL_CLOEXEC);
+  if (epoll_fd_ < 0) return -errno;
+  const int status = uv_poll_init(loop, &poll_, epoll_fd_);
   if (status != 0) return status;
-  check_.data = this;
+  uv_check_init(loop, &check_);
+  poll_.data = check_.data = this;
   // Only sockets keep the process alive.
+  uv_unref(reinterpret_cast<uv_handle_t*>(&poll_));
   uv_unref(reinterpret_cast<uv_handle_t*>(&check_));
-  return uv_check_start(&check_, OnCheck);
+  uv_check_start(&check_, OnCheck);
+  return uv_poll_start(&poll_, UV_READABLE,
+                       [](uv_poll_t* poll, int, int) { static_cast<Reactor*>(poll->data)->ready_ = true; });
 }
 
 int Reactor::Add(int fd) {
-  auto* socket = new Socket{};
-  const int status = uv_poll_init_socket(loop_, &socket->poll, fd);
-  if (status != 0) {
-    delete socket;
+  if (OptionOf(fd, SO_TYPE) != SOCK_STREAM) {
     close(fd);
-    return status;
+    return -ENOTSOCK;
   }
   if (free_slots_.empty()) {
-    socket->slot = static_cast<int>(sockets_.size());
-    sockets_.push_back(socket);
-  } else {
-    socket->slot = free_slots_.back();
-    free_slots_.pop_back();
-    sockets_[static_cast<size_t>(socket->slot)] = socket;
+    free_slots_.push_back(sockets_.size());
+    sockets_.emplace_back();
   }
-  socket->poll.data = socket;
-  socket->reactor = this;
-  socket->fd = fd;
-  return socket->slot;
+  const size_t slot = free_slots_.back();
+  free_slots_.pop_back();
+  sockets_[slot].fd = fd;
+  return static_cast<int>(slot);
 }
 
 void Reactor::Watch(size_t slot, int watched) {
-  Socket* socket = slot < sockets_.size() ? sockets_[slot] : nullptr;
-  if (socket == nullptr || socket->watched == watched) return;
-  socket->watched = watched;
-  Apply(socket);
-}
-
-void Reactor::Apply(Socket* socket) {
-  const int wanted = ((socket->watched & kWatchRead) != 0 ? UV_READABLE : 0) |
-                     ((socket->watched & kWatchWrite) != 0 ? UV_WRITABLE : 0);
-  if (wanted == 0) {
-    uv_poll_stop(&socket->poll);
-  } else {
-    uv_poll_start(&socket->poll, wanted, OnReady);
+  if (slot >= sockets_.size() || sockets_[slot].fd < 0 || sockets_[slot].watched == watched) return;
+  Socket& socket = sockets_[slot];
+  epoll_event event = {};
+  if ((watched & kWatchRead) != 0) event.events |= EPOLLIN;
+  if ((watched & kWatchWrite) != 0) event.events |= EPOLLOUT;
+  event.data.u64 = slot;
+  // One that stayed in the set would be named for ever once its peer has gone.
+  const int operation = watched == 0 ? EPOLL_CTL_DEL : socket.watched == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
+  if (epoll_ctl(epoll_fd_, operation, socket.fd, &event) != 0) {
+    perror("millrace: the kernel refuses to watch a socket");
+    abort();
   }
+  socket.watched = watched;
+  if (operation == EPOLL_CTL_ADD && watched_count_++ == 0) uv_ref(reinterpret_cast<uv_handle_t*>(&poll_));
+  if (operation == EPOLL_CTL_DEL && --watched_count_ == 0) uv_unref(reinterpret_cast<uv_handle_t*>(&poll_));
 }
 
 void Reactor::Close(size_t slot) {
-  Socket* socket = slot < sockets_.size() ? sockets_[slot] : nullptr;
-  if (socket == nullptr) return;
-  sockets_[slot] = nullptr;
-  uv_poll_stop(&socket->poll);
-  close(socket->fd);
-  uv_close(reinterpret_cast<uv_handle_t*>(&socket->poll), [](uv_handle_t* handle) {
-    auto* closed = static_cast<Socket*>(handle->data);
-    closed->reactor->free_slots_.push_back(closed->slot);
-    delete closed;
-  });
+  if (slot >= sockets_.size() || sockets_[slot].fd < 0) return;
+  Watch(slot, 0);
+  close(sockets_[slot].fd);
+  sockets_[slot].fd = -1;
+  closed_slots_.push_back(slot);
 }
 
 void Reactor::Stop() {
-  uv_check_stop(&check_);
-  // Closed after the sockets, whose callbacks still name the reactor: libuv calls them in the order of closing, last
-  // first, within one turn; so the reactor goes in the turn after.
-  uv_close(reinterpret_cast<uv_handle_t*>(&check_), [](uv_handle_t* handle) {
-    auto* last = new uv_check_t;
-    last->data = handle->data;
-    uv_check_init(handle->loop, last);
-    uv_close(reinterpret_cast<uv_handle_t*>(last), [](uv_handle_t* after) {
-      delete static_cast<Reactor*>(after->data);
-      delete reinterpret_cast<uv_check_t*>(after);
-    });
-  });
+  const auto closed = [](uv_handle_t* handle) {
+    auto* reactor = static_cast<Reactor*>(handle->data);
+    if (--reactor->handles_ > 0) return;
+    close(reactor->epoll_fd_);
+    delete reactor;
+  };
+  uv_close(reinterpret_cast<uv_handle_t*>(&check_), closed);
+  uv_close(reinterpret_cast<uv_handle_t*>(&poll_), closed);
 }
 
-void Reactor::OnReady(uv_poll_t* poll, int status, int ready) {
-  auto* socket = static_cast<Socket*>(poll->data);
-  Reactor* reactor = socket->reactor;
-  if (reactor->count_ + 2 > reactor->events_max_) return;  // still ready in the next turn
-  if (status != 0) {
-    // The loop has stopped looking by itself.
-    socket->watched = 0;
-    int reason = 0;
-    socklen_t length = sizeof(reason);
-    getsockopt(socket->fd, SOL_SOCKET, SO_ERROR, &reason, &length);
-    reactor->Report(socket, reason > 0 ? -reason : -ECONNRESET, 0);
-    return;
+void Reactor::Poll() {
+  epoll_event ready[kPolledMax];
+  const int count = epoll_wait(epoll_fd_, ready, kPolledMax, 0);
+  for (int i = 0; i < count && count_ < events_max_; i++) {
+    const size_t slot = ready[i].data.u64;
+    const uint32_t events = ready[i].events;
+    Socket& socket = sockets_[slot];
+    if ((events & EPOLLERR) != 0) {
+      const int reason = OptionOf(socket.fd, SO_ERROR);
+      Watch(slot, 0);
+      Report(slot, reason > 0 ? -reason : -ECONNRESET, 0);
+      continue;
+    }
+    if ((events & (EPOLLOUT | EPOLLHUP)) != 0 && (socket.watched & kWatchWrite) != 0) Report(slot, kWritable, 0);
+    // Whoever found no room in the turn before keeps its place.
+    if ((events & (EPOLLIN | EPOLLHUP)) == 0 || socket.queued) continue;
+    socket.queued = true;
+    queue_.push_back(slot);
   }
-  if ((ready & UV_WRITABLE) != 0) reactor->Report(socket, kWritable, 0);
-  if ((ready & UV_READABLE) == 0) return;
-  // The loop names busy sockets in the same order each time: whoever found no room must not queue behind the others.
-  if (socket->queued) return;
-  socket->queued = true;
-  reactor->queue_.push_back(socket->slot);
 }
 
 void Reactor::ReceiveQueued() {
   const size_t enough = used_ + kBatchBytes;
   while (!queue_.empty() && used_ < enough && input_bytes_ - used_ >= kReceiveBytesMin && count_ < events_max_) {
-    Socket* socket = sockets_[static_cast<size_t>(queue_.front())];
+    const size_t slot = queue_.front();
     queue_.pop_front();
-    if (socket == nullptr) continue;
-    socket->queued = false;
-    if ((socket->watched & kWatchRead) != 0) Receive(socket);
+    sockets_[slot].queued = false;
+    if ((sockets_[slot].watched & kWatchRead) != 0) Receive(slot);
   }
 }
 
-void Reactor::Receive(Socket* socket) {
+void Reactor::Receive(size_t slot) {
   const size_t room = input_bytes_ - used_;
   ssize_t received;
   do {
-    received = recv(socket->fd, input_ + used_, std::min(room, kReceiveBytesMax), MSG_DONTWAIT);
+    received = recv(sockets_[slot].fd, input_ + used_, std::min(room, kReceiveBytesMax), MSG_DONTWAIT);
   } while (received < 0 && errno == EINTR);
   if (received > 0) {
-    Report(socket, static_cast<int32_t>(received), used_);
+    Report(slot, static_cast<int32_t>(received), used_);
     used_ += static_cast<size_t>(received);
     return;
   }
   if (received < 0 && errno == EAGAIN) return;
-  Report(socket, received == 0 ? 0 : -errno, 0);
+  Report(slot, received == 0 ? 0 : -errno, 0);
   // An end stays readable for ever.
-  socket->watched &= ~kWatchRead;
-  Apply(socket);
+  Watch(slot, sockets_[slot].watched & ~kWatchRead);
 }
 
-void Reactor::Report(const Socket* socket, int32_t result, size_t offset) {
-  events_[count_++] = ReactorEvent{socket->slot, result, static_cast<int32_t>(offset)};
+void Reactor::Report(size_t slot, int32_t result, size_t offset) {
+  events_[count_++] = ReactorEvent{static_cast<int32_t>(slot), result, static_cast<int32_t>(offset)};
 }
 
 void Reactor::OnCheck(uv_check_t* check) {
   auto* reactor = static_cast<Reactor*>(check->data);
-  const uint64_t until =
-      uv_hrtime() + std::clamp<uint64_t>(reactor->queue_.size() * kNsPerQueued, kTurnNs / 2, kTurnsNsMax);
-  do {
-    reactor->RunTurn();
-  } while (!reactor->queue_.empty() && uv_is_active(reinterpret_cast<uv_handle_t*>(check)) && uv_hrtime() < until);
+  if (reactor->ready_) reactor->RunTurn();
+  for (const size_t slot : reactor->closed_slots_) reactor->free_slots_.push_back(slot);
+  reactor->closed_slots_.clear();
 }
 
 size_t Reactor::ReceiveMore() {
@@ -177,6 +173,8 @@ size_t Reactor::ReceiveMore() {
 }
 
 void Reactor::RunTurn() {
+  ready_ = false;
+  if (queue_.size() < kPolledMax) Poll();
   ReceiveQueued();
   if (count_ == 0) return;
   turn_over_ns_ = uv_hrtime() + kTurnNs;

@@ -1,5 +1,6 @@
 // The sockets of all clients on Node's own event loop, without Node's streams: what arrives in one turn of the loop is
 // received into one buffer and told in one call.
+// They lie in an epoll set of its own, which the loop watches as one descriptor (docs/decisions/0005).
 // What would make the turn long waits for the next (docs/decisions/0017).
 //
 // Life of a socket: Add, any number of Watch, Close; its slot is used again only in a later turn, so that what was
@@ -54,22 +55,19 @@ class Reactor {
 
  private:
   struct Socket {
-    uv_poll_t poll;
-    Reactor* reactor;
-    int fd;
-    int slot;
-    int watched;
+    // -1 in a slot that is free.
+    int fd = -1;
+    int watched = 0;
     // Readable, and not heard yet: it is in queue_.
-    bool queued;
+    bool queued = false;
   };
 
-  static void OnReady(uv_poll_t* poll, int status, int ready);
   static void OnCheck(uv_check_t* check);
-  void Receive(Socket* socket);
+  void Poll();
   void RunTurn();
   void ReceiveQueued();
-  void Report(const Socket* socket, int32_t result, size_t offset);
-  void Apply(Socket* socket);
+  void Receive(size_t slot);
+  void Report(size_t slot, int32_t result, size_t offset);
 
   uint8_t* const input_;
   const size_t input_bytes_;
@@ -77,15 +75,23 @@ class Reactor {
   const size_t events_max_;
   const Turn turn_;
   void* const context_;
-  uv_loop_t* loop_ = nullptr;
+  int epoll_fd_ = -1;
+  uv_poll_t poll_ = {};
   uv_check_t check_ = {};
+  // Of those two, how many the loop has not let go of.
+  int handles_ = 2;
+  // The loop has found some socket ready.
+  bool ready_ = false;
+  size_t watched_count_ = 0;
   uint64_t turn_over_ns_ = 0;
   size_t used_ = 0;
   size_t count_ = 0;
   // Slots of readable sockets, those first that found no room in the turn before.
-  std::deque<int> queue_;
-  std::vector<Socket*> sockets_;
-  std::vector<int> free_slots_;
+  std::deque<size_t> queue_;
+  std::vector<Socket> sockets_;
+  std::vector<size_t> free_slots_;
+  // Free when the turn is over.
+  std::vector<size_t> closed_slots_;
 };
 
 }  // namespace millrace

@@ -210,3 +210,11 @@ t.test('a turn that has used up its time hears no further socket', async t => {
   await until(t, heard, '3')
   t.equal(heard.join(''), '(1)(2)(3)')
 })
+
+t.test('of many busy sockets a turn is told of some only, and all have theirs', async t => {
+  const { heard, reactor, pairs } = await start(t, ...Array.from({ length: 400 }, (_, i) => String(i)))
+  for (const { user } of pairs) reactor.watch(user.slot, Watch.Write)
+  for (const { user } of pairs) await until(t, heard, `${user.name} writable`)
+  t.ok(heard.indexOf(')') < 200)
+  t.equal(new Set(heard.filter(word => word.length > 1).slice(0, 400)).size, 400, 'none twice before each once')
+})
