@@ -1,6 +1,7 @@
 // npm run bench:pauses [-- --seconds N --streams N --clients N]: what clients wait for while a server is busy with
 // others, under as many writes as it takes: a client that asks PING now and then, on redis-server and on Millrace by
 // turns, and what Millrace itself says of its event loop and its pauses. What scans do to others: fairness.ts.
+// The loop of this process, which only asks the PINGs, is measured as the server's is: it shows what the machine adds.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -8,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { build as buildHistogram } from 'hdr-histogram-js'
 import type { Histogram } from 'hdr-histogram-js'
+import { LoopDelay } from '../src/exec/loop-delay.js'
 import { Peer, type PeerName } from './peer.js'
 import { encode, WireClient } from './wire-client.js'
 
@@ -69,11 +71,15 @@ async function underWrites(name: PeerName): Promise<void> {
     await writeLoad(peer.port, 2000)
     await admin.send(encode('CONFIG', 'RESETSTAT'), 1)
     await admin.send(encode('CONFIG', 'SET', 'latency-monitor-threshold', EVENTS_FROM_MS), 1)
+    const control = new LoopDelay()
+    control.start()
     const probing = probe(peer.port, () => over)
     const written = await writeLoad(peer.port, seconds * 1000)
     over = true
+    control.stop()
     const seen = await probing
     row(name, 'PING beside it', `${Math.round(written / seconds)}`, ...cells(seen))
+    row(name, 'a nearly idle loop beside it', '', ...[...PERCENTILES, 100].map(at => msOf(control.percentileUs(at))))
     if (name === 'millrace') {
       await admin.send(encode('INFO', 'stats'), 1)
       const told = (field: string) =>

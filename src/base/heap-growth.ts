@@ -4,7 +4,7 @@
 //
 // And at what pace it marks. V8's marking task wants any heap marked within 500 ms, and what the other threads do not
 // manage by then is made up for on the main thread, in steps of 10 ms and more. Without the task marking keeps pace
-// with allocation alone, in steps below a millisecond.
+// with allocation alone, in steps of about a millisecond.
 
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 

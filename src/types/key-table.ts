@@ -19,7 +19,8 @@ import { PREFETCH_DEPTHS } from './key-value.js'
 const GROUP_SLOTS = 8
 /** Keys per group, about: more would overflow often, since groups that wait for their split hold twice as many. */
 const FILL = 4
-const SEGMENT_BITS = 12
+/** V8 queues all of an array for marking at once, and each collection of new objects meanwhile goes through that. */
+const SEGMENT_BITS = 8
 const SEGMENT_GROUPS = 1 << SEGMENT_BITS
 const SEGMENT_MASK = SEGMENT_GROUPS - 1
 const SEGMENT_SLOT_MASK = SEGMENT_GROUPS * GROUP_SLOTS - 1
