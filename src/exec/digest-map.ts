@@ -9,7 +9,7 @@ const SLOTS = 512
 export class DigestMap<T> {
   readonly #all = new Map<string, T>()
   /** What was last found at each slot, and the digits by which. */
-  readonly #found = new Array<T | undefined>(SLOTS).fill(undefined)
+  readonly #found = Array.from<T | undefined>({ length: SLOTS })
   readonly #digits = new DataView(new ArrayBuffer(SLOTS * DIGEST_BYTES))
 
   /** @param digest a new one, in lower case */

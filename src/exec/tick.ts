@@ -64,7 +64,7 @@ export class Tick {
   schedule(): void {
     if (this.#scheduled) return
     this.#scheduled = true
-    if (!this.#turning) this.#immediate ??= setImmediate(this.#run)
+    if (!this.#turning && this.#immediate === undefined) this.#immediate = setImmediate(this.#run)
   }
 
   turnBegins(): void {
