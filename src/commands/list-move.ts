@@ -30,10 +30,11 @@ export function takeTailToHead(args: Args): Move {
  */
 export function moveOne(ctx: CommandContext, move: Move, source: ListValue, target: ListValue | undefined): void {
   const { from, to, fromEnd, toEnd } = move
-  const at = fromEnd === 'left' ? 0 : source.count - 1
-  const value = source.at(at)
-  source.removeRange(at, at + 1)
+  const value = source.at(fromEnd === 'left' ? 0 : source.count - 1)
+  // First, since it may meet damaged data: the element must not be gone then.
   push(target ?? createList(ctx, to), toEnd, value)
+  const at = fromEnd === 'left' ? 0 : source.count - 1
+  source.removeRange(at, at + 1)
   ctx.touched(to)
   ctx.notify('l', toEnd === 'left' ? 'lpush' : 'rpush', to)
   settleRemoval(ctx, from, source, popEvent(fromEnd))

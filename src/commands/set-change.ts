@@ -91,11 +91,14 @@ const smove = defineCommand({
     }
     const source = entry.value as SetValue
     if (from === to) return ctx.reply.integer(source.has(member) ? 1 : 0)
+    const found = targetEntry?.value as SetValue | undefined
+    // Asked first, since it may meet damaged data: the member must not be gone then.
+    const isThere = found?.has(member) ?? false
     if (!source.remove(member)) return ctx.reply.integer(0)
     settleRemoval(ctx, from, source, 's', 'srem')
-    const target = targetEntry === undefined ? createSet(ctx, to) : (targetEntry.value as SetValue)
+    const target = found ?? createSet(ctx, to)
     ctx.changed()
-    if (target.add(member, integersMax(ctx))) {
+    if (!isThere && target.add(member, integersMax(ctx))) {
       ctx.changed()
       ctx.touched(to)
       ctx.notify('s', 'sadd', to)

@@ -140,3 +140,13 @@ t.test('expired keys and fields whose value is damaged go in the background, and
   t.same(stopped, [])
   await server.close({ save: true })
 })
+
+t.test('what cannot be moved into a damaged key stays where it was', async t => {
+  const folder = await filledFolder(t)
+  await damage(join(folder, 'store'), Table.Pages, () => true, flip)
+  const client = await (await startInProcess(t, folder)).connect()
+  await client.lines(['RPUSH jobs a b', 'SADD members a b'])
+  const moves = ['LMOVE jobs list LEFT RIGHT', 'BRPOPLPUSH jobs list 0', 'SMOVE members set a']
+  for (const reply of await client.lines(moves)) t.match(reply, /^-CORRUPT/)
+  t.same(await client.lines(['LLEN jobs', 'SCARD members']), [':2\r\n', ':2\r\n'])
+})
