@@ -21,6 +21,9 @@ const UNREADABLE =
   'millrace: The file store/data.mdb of the data folder cannot be read: the device fails, or the file was cut short. ' +
   'Restore the data folder from a copy.\n'
 
+/** Half again what a key takes: V8 begins to mark before the limit. */
+const HEAP_BYTES_PER_KEY = 300
+
 const startedUs = systemClock.monotonicUs()
 
 async function main(): Promise<void> {
@@ -49,18 +52,21 @@ async function main(): Promise<void> {
     log.warning(`Uncaught exception: ${error.stack ?? error.message}`)
     process.exit(1)
   })
-  new HeapGrowth().start()
+  const heapGrowth = new HeapGrowth()
+  heapGrowth.start()
   new YoungHeap().start()
   const server = await MillraceServer.start({
     config,
     log,
-    onListening: listening => {
+    onListening: (listening, storedKeys) => {
+      heapGrowth.expect(storedKeys * HEAP_BYTES_PER_KEY)
       if (values.pidfile !== '') writePidFile(values.pidfile, log)
       log.notice(`Listening on ${listening.place}; loading the data`)
       endAtSignals(listening, log)
     },
     onStopped: code => leave(code, values.pidfile),
   })
+  heapGrowth.expect(0)
   lowerV8Threads()
   const keys = server.keyspace.databases.reduce((sum, db) => sum + db.size, 0)
   const tookMs = Math.round((systemClock.monotonicUs() - startedUs) / 1000)

@@ -50,8 +50,8 @@ export interface ServerOptions {
   readonly config: Config
   readonly log: Log
   readonly clock?: Clock
-  /** Clients can connect; the data are loaded when what this returns has settled. */
-  readonly onListening?: (server: MillraceServer) => void | Promise<void>
+  /** Clients can connect; so many `keys` are loaded when what this returns has settled. */
+  readonly onListening?: (server: MillraceServer, keys: number) => void | Promise<void>
   /** SHUTDOWN, or a broken invariant, ended the server; `code` is the exit status it suggests. Called at most once. */
   readonly onStopped?: (code: number) => void
   /** As StoreOptions.journalFiles. */
@@ -113,7 +113,7 @@ export class MillraceServer implements Server {
       server.#loading = loading
       server.#executor.loading = true
       await server.#listener.listen()
-      await options.onListening?.(server)
+      await options.onListening?.(server, server.#store.loadSizes.directoryRows)
       await loading.run(server.#recovery(loading))
       server.#executor.loading = false
       server.#loading = undefined

@@ -16,14 +16,16 @@ const HEAP_BYTES_MIN = 8 * 1024 * 1024
 const LOOK_MS = 1000
 
 /** Value of V8's heap-growing-percent for a heap of that size. */
-export function growingPercent(heapBytes: number): number {
-  return Math.max(Math.round((100 * GARBAGE_BYTES) / Math.max(heapBytes, HEAP_BYTES_MIN)), PERCENT_MIN)
+export function growingPercent(heapBytes: number, expectedBytes = 0): number {
+  const roomBytes = Math.max(GARBAGE_BYTES, expectedBytes - heapBytes)
+  return Math.max(Math.round((100 * roomBytes) / Math.max(heapBytes, HEAP_BYTES_MIN)), PERCENT_MIN)
 }
 
 export class HeapGrowth {
   readonly #setFlag: (flag: string) => void
   readonly #heapBytes: () => number
   #percent = -1
+  #expectedBytes = 0
   #timer: NodeJS.Timeout | undefined
 
   constructor(setFlag = setFlagsFromString, heapBytes = () => getHeapStatistics().used_heap_size) {
@@ -33,10 +35,16 @@ export class HeapGrowth {
 
   /** V8 reads the flag at the end of each collection, so it may be changed at any time. */
   look(): void {
-    const percent = growingPercent(this.#heapBytes())
+    const percent = growingPercent(this.#heapBytes(), this.#expectedBytes)
     if (percent === this.#percent) return
     this.#percent = percent
     this.#setFlag(`--heap-growing-percent=${percent}`)
+  }
+
+  /** The heap is going to grow to this without garbage, so that marking it on the way would be in vain. */
+  expect(bytes: number): void {
+    this.#expectedBytes = bytes
+    this.look()
   }
 
   start(): void {

@@ -27,4 +27,6 @@ t.test('the flag follows the heap and is set only when it changes', async t => {
   growth.stop()
   t.same(flags.slice(2), ['--no-incremental-marking-task'])
   t.doesNotThrow(() => execFileSync(process.execPath, [...flags, '-e', '']), 'V8 knows them')
+  for (const bytes of [600 * MIB, 0]) growth.expect(bytes)
+  t.same(flags.slice(3), ['--heap-growing-percent=500', '--heap-growing-percent=100'], 'room for what is expected')
 })
