@@ -304,9 +304,8 @@ export class Database {
     other.#slot = slot
   }
 
-  /** For Keyspace.load: a key as its row has it, without touching anything. */
+  /** For Keyspace.load, which puts it into the table: a key as its row has it, without touching anything. */
   adopt(entry: KeyEntry, { expireAtMs, fieldsExpireAtMs, quarantined }: DirectoryRow): void {
-    this.#slot.keys.insert(entry)
     if (quarantined) this.#quarantine(entry)
     if (fieldsExpireAtMs !== 0) this.#armFieldDeadline(entry, fieldsExpireAtMs)
     this.#keyspace.noteCreation(entry)

@@ -58,6 +58,8 @@ function mixed(hash: number): number {
 type Slots = (KeyEntry | undefined)[]
 
 const NOTHING = Buffer.alloc(0)
+/** Spread, because V8 takes an array that was made by its length for one with holes. */
+const EMPTY_SEGMENT: Slots = [...new Array<undefined>(SEGMENT_GROUPS * GROUP_SLOTS)]
 
 export class KeyTable {
   size = 0
@@ -148,6 +150,17 @@ export class KeyTable {
     this.#place(this.#groupOf(hash), hash, entry)
     this.size++
     if (this.size > this.#groups * FILL) this.#split()
+  }
+
+  /**
+   * Makes groups for so many keys to come, so that none of them is moved again; a segment in each step. The table is
+   * empty meanwhile (asserted).
+   */
+  *reserving(keys: number): Generator<void, void, undefined> {
+    while (this.#groups * FILL < keys) {
+      assert(this.size === 0, 'room is made ahead in an empty table')
+      if ((this.#addGroup() & SEGMENT_MASK) === 0) yield
+    }
   }
 
   remove(entry: KeyEntry): void {
@@ -275,12 +288,15 @@ export class KeyTable {
   }
 
   #split(): void {
-    const added = this.#groups
+    this.#deal(this.#addGroup() & (this.#mask >>> 1))
+  }
+
+  /** Returns its number. */
+  #addGroup(): number {
+    const added = this.#groups++
     if (added > this.#mask) this.#mask = this.#mask * 2 + 1
-    const from = added & (this.#mask >>> 1)
     this.#makeRoom(added)
-    this.#groups++
-    this.#deal(from)
+    return added
   }
 
   #merge(): void {
@@ -331,9 +347,7 @@ export class KeyTable {
 }
 
 function emptySlots(count: number): Slots {
-  const slots: Slots = []
-  for (let i = 0; i < count; i++) slots.push(undefined)
-  return slots
+  return EMPTY_SEGMENT.slice(0, count)
 }
 
 function isName(name: string, bytes: Buffer, from: number, length: number): boolean {

@@ -5,13 +5,13 @@
 
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
+import { LongList } from '../base/long-list.js'
 import { Table } from '../store/row.js'
 import type { Rows } from '../store/rows.js'
 import type { Frequencies } from './access.js'
 import { DatabaseMap } from './database-map.js'
 import { Database } from './database.js'
 import { damaged, decodeBorrowed, directoryPrefix } from './directory-row.js'
-import type { DirectoryRow } from './directory-row.js'
 import { KeyEntry } from './key-entry.js'
 import type { KeyValue } from './key-value.js'
 import { LazyFree } from './lazy-free.js'
@@ -123,27 +123,36 @@ export class Keyspace {
     for (const db of this.databases) {
       const slot = new Slot(this.#map.slotOf(db.index), this.rows)
       db.reset(slot)
-      keys = yield* this.#loadSlot(slot, keys, (entry, row) => db.adopt(entry, row))
+      keys = yield* this.#loadSlot(slot, keys, db)
     }
     for (const number of this.#map.deadSlots) {
       const slot = new Slot(number, this.rows)
-      keys = yield* this.#loadSlot(slot, keys, entry => slot.keys.insert(entry))
+      keys = yield* this.#loadSlot(slot, keys)
       this.#lazyFree.add(slot)
     }
   }
 
-  *#loadSlot(
-    slot: Slot,
-    keysBefore: number,
-    take: (entry: KeyEntry, row: DirectoryRow) => void,
-  ): Generator<number, number, undefined> {
+  /**
+   * All entries are made before the first goes into the table. Then its size is known; and V8 moves new objects that
+   * are named from all over a large table at several times the cost of those in a list.
+   * @param db undefined for a dead slot
+   */
+  *#loadSlot(slot: Slot, keysBefore: number, db?: Database): Generator<number, number, undefined> {
+    const entries = new LongList<KeyEntry>()
     let keys = keysBefore
     for (const borrowed of this.rows.scanBorrowed(Table.Directory, directoryPrefix(slot.number))) {
       const row = decodeBorrowed(borrowed)
       const spec = typeByCode(row.typeCode)
       if (spec === undefined) throw damaged(borrowed, `type code ${row.typeCode} is unknown`)
-      take(new KeyEntry(slot, row.name, spec, row.objectId), row)
+      const entry = new KeyEntry(slot, row.name, spec, row.objectId)
+      entries.push(entry)
+      db?.adopt(entry, row)
       if (++keys % LOAD_KEYS_PER_STEP === 0) yield keys
+    }
+    for (const steps = slot.keys.reserving(entries.length); steps.next().done !== true;) yield keys
+    for (let entry = entries.pop(); entry !== undefined; entry = entries.pop()) {
+      slot.keys.insert(entry)
+      if (slot.keys.size % LOAD_KEYS_PER_STEP === 0) yield keys
     }
     return keys
   }
