@@ -23,6 +23,8 @@ interface Operation {
 
 interface State extends FieldsState, ListState, ZsetState {
   entries: { id: number; value: string }[]
+  /** Tells an entry that was added and deleted again from one that never was: without it two states look the same. */
+  lastId: number
   lastDelivered: number
   pending: Map<number, number>
   counter: string
@@ -40,6 +42,7 @@ export class Journey {
   sent = 0
   #state: State = {
     entries: [],
+    lastId: 0,
     lastDelivered: 0,
     pending: new Map(),
     counter: '',
@@ -156,7 +159,10 @@ export class Journey {
     const id = n
     const value = 'x'.repeat(rng.below(200)) + n
     const add: Command = ['XADD', this.#stream, `${id}-0`, 'n', value]
-    const append = (s: State) => void s.entries.push({ id, value })
+    const append = (s: State): void => {
+      s.entries.push({ id, value })
+      s.lastId = id
+    }
     switch (rng.below(21)) {
       case 0:
       case 1:
@@ -255,6 +261,7 @@ export class Journey {
     return JSON.stringify({
       entries: s.entries.map(entry => [`${entry.id}-0`, entry.value]),
       length: s.entries.length,
+      lastId: `${s.lastId}-0`,
       pending: [...s.pending].sort((a, b) => a[0] - b[0]).map(([id, count]) => [`${id}-0`, count]),
       pendingCount: s.pending.size,
       lastDelivered: s.lastDelivered === 0 ? '0-0' : `${s.lastDelivered}-0`,
@@ -271,11 +278,13 @@ export class Journey {
     if ((await client.text('EXISTS', this.#stream)) === ':0\r\n') return 'nothing'
     const entries = pairsOf(await ask('XRANGE', this.#stream, '-', '+'), 3).map(([id, , value]) => [id, value])
     const rows = pairsOf(await ask('XPENDING', this.#stream, 'group', '-', '+', 1_000_000), 4)
+    const stream = await ask('XINFO', 'STREAM', this.#stream)
     const group = await ask('XINFO', 'GROUPS', this.#stream)
     const counter = await ask('GET', this.#counter)
     return JSON.stringify({
       entries,
       length: Number((await ask('XLEN', this.#stream))[0]),
+      lastId: stream[stream.indexOf('last-generated-id') + 1],
       pending: rows.map(([id, , , count]) => [id, Number(count)]),
       pendingCount: Number(group[group.indexOf('pending') + 1]),
       lastDelivered: group[group.indexOf('last-delivered-id') + 1],
