@@ -12,6 +12,8 @@ import { bulk, encode, sendAll, WireClient } from './wire-client.js'
 export const V16 = 'abcdefghijklmnop'
 export const ENTRY = ['field-a-16-bytes', V16, 'field-b-16-bytes', V16] as const
 const LOAD_BATCH = 500
+/** Each reads all of a stream: with fewer the first third of the measurement would be that of code half compiled. */
+const WARM_UP_GROUPS = 8
 
 /** Fills `streams` streams with `entries` entries each; IDs 1-0 … entries-0. */
 export async function fill(port: number, streams: number, entries: number, name = 'stream'): Promise<void> {
@@ -85,7 +87,7 @@ function readGroup(count: number, operations: number): Row {
     prepare: (port, n) => fill(port, 1, n),
     async warmUp(port) {
       await fill(port, 1, WARM_UP_COMMANDS, 'warm')
-      for (const group of ['one', 'two', 'three']) await measure(port, WARM_UP_COMMANDS, 'warm', group)
+      for (let i = 0; i < WARM_UP_GROUPS; i++) await measure(port, WARM_UP_COMMANDS, 'warm', `group:${i}`)
     },
     measure: (port, n, done) => measure(port, n, 'stream', 'group', done),
   }
