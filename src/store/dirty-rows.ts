@@ -121,9 +121,10 @@ export class Cut {
   encodeNext(put: (row: Row, value: RowImage | undefined) => void): void {
     const row = this.rows.at(this.#next++)
     assert(row !== undefined, 'there are rows left to encode')
-    if (this.isMoot(row)) return
     const place = FIRST_IMAGE - row.capturedEpoch
+    // Of a worthless row too: a long reply that began before must not take it for unchanged once it is clean.
     row.capturedEpoch = this.epoch
+    if (this.isMoot(row)) return
     if (place < 0) return put(row, row.removed ? undefined : row.imageRow())
     put(row, this.#captured.at(place))
     this.#captured.set(place, undefined)

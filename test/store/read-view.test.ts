@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Table } from '../../src/store/row.js'
+import { StoreObject, Table } from '../../src/store/row.js'
 import { tempDir } from '../support/temp-dir.js'
 import { committedTick, NumberRow, numberIn, openStore } from './store-fixture.js'
 
@@ -39,6 +39,23 @@ t.test('a view reads clean rows as they were, whatever checkpoints write afterwa
   twin.close()
   twin.close()
   later.close()
+})
+
+t.test('a row that was changed and then dropped is not what a view knows, also after a checkpoint', async t => {
+  const store = openStore(tempDir(t))
+  t.teardown(() => store.close())
+  const owner = new StoreObject(store.newId())
+  const row = new NumberRow(Table.Pages, keyOf(1), owner, 1)
+  store.touch(row)
+  await store.checkpoint()
+  const view = store.view()
+  store.touch(row)
+  row.value = 2
+  store.drop(owner, [])
+  await store.checkpoint()
+  t.equal(row.dirtyEpoch, 0)
+  t.notOk(view.isUnchanged(row))
+  view.close()
 })
 
 t.test('rows are fetched off the main thread, many at a time, also those that are not there', async t => {
