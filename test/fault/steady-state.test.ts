@@ -16,6 +16,8 @@ const STREAMS = 4
 const KEPT = 3000
 const BATCH = 250
 const PAYLOAD = 'x'.repeat(150)
+/** Each SAVE writes everything anew. LMDB keeps the state before it, and one or two more while a reader is late. */
+const STATES_MAX = 5
 const MIB = 1 << 20
 
 const trims = [
@@ -49,14 +51,15 @@ async function cycle(client: RespClient, stream: number, round: number): Promise
 }
 
 t.test('endless writes and trims leave file, journal and memory where they are', async t => {
-  const args = ['--checkpoint-dirty-bytes', '2mb', '--page-cache-bytes', '2mb', '--checkpoint-replay-records', '5000']
+  // Checkpoints at SAVE only: how much the file must hold twice depends on where in a round they fall.
+  const args = ['--page-cache-bytes', '2mb', '--checkpoint-replay-records', '0', '--checkpoint-interval', '3600']
   const server = await startServer({ args })
   t.teardown(() => server.stop())
   const clients = await Promise.all(Array.from({ length: STREAMS }, () => RespClient.connect(server.port)))
   t.teardown(() => clients.forEach(client => client.close()))
   const [admin] = clients
   for (let i = 0; i < STREAMS; i++) await admin.text('XGROUP', 'CREATE', `stream${i}`, 'group', '0', 'MKSTREAM')
-  const levels: { file: number; journal: number; anonymous: number; retired: number }[] = []
+  const levels: { file: number; used: number; journal: number; anonymous: number; retired: number }[] = []
   for (let round = 0; round < CYCLES; round++) {
     await Promise.all(clients.map((client, i) => cycle(client, i, round)))
     t.equal(await admin.text('SAVE'), '+OK\r\n')
@@ -69,6 +72,7 @@ t.test('endless writes and trims leave file, journal and memory where they are',
     const status = readFileSync(`/proc/${server.pid}/status`, 'latin1')
     levels.push({
       file: statSync(join(server.dir, 'store', 'data.mdb')).size,
+      used: now.get('file_bytes')! - now.get('reclaimable_bytes')!,
       journal: now.get('journal_bytes')!,
       anonymous: 1024 * Number(/RssAnon:\s+(\d+)/.exec(status)?.[1]),
       retired: now.get('retired_objects')!,
@@ -77,9 +81,9 @@ t.test('endless writes and trims leave file, journal and memory where they are',
   const written = CYCLES * STREAMS * KEPT * PAYLOAD.length
   t.comment(`${written} bytes of payload went through; after each round: ${JSON.stringify(levels)}`)
   const [warm, later] = [levels.slice(0, WARM_CYCLES), levels.slice(WARM_CYCLES)]
-  const highest = (list: typeof levels, what: 'file' | 'journal' | 'anonymous') => Math.max(...list.map(x => x[what]))
-  t.ok(highest(later, 'file') <= highest(warm, 'file') * 1.1, 'the file has stopped to grow')
-  t.ok(highest(later, 'file') < written, 'and is not what was written')
+  const highest = (list: typeof levels, what: keyof (typeof levels)[0]) => Math.max(...list.map(x => x[what]))
+  t.ok(highest(later, 'used') <= highest(warm, 'used') * 1.1, 'what is used of the file has stopped to grow')
+  t.ok(highest(later, 'file') <= highest(warm, 'used') * STATES_MAX, 'and what is free of it is used again')
   t.ok(highest(later, 'journal') < MIB, 'a checkpoint leaves nothing of the journal before it')
   t.ok(highest(later, 'anonymous') <= highest(warm, 'anonymous') * 1.2 + 24 * MIB, 'memory has come to its level')
   for (let i = 0; i < STREAMS; i++) {
