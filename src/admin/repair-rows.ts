@@ -6,6 +6,7 @@ import { assert } from '../base/assert.js'
 import { unlessDamaged } from '../base/errors.js'
 import { sealValue, VALUE_CRC_BYTES } from '../store/environment.js'
 import type { Environment } from '../store/environment.js'
+import { PageArena } from '../store/page-arena.js'
 import { ClockCache } from '../store/page-cache.js'
 import { RetiredKind } from '../store/retirement.js'
 import { idKey, Table } from '../store/row.js'
@@ -21,6 +22,7 @@ const DIRTY_BYTES_MAX = 64 * 1024 * 1024
 
 export class RepairRows implements Rows {
   readonly cache = new ClockCache(CACHE_BYTES_MAX)
+  readonly arena = new PageArena(this.cache)
   readonly misses = new PageMisses()
   readonly #environment: Environment
   readonly #position: StorePosition

@@ -67,16 +67,25 @@ export function sameBytes(source: Buffer, from: number, to: number, other: DataV
  */
 export function copyBytes(source: Buffer, from: number, to: number, target: Buffer, at: number): number {
   const length = to - from
+  const view = length > LOOP_BYTES_MAX && length <= WORDS_BYTES_MAX ? targets.of(target) : undefined
+  return copyIntoView(source, from, to, target, view, at)
+}
+
+/** As copyBytes(), for who keeps a view of all of `target`. */
+export function copyIntoView(
+  source: Buffer,
+  from: number,
+  to: number,
+  target: Buffer,
+  write: DataView | undefined,
+  at: number,
+): number {
+  const length = to - from
   const end = at + length
-  if (length > WORDS_BYTES_MAX) {
-    source.copy(target, at, from, to)
-    return end
-  }
   let i = from
   let k = at
   if (length > LOOP_BYTES_MAX) {
-    const read = sources.of(source)
-    const write = targets.of(target)
+    const read = length > WORDS_BYTES_MAX ? undefined : sources.of(source)
     if (read !== undefined && write !== undefined) {
       for (const last = to - 4; i < last; i += 4, k += 4) write.setInt32(k, read.getInt32(i, true), true)
       write.setInt32(end - 4, read.getInt32(to - 4, true), true)

@@ -14,14 +14,18 @@
 //
 // After a collection of the whole heap another thread goes through all buffers, and the next collection of new objects
 // waits for it: 30 to 45 ms with 100,000 streams. So beside a large heap the space is larger, but collected at as many
-// bytes as before, except in those moments.
+// bytes as before, except in those moments, unless new objects stay.
+//
+// V8 looks at that part once between two collections, when the part of before is reached: after a higher one was set it
+// would let the whole space fill up (20 ms and more). So a collection follows each rise.
 
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
+import { collectYoung } from './collector.js'
 
 const HALF_BYTES = 4 * 1024 * 1024
 const LARGE_HEAP_BYTES = 64 * 1024 * 1024
 const HALF_BYTES_LARGE = 16 * 1024 * 1024
-const SWEEP_MS = 100
+const SWEEP_MS = 50
 const LOOK_MS = 250
 /** While it is to grow: no more than its size may be made and kept meanwhile, or it grows too far. */
 const GROWING_LOOK_MS = 100
@@ -58,15 +62,18 @@ function heapSizes(): HeapSizes {
 export class YoungHeap {
   readonly #setFlag: (flag: string) => void
   readonly #sizes: () => HeapSizes
+  readonly #collect: () => void
   /** Only a collection of the whole heap finds that what is registered has gone. */
   readonly #collections = new FinalizationRegistry<undefined>(() => this.collected())
   #oldBytes: number
   #trigger = TRIGGER_PERCENT
+  #hasRisen = false
   /** Looks until new objects are taken to stay no longer. */
   #stayingLooks = 0
   #timer: NodeJS.Timeout | undefined
 
-  constructor(setFlag = setFlagsFromString, sizes = heapSizes) {
+  constructor(setFlag = setFlagsFromString, sizes = heapSizes, collect = collectYoung) {
+    this.#collect = collect
     this.#setFlag = setFlag
     this.#sizes = sizes
     this.#oldBytes = sizes().oldBytes
@@ -81,6 +88,8 @@ export class YoungHeap {
     const percent = this.#stayingLooks > 0 ? TRIGGER_STAYING_PERCENT : isLarge ? TRIGGER_LARGE_PERCENT : TRIGGER_PERCENT
     this.#setTrigger(Math.ceil(percent * Math.min(HALF_BYTES / halfBytes, 1)))
     this.#setFlag(percent < TRIGGER_PERCENT ? '--parallel-scavenge' : '--no-parallel-scavenge')
+    if (this.#hasRisen) this.#collect()
+    this.#hasRisen = false
     this.#oldBytes = oldBytes
     const factor = growthFactor(halfBytes, oldBytes)
     // Each time: the start of a thread sets it back to two.
@@ -90,6 +99,7 @@ export class YoungHeap {
 
   #setTrigger(trigger: number): void {
     if (trigger !== this.#trigger) this.#setFlag(`--minor-gc-task-trigger=${trigger}`)
+    this.#hasRisen ||= trigger > this.#trigger
     this.#trigger = trigger
   }
 
@@ -97,7 +107,7 @@ export class YoungHeap {
   collected(): void {
     if (this.#timer === undefined) return
     this.#collections.register({}, undefined)
-    if (this.#oldBytes < LARGE_HEAP_BYTES) return
+    if (this.#oldBytes < LARGE_HEAP_BYTES || this.#stayingLooks > 0) return
     this.#setTrigger(100)
     this.#lookIn(SWEEP_MS)
   }

@@ -7,8 +7,7 @@
 // would have to be had from the system again.
 
 import { readFileSync } from 'node:fs'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
+import { collectGarbage } from '../base/collector.js'
 import { trimHeap, trimHeapSome } from '../native/heap-trim.js'
 
 const LOOK_MS = 1000
@@ -57,14 +56,6 @@ function anonymousBytes(): number | undefined {
   } catch {
     return undefined
   }
-}
-
-/** V8 has no other door to a collection than the function that this flag brings into contexts made from then on. */
-function collectGarbage(): void {
-  setFlagsFromString('--expose-gc')
-  const collect = runInNewContext('gc') as () => void
-  setFlagsFromString('--no-expose-gc')
-  collect()
 }
 
 const SYSTEM = {

@@ -37,7 +37,7 @@ const NO_NUMBERS: number[] = []
 export class BlockBody<K, P extends Page<K>> {
   nodes: PageNode<K, P>[] = NO_NODES
   // Side by side: gone through far faster than through the objects. Most bodies are of very many small trees and have
-  // one node for ever: they do without, until a second node comes.
+  // a few nodes for ever: they do without.
   /** nodes[i].count. */
   #counts: number[] = NO_NUMBERS
   /** nodes[i].summary. */
@@ -53,16 +53,13 @@ export class BlockBody<K, P extends Page<K>> {
     const { codec } = node.tree
     node.body = this
     this.#changedAt(at)
-    if (this.nodes.length === 0) {
-      // Arrays of just one: of very many small trees most never have another, and a push makes room for seventeen.
-      node.index = 0
-      this.nodes = [node]
-      this.#counts = NO_NUMBERS
-      this.#summaries = NO_NUMBERS
-      this.#prefixes = NO_NUMBERS
+    if (this.#isFew) {
+      // An array of just so many: a push makes room for seventeen more.
+      this.nodes = this.nodes.toSpliced(at, 0, node)
+      this.#renumber(at)
+      if (this.nodes.length > NODES_INLINE_MAX) this.#layOut()
       return
     }
-    if (this.#isSingle) this.#layOut()
     if (at === this.nodes.length) {
       node.index = at
       this.nodes.push(node)
@@ -82,11 +79,11 @@ export class BlockBody<K, P extends Page<K>> {
     // The one before may be the last from now on, which is never settled.
     this.#changedAt(at - 1)
     this.nodes.splice(at, 1)
-    if (this.#isSingle) return
+    this.#renumber(at)
+    if (this.#isFew) return
     this.#counts.splice(at, 1)
     this.#summaries.splice(at, 1)
     this.#prefixes.splice(at, 1)
-    this.#renumber(at)
   }
 
   /** The node at `at` has other sizes. */
@@ -94,20 +91,20 @@ export class BlockBody<K, P extends Page<K>> {
     this.#changedAt(at)
     this.nodes[at].count = count
     this.nodes[at].bodyBytes = bodyBytes
-    if (!this.#isSingle) this.#counts[at] = count
+    if (!this.#isFew) this.#counts[at] = count
   }
 
   /** The node at `at` has another summary. */
   setSummary(at: number, summary: number): void {
     this.#changedAt(at)
     this.nodes[at].summary = summary
-    if (!this.#isSingle) this.#summaries[at] = summary
+    if (!this.#isFew) this.#summaries[at] = summary
   }
 
   /** The first node from `from` on whose summary is <= `bound`. */
   firstWithSummaryAtMost(from: number, bound: number): PageNode<K, P> | undefined {
     const { nodes } = this
-    if (this.#isSingle) return from < nodes.length && nodes[from].summary <= bound ? nodes[from] : undefined
+    if (this.#isFew) return nodes.find(node => node.index >= from && node.summary <= bound)
     const summaries = this.#summaries
     for (let i = from; i < summaries.length; i++) if (summaries[i] <= bound) return nodes[i]
     return undefined
@@ -115,16 +112,17 @@ export class BlockBody<K, P extends Page<K>> {
 
   /** Index of the node with the item of `rank`, and that item's index in it. There is such an item. */
   placeOf(rank: number): { at: number; index: number } {
-    if (this.#isSingle) return { at: 0, index: rank }
+    const { nodes } = this
     const counts = this.#counts
     let index = rank
     let at = 0
-    while (index >= counts[at]) index -= counts[at++]
+    if (this.#isFew) while (index >= nodes[at].count) index -= nodes[at++].count
+    else while (index >= counts[at]) index -= counts[at++]
     return { at, index }
   }
 
-  /** Whether there is one node at most, and nothing beside it. */
-  get #isSingle(): boolean {
+  /** Whether it never had more nodes than a root holds, and so has nothing beside them. */
+  get #isFew(): boolean {
     return this.#counts === NO_NUMBERS
   }
 
@@ -143,7 +141,7 @@ export class BlockBody<K, P extends Page<K>> {
     const { codec } = node.tree
     node.firstKey = firstKey
     this.block.firstKey = firstKey
-    if (codec.prefix !== undefined && !this.#isSingle) this.#prefixes[0] = codec.prefix(firstKey)
+    if (codec.prefix !== undefined && !this.#isFew) this.#prefixes[0] = codec.prefix(firstKey)
   }
 
   /** The last node whose separator is <= `key`; the first node when there is none. */
@@ -151,7 +149,7 @@ export class BlockBody<K, P extends Page<K>> {
     const { nodes } = this
     if (nodes.length === 1) return nodes[0]
     const { codec } = this.block.tree
-    if (codec.prefix !== undefined) return nodes[this.#indexByPrefix(key, codec.prefix(key))]
+    if (codec.prefix !== undefined && !this.#isFew) return nodes[this.#indexByPrefix(key, codec.prefix(key))]
     let low = 0
     let high = nodes.length - 1
     // Most keys that are looked for belong into the last page.
@@ -209,7 +207,7 @@ export class BlockBody<K, P extends Page<K>> {
   moveTo(target: BlockBody<K, P>, at: number): void {
     const moved = this.nodes.splice(at)
     this.#changedAt(at - 1)
-    if (!this.#isSingle) {
+    if (!this.#isFew) {
       this.#counts.splice(at)
       this.#summaries.splice(at)
       this.#prefixes.splice(at)
@@ -219,10 +217,10 @@ export class BlockBody<K, P extends Page<K>> {
 
   /** Items in nodes [0, at). */
   countBefore(at: number): number {
-    if (this.#isSingle) return at === 0 ? 0 : this.nodes[0].count
     const counts = this.#counts
     let sum = 0
-    for (let i = 0; i < at; i++) sum += counts[i]
+    if (this.#isFew) for (let i = 0; i < at; i++) sum += this.nodes[i].count
+    else for (let i = 0; i < at; i++) sum += counts[i]
     return sum
   }
 

@@ -10,6 +10,7 @@
 // was merged); indexes are void after every change.
 
 import { assert } from '../base/assert.js'
+import type { PageArena } from '../store/page-arena.js'
 import { StoreObject } from '../store/row.js'
 import type { Rows } from '../store/rows.js'
 import {
@@ -52,6 +53,11 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     super(rows, owner, codec, root)
     this.#owner = owner
     this.#onRootChange = onRootChange
+  }
+
+  /** For pages that grow: the tree releases each page that leaves it. */
+  get arena(): PageArena {
+    return this.rows.arena
   }
 
   /** Loads the page, marks the rows dirty, and returns the page ready to be changed. */
@@ -152,7 +158,11 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     for (const block of this.list.blocks) {
       const { body } = block
       if (body === undefined) continue
-      for (const node of body.nodes) if (node.resident !== undefined) cache.forget(node)
+      for (const node of body.nodes) {
+        cache.forget(node)
+        // A running checkpoint may still have to write a dirty one.
+        if (!node.evict()) node.releasePage()
+      }
       if (!block.inline) cache.forget(block)
     }
   }
@@ -350,6 +360,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     const { block } = body
     const { cache } = this.rows
     if (node.resident !== undefined) cache.forget(node)
+    node.releasePage()
     node.resident = undefined
     node.removed = true
     node.body = undefined

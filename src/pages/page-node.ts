@@ -62,7 +62,6 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   /** Makes a removed node, or a new one, that of a page to come. It has been touched. */
   reuse(firstKey: K): void {
     this.removed = false
-    this.pin = undefined
     this.firstKey = firstKey
     this.count = 0
     this.bodyBytes = 0
@@ -102,9 +101,19 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
 
   evict(): boolean {
     if (this.dirtyEpoch !== 0) return false
-    if (this.pin === undefined) this.resident?.evicted?.()
+    this.releasePage()
     this.resident = undefined
     return true
+  }
+
+  override onClean(): void {
+    this.resident?.arena?.cleaned(this)
+  }
+
+  /** Its tree needs the page no more. Where replies have pinned it, the last of them releases it. */
+  releasePage(): void {
+    if (this.pin === undefined) this.resident?.release?.()
+    this.pin = undefined
   }
 }
 

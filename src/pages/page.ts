@@ -2,6 +2,8 @@
 // record-page.ts (fixed-size records: PELs), item-page.ts (keys and values of any length), element-page.ts (no keys:
 // lists).
 
+import type { PageArena } from '../store/page-arena.js'
+
 /** Page kinds on disk. Frozen: add, never change. */
 export const PAGE_KIND = {
   descriptors: 0,
@@ -46,10 +48,13 @@ export interface Page<K> {
   encodeBody(): Buffer
   /** Writes the body to `to` at `at`: for pages whose encodeBody() would be a copy made for one more copy. */
   putBody?(to: Buffer, at: number): void
-  /** As encodeBody(), for who needs the bytes only while the page is dirty. */
+  /** As encodeBody(), for the checkpoint alone: good until its cut is encoded. */
   lendBody?(): Buffer
-  /** It has left the cache, and no reply has pinned it. A command that has looked at its items may still hold it. */
-  evicted?(): void
+  /** Where its bytes lie, unless they are its own. It makes them its own when its items are looked at, or by own(). */
+  readonly arena?: PageArena | undefined
+  own?(): void
+  /** Gives the arena back what it has of it: then only a command that has looked at its items may still use it. */
+  release?(): void
 }
 
 export interface PageCodec<K, P extends Page<K>> {

@@ -151,6 +151,7 @@ export class TreeSnapshot<K, P extends Page<K>> {
     const span = this.#window.spans.shift()
     if (span === undefined) return undefined
     const page = this.#pageOf(span.ref)
+    page.own?.()
     this.#letGo(span.ref)
     return { page, from: span.from, to: span.to }
   }
@@ -170,7 +171,9 @@ export class TreeSnapshot<K, P extends Page<K>> {
   #letGo({ pin, node, bodyBytes }: PageRef<K, P>): void {
     if (pin === undefined) return
     this.pinnedBytes -= bodyBytes
-    if (--pin.holders === 0 && node.pin === pin) node.pin = undefined
+    if (--pin.holders > 0) return
+    if (node.pin === pin) node.pin = undefined
+    else pin.page.release?.()
   }
 
   #pageOf({ node, count, bodyBytes, pin }: PageRef<K, P>): P {

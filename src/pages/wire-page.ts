@@ -3,14 +3,15 @@
 // Invariant, on which replies rest that hold slices of `bytes`: bytes in [0, used) of a buffer never change once they
 // were written. Appends go into the room behind; removal from the front moves `start`; every other change makes a new
 // buffer; removal from the end gives up the room behind.
-// Only a buffer that no reader has seen is used again, for another page: the collector frees buffers late and in
-// heaps, and a backlog that nobody reads yet would keep twice the cache's memory.
+// A page that was only appended to and checkpointed lies in a block of the arena, which is used again. Whatever else is
+// asked of it moves it to a buffer of its own first.
 // Used by: types/stream. Uses: wire-entry (bytes of an entry), wire-index (offsets and IDs, derived when needed).
 
 import { assert } from '../base/assert.js'
-import { copyBytes } from '../base/copy-bytes.js'
+import { copyBytes, copyIntoView } from '../base/copy-bytes.js'
 import { CorruptionError } from '../base/errors.js'
 import { putId, type StreamId } from '../base/stream-id.js'
+import type { PageArena, Slab } from '../store/page-arena.js'
 import { PAGE_KIND, type Page, type PageCodec } from './page.js'
 import { bodyBytesFilling } from './page-row.js'
 import { streamIdKey } from './stream-id-key.js'
@@ -23,31 +24,36 @@ export const WIRE_BODY_BYTES_MAX = bodyBytesFilling(4)
 const CAPACITIES = [256, 1024, 4096, 8192, WIRE_BODY_BYTES_MAX]
 const LINE_BYTES = 64
 const OBJECT_BYTES = 200
+const RELEASED = -1
 const NO_BYTES = Buffer.alloc(0)
-const SPARES_MAX = 512
-const spares: Buffer[] = []
 
 export class WirePage implements Page<StreamId> {
   #bytes: Buffer
+  /** Where #bytes are the arena's; then the block begins at `start`. */
+  #slab: Slab | undefined = undefined
   /** Offset of the first entry. */
-  start: number
+  start = 0
   /** Offset behind the last entry. */
   used: number
+  /** Offset behind the room for more; RELEASED after release(). */
+  #limit: number
   count: number
   #index: WireIndex | undefined = undefined
-  /** Its buffer is that of a full page, and was only appended to and checkpointed. */
-  #unseen = false
 
   constructor(bytes: Buffer, count: number) {
     this.#bytes = bytes
-    this.start = 0
     this.used = bytes.length
+    this.#limit = bytes.length
     this.count = count
   }
 
   get bytes(): Buffer {
-    this.#unseen = false
+    this.own()
     return this.#bytes
+  }
+
+  get arena(): PageArena | undefined {
+    return this.#slab?.arena
   }
 
   get bodyBytes(): number {
@@ -56,7 +62,8 @@ export class WirePage implements Page<StreamId> {
 
   /** The index is counted as a quarter of the capacity whether it is there or not: it comes and goes with reads. */
   get memoryBytes(): number {
-    return this.#bytes.length + (this.#bytes.length >>> 2) + OBJECT_BYTES
+    const capacity = this.#slab === undefined ? this.#bytes.length : this.#limit - this.start
+    return capacity + (capacity >>> 2) + OBJECT_BYTES
   }
 
   get summary(): number {
@@ -74,32 +81,35 @@ export class WirePage implements Page<StreamId> {
 
   /** Whether it also fits without the page taking more memory. */
   hasRoom(fieldBytes: number): boolean {
-    return this.used + ENTRY_HEADER_BYTES_MAX + fieldBytes <= this.#bytes.length && this.fits(fieldBytes)
+    return this.used + ENTRY_HEADER_BYTES_MAX + fieldBytes <= this.#limit && this.fits(fieldBytes)
   }
 
   /** Brings the place of the next entry into the processor's cache. Returns any number. */
   prefetch(): number {
     const bytes = this.#bytes
     const at = this.used
-    return at + 2 * LINE_BYTES < bytes.length ? bytes[at] ^ bytes[at + LINE_BYTES] ^ bytes[at + 2 * LINE_BYTES] : 0
+    return at + 2 * LINE_BYTES < this.#limit ? bytes[at] ^ bytes[at + LINE_BYTES] ^ bytes[at + 2 * LINE_BYTES] : 0
   }
 
   /** Makes room for a full page at once, so that it is not copied from buffer to buffer while it grows. */
-  reserve(): void {
-    if (this.#bytes.length < WIRE_BODY_BYTES_MAX) this.#grow(WIRE_BODY_BYTES_MAX - this.bodyBytes)
+  reserve(arena?: PageArena): void {
+    if (this.#limit - this.start < WIRE_BODY_BYTES_MAX) this.#grow(WIRE_BODY_BYTES_MAX - this.bodyBytes, arena)
   }
 
   /**
    * Adds an entry behind all others; its ID must be above theirs. `fields[from, to)` is the RESP of its fields and
    * values ('$1\r\nf\r\n$1\r\nv\r\n…'), copied.
+   * @param arena where it may find more room; then release() must be called at its end
    */
-  append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
-    const length = to - from
-    if (this.used + ENTRY_HEADER_BYTES_MAX + length > this.#bytes.length) this.#grow(ENTRY_HEADER_BYTES_MAX + length)
+  append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number, arena?: PageArena): void {
+    const needed = ENTRY_HEADER_BYTES_MAX + to - from
+    if (this.used + needed > this.#limit) this.#grow(needed, arena)
     const bytes = this.#bytes
-    const fieldsAt = putEntryHeader(bytes, this.used, id, pairs)
+    const slab = this.#slab
+    const at = putEntryHeader(bytes, this.used, id, pairs)
     if (this.#index !== undefined) this.#index.push(this.used, id)
-    this.used = copyBytes(fields, from, to, bytes, fieldsAt)
+    if (slab === undefined) this.used = copyBytes(fields, from, to, bytes, at)
+    else this.used = copyIntoView(fields, from, to, bytes, slab.view, at)
     this.count++
   }
 
@@ -122,6 +132,7 @@ export class WirePage implements Page<StreamId> {
 
   /** Where entry `index` begins in `bytes`; `used` for the count. */
   offsetOf(index: number): number {
+    this.own()
     if (index === 0) return this.start // asked for by every read of whole pages, which need no index
     return index < this.count ? this.index().offsetAt(index) : this.used
   }
@@ -142,6 +153,7 @@ export class WirePage implements Page<StreamId> {
   }
 
   indexAtBytes(bytes: number): number {
+    this.own()
     const limit = this.start + bytes
     return this.used <= limit ? this.count : Math.max(0, this.index().indexAtOffset(limit + 1) - 1)
   }
@@ -149,13 +161,14 @@ export class WirePage implements Page<StreamId> {
   removeRange(from: number, to: number): void {
     assert(from >= 0 && to <= this.count, 'the entries to remove are there')
     if (from >= to) return
+    this.own()
     const removed = to - from
     if (from === 0) {
       this.start = this.offsetOf(to)
       this.#index?.dropFirst(removed)
     } else if (to === this.count) {
       this.used = this.offsetOf(from)
-      this.#bytes = this.#bytes.subarray(0, this.used)
+      this.#limit = this.used
       this.#index?.dropLast(removed)
     } else {
       this.#cut(from, to)
@@ -174,8 +187,8 @@ export class WirePage implements Page<StreamId> {
 
   absorb(next: WirePage): void {
     const index = this.#index !== undefined ? next.index() : undefined
-    if (this.used + next.bodyBytes > this.#bytes.length) this.#grow(next.bodyBytes)
-    next.#bytes.copy(this.#bytes, this.used, next.start, next.used)
+    if (this.used + next.bodyBytes > this.#limit) this.#grow(next.bodyBytes)
+    next.bytes.copy(this.#bytes, this.used, next.start, next.used)
     if (index !== undefined) this.#index?.append(index, this.used - next.start)
     this.used += next.bodyBytes
     this.count += next.count
@@ -189,10 +202,19 @@ export class WirePage implements Page<StreamId> {
     return this.#bytes.subarray(this.start, this.used)
   }
 
-  evicted(): void {
-    if (!this.#unseen || spares.length === SPARES_MAX) return
-    spares.push(this.#bytes)
-    this.#empty()
+  own(): void {
+    if (this.#slab === undefined) return
+    assert(this.#limit !== RELEASED, 'a page that is read was not released')
+    this.#moveTo(Buffer.allocUnsafe(this.#limit - this.start))
+  }
+
+  /** Its bytes stay as they are for a checkpoint that is being encoded. */
+  release(): void {
+    const slab = this.#slab
+    if (slab === undefined) return
+    assert(this.#limit !== RELEASED, 'a page is released once')
+    slab.arena.free(slab, this.start)
+    this.#limit = RELEASED
   }
 
   /** Takes entries out of the middle. */
@@ -208,28 +230,37 @@ export class WirePage implements Page<StreamId> {
     this.#bytes = bytes
     this.start = 0
     this.used = bytes.length
+    this.#limit = bytes.length
   }
 
   #empty(): void {
-    this.#unseen = false
     this.#bytes = NO_BYTES
     this.start = 0
     this.used = 0
+    this.#limit = 0
     this.#index = undefined
   }
 
-  /** Moves the entries to a buffer with room for at least `bytes` more. */
-  #grow(bytes: number): void {
+  /** Moves the entries to where there is room for at least `bytes` more. One that was searched will be again. */
+  #grow(bytes: number, arena?: PageArena): void {
     const needed = this.bodyBytes + bytes
-    const capacity = CAPACITIES.find(size => size >= needed) ?? needed
-    const isFull = capacity === WIRE_BODY_BYTES_MAX
-    const grown = (isFull ? spares.pop() : undefined) ?? Buffer.allocUnsafe(capacity)
-    this.#unseen = isFull && this.#index === undefined
-    this.#bytes.copy(grown, 0, this.start, this.used)
-    if (this.start > 0) this.#index?.shift(-this.start)
-    this.used -= this.start
-    this.start = 0
-    this.#bytes = grown
+    if (arena === undefined || this.#index !== undefined || needed > WIRE_BODY_BYTES_MAX) {
+      return this.#moveTo(Buffer.allocUnsafe(CAPACITIES.find(size => size >= needed) ?? needed))
+    }
+    const slab = arena.slabFor(needed)
+    this.#moveTo(slab.bytes, arena.take(slab), Math.min(slab.blockBytes, WIRE_BODY_BYTES_MAX), slab)
+  }
+
+  #moveTo(bytes: Buffer, at = 0, capacity = bytes.length, slab?: Slab): void {
+    const { start, used } = this
+    if (used > start) this.#bytes.copy(bytes, at, start, used)
+    this.release()
+    if (at !== start) this.#index?.shift(at - start)
+    this.#bytes = bytes
+    this.#slab = slab
+    this.start = at
+    this.used = at + used - start
+    this.#limit = at + capacity
   }
 }
 

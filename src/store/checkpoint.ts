@@ -52,6 +52,8 @@ export interface CheckpointHost {
   retiredIds(): number
   /** Makes the cut of everything else: rows to write with it. Called once per run. */
   onCut(): readonly ExtraRow[]
+  /** Every row of the cut is copied. */
+  onEncoded(): void
   /** The cut is durable. */
   onCommitted(): void
   /** Rows of the cut have become clean. */
@@ -215,6 +217,7 @@ export class Checkpoints {
       return
     }
     this.#dirty.encoded()
+    this.#host.onEncoded()
     this.#thread.send(this.#pack.take(), 'commit', RECLAIM_ROWS_PER_RUN)
   }
 

@@ -3,6 +3,7 @@
 // encoded bytes that their row changed afterwards. Used by: tests.
 
 import { assert } from '../base/assert.js'
+import { PageArena } from './page-arena.js'
 import { ClockCache } from './page-cache.js'
 import { PageMisses } from './page-misses.js'
 import { getU48, idKey, NEVER_STORED, Table, TwoPieces, TABLE_COUNT } from './row.js'
@@ -23,6 +24,7 @@ interface Kept {
 
 export class MemoryRows implements Rows {
   readonly cache: ClockCache
+  readonly arena: PageArena
   readonly misses = new PageMisses()
   epoch = 1
   #lastId = 0
@@ -34,6 +36,7 @@ export class MemoryRows implements Rows {
 
   constructor(cacheBytesMax = 64 * 1024 * 1024) {
     this.cache = new ClockCache(cacheBytesMax)
+    this.arena = new PageArena(this.cache)
     for (let i = 0; i < TABLE_COUNT; i++) this.#tables.push(new Map())
   }
 

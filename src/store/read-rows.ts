@@ -2,6 +2,7 @@
 // server. Used by: the tools of admin/, exec/capacity-survey.
 
 import { assert } from '../base/assert.js'
+import { PageArena } from './page-arena.js'
 import { ClockCache } from './page-cache.js'
 import { PageMisses } from './page-misses.js'
 import type { Table } from './row.js'
@@ -12,6 +13,7 @@ const CACHE_BYTES_MAX = 64 * 1024 * 1024
 export class ReadRows implements Rows {
   readonly readOnly = true
   readonly cache = new ClockCache(CACHE_BYTES_MAX)
+  readonly arena = new PageArena(this.cache)
   readonly misses = new PageMisses()
   readonly #source: Pick<Rows, 'read' | 'scan'>
 

@@ -1,6 +1,7 @@
 // What the layers above need of the store; implemented by store.ts (LMDB, journal, checkpoint) and, for unit tests, by
 // memory-rows.ts (a Map).
 
+import type { PageArena } from './page-arena.js'
 import type { PageMisses, RowRef } from './page-misses.js'
 import type { Row, StoreObject, Table } from './row.js'
 
@@ -44,6 +45,7 @@ export interface Rows {
   drop(object: StoreObject, treeIds: readonly number[]): void
   /** Tells the page cache of bytes of clean, evictable memory. */
   readonly cache: PageCache
+  readonly arena: PageArena
 }
 
 /** The store as it was at one moment. */

@@ -26,6 +26,7 @@ import { systemFiles } from './journal-segment.js'
 import type { JournalFiles } from './journal-segment.js'
 import { BufferPressure } from '../native/buffer-pressure.js'
 import { HeapShare } from '../native/heap-share.js'
+import { PageArena } from './page-arena.js'
 import { ClockCache } from './page-cache.js'
 import { PageMisses } from './page-misses.js'
 import type { RowRef } from './page-misses.js'
@@ -62,6 +63,7 @@ const MIB = 1 << 20
 
 export class Store implements Rows, EffectSink {
   readonly cache: ClockCache
+  readonly arena: PageArena
   readonly misses = new PageMisses()
   readonly staging: Staging = { cuts: 0, holders: 0 }
   readonly triggers: CheckpointTriggers = {
@@ -83,6 +85,7 @@ export class Store implements Rows, EffectSink {
     hasNews: () => this.#hasNews(),
     retiredIds: () => this.#retiredIds,
     onCut: () => this.#onCut(),
+    onEncoded: () => this.arena.returned(),
     onCommitted: () => this.#onCommitted(),
     onCleaned: () => this.cache.cleaned(),
     onReclaimed: reclaimed => void (this.#retiredIds -= reclaimed.ids),
@@ -135,6 +138,7 @@ export class Store implements Rows, EffectSink {
     this.#quietSequence = position.sequence
     this.#retiredIds = environment.countOf(Table.Retired)
     this.cache = new ClockCache(options.cacheBytesMax)
+    this.arena = new PageArena(this.cache)
     this.#views = new ReadViews(environment)
     this.#thread = new CheckpointThread(folder.store)
     this.#checkpoints = new Checkpoints(this.#host, this.#dirty, this.#thread, options.clock, options.log)
@@ -449,6 +453,7 @@ export class Store implements Rows, EffectSink {
 
   #onCut(): readonly ExtraRow[] {
     this.staging.cuts++
+    this.arena.lend()
     const sequence = this.#open().cut()
     this.#cutPosition = { sequence, nextId: this.#nextId, checkpoints: this.#position.checkpoints + 1 }
     this.#retiringInCut = this.#retiring
@@ -473,6 +478,7 @@ export class Store implements Rows, EffectSink {
   }
 
   #onFailed(): void {
+    this.arena.returned()
     this.#retiring = [...this.#retiringInCut, ...this.#retiring]
     this.#retiringInCut = []
     this.#backlog.over()

@@ -122,6 +122,27 @@ t.test('beside a large heap the space is larger, and used up only after a collec
   )
 })
 
+t.test('a collection follows each rise of the part, and none is put off while new objects stay', async t => {
+  const events: string[] = []
+  const sizes = { halfBytes: 16 * MIB, oldBytes: 200 * MIB }
+  const young = new YoungHeap(
+    flag => flag.includes('trigger') && events.push(flag.split('=')[1]),
+    () => sizes,
+    () => events.push('collect'),
+  )
+  young.start()
+  young.collected()
+  t.same(events.splice(0), ['10', '100'], 'not while the buffers are swept')
+  young.look()
+  t.same(events.splice(0), ['10', 'collect'])
+  sizes.oldBytes += 20 * MIB
+  young.look()
+  young.collected()
+  for (let look = 0; look < 5; look++) young.look()
+  young.stop()
+  t.same(events, ['5', '10', 'collect'])
+})
+
 t.test('other threads help once much stays', async t => {
   const flags: string[] = []
   const sizes = { halfBytes: 4 * MIB, oldBytes: 0 }

@@ -59,6 +59,7 @@ class FakeHost implements CheckpointHost {
     this.events.push('cut')
     return [{ table: Table.Meta, key: Buffer.from('store'), value: Buffer.alloc(4) }]
   }
+  onEncoded(): void {}
   onCommitted(): void {
     this.events.push('committed')
   }

@@ -144,9 +144,9 @@ export class Entries {
     } else if (!tree.page(node).fits(to - from)) {
       node = tree.appendNode(id)
       // A stream that has filled a page is going to fill the next.
-      tree.page(node).reserve()
+      tree.page(node).reserve(tree.arena)
     }
-    tree.willChange(node).append(id, pairs, fields, from, to)
+    tree.willChange(node).append(id, pairs, fields, from, to, tree.arena)
     tree.changed(node)
     this.#tail = node.resident
   }

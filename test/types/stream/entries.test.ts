@@ -1,7 +1,7 @@
 import t from 'tap'
 import { formatId, ID_MAX, ID_MIN, idOf } from '../../../src/base/stream-id.js'
-import { WIRE_BODY_BYTES_MAX } from '../../../src/pages/wire-page.js'
 import { MemoryRows } from '../../../src/store/memory-rows.js'
+import { BLOCK_BYTES_MAX, SLAB_BYTES } from '../../../src/store/page-arena.js'
 import { StoreObject } from '../../../src/store/row.js'
 import { Entries } from '../../../src/types/stream/entries.js'
 import type { EntryRun } from '../../../src/types/stream/entries.js'
@@ -122,20 +122,29 @@ t.test('an append reads a last page that has left the cache only when it is shor
   t.equal(textOf(entries.range(ID_MIN, ID_MAX, Infinity)), wires(2, 66))
 })
 
-t.test('buffers of evicted pages serve again, unless a reply may still hold them', async t => {
-  const allocations = t.capture(Buffer, 'allocUnsafe', Buffer.allocUnsafe)
-  const pagesMade = () => allocations().filter(({ args }) => args[0] === WIRE_BODY_BYTES_MAX).length
-  const rows = new MemoryRows()
-  const [read, pinned, unread] = [filled(rows), filled(rows), filled(rows)]
-  const slices = read.runsFrom(ID_MIN, COUNT)
-  const long = pinned.longRead(0, COUNT, false)
-  t.ok(pagesMade() > 20)
-  unread.encodeRoot()
-  rows.flushAndEvict()
-  filled(rows, 'y')
-  t.equal(pagesMade(), 0)
-  for (let i = 0; i < 3; i++) filled(rows, 'z')
-  let shown = ''
-  while (long.next((bytes, from, to) => (shown += bytes.toString('latin1', from, to))));
-  for (const text of [textOf(slices), shown, textOf(unread.runsFrom(ID_MIN, COUNT))]) t.ok(text === wires(2, 2 * COUNT))
-})
+const ENDS: Readonly<Record<string, (entries: Entries, rows: MemoryRows) => void>> = {
+  evicted: (_, rows) => rows.flushAndEvict(),
+  trimmed: entries => entries.dropFirst(COUNT),
+  dropped: entries => entries.release(),
+}
+
+for (const [how, end] of Object.entries(ENDS)) {
+  t.test(`the memory of pages that are ${how} serves again, once no reply holds them`, async t => {
+    const rows = new MemoryRows()
+    const [read, pinned, givenUp, unread] = [filled(rows), filled(rows), filled(rows), filled(rows)]
+    const slices = read.runsFrom(ID_MIN, COUNT)
+    const [long, unwanted] = [pinned.longRead(0, COUNT, false), givenUp.longRead(0, COUNT, false)]
+    unread.encodeRoot()
+    for (const entries of [read, pinned, givenUp, unread]) end(entries, rows)
+    const others = [filled(rows, 'y'), filled(rows, 'y'), filled(rows, 'y')]
+    let shown = ''
+    while (long.next((bytes, from, to) => (shown += bytes.toString('latin1', from, to))));
+    unwanted.close()
+    for (const text of [textOf(slices), shown]) t.ok(text === wires(2, 2 * COUNT))
+    for (const entries of others) entries.encodeRoot()
+    for (const entries of others) end(entries, rows)
+    const slab = rows.arena.slabFor(BLOCK_BYTES_MAX)
+    t.equal(slab.free.length * BLOCK_BYTES_MAX, SLAB_BYTES, 'the slab that is left is empty')
+    t.equal(rows.arena.bytes, 7 * SLAB_BYTES, 'and one is left of each size')
+  })
+}
