@@ -21,7 +21,7 @@ const UNREADABLE =
   'millrace: The file store/data.mdb of the data folder cannot be read: the device fails, or the file was cut short. ' +
   'Restore the data folder from a copy.\n'
 
-/** Half again what a key takes: V8 begins to mark before the limit. */
+/** Half again what a key takes that has an entry from the start: V8 begins to mark before the limit. */
 const HEAP_BYTES_PER_KEY = 300
 
 const startedUs = systemClock.monotonicUs()

@@ -24,7 +24,7 @@ export function stampMs(stamp: number): number {
   return (BASE_S + (stamp >= 0 ? stamp : minuteIn(stamp) * 60)) * 1000
 }
 
-interface Stamped {
+export interface Stamped {
   stamp: number
 }
 

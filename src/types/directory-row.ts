@@ -82,6 +82,17 @@ export function decodeDirectoryRow(key: Buffer, value: Buffer): DirectoryRow {
   return decodeBorrowed({ key, keyFrom: 0, keyTo: key.length, value, valueTo: value.length })
 }
 
+/** Whether the row is whole and says nothing but a name, which is in its key, a type and an object. */
+export function isPlain({ key, keyFrom, keyTo, value, valueTo }: BorrowedRow): boolean {
+  return (
+    valueTo === DIRECTORY_VALUE.REST &&
+    value[DIRECTORY_VALUE.FLAGS] === 0 &&
+    value[DIRECTORY_VALUE.VERSION] === DIRECTORY_VERSION &&
+    keyTo - keyFrom >= DIRECTORY_KEY.NAME &&
+    key[keyFrom + DIRECTORY_KEY.FORM] === KEY_FORM.NAME
+  )
+}
+
 /** As decodeDirectoryRow(). */
 export function decodeBorrowed(row: BorrowedRow): DirectoryRow {
   const { key, keyFrom, keyTo, value, valueTo } = row

@@ -15,6 +15,11 @@ import type { Slot } from './slot.js'
 const ENTRY_BYTES = 165
 const DEADLINE_BYTES = 56
 
+/** What a key takes in memory without its value and its expiry. */
+export function entryBytes(nameBytes: number): number {
+  return ENTRY_BYTES + nameBytes
+}
+
 export const QUARANTINED =
   'The key is quarantined: its last changes needed damaged data, and are set aside in the data folder.'
 
@@ -46,7 +51,7 @@ export class KeyEntry extends Row {
     super()
     this.#spec = spec
     this.#held = held
-    slot.rows.cache.heldBytes += ENTRY_BYTES + name.length
+    slot.rows.cache.heldBytes += entryBytes(name.length)
   }
 
   get type(): TypeName {
@@ -68,7 +73,7 @@ export class KeyEntry extends Row {
   leave(): void {
     this.setDeadline(undefined)
     this.removed = true
-    this.slot.rows.cache.heldBytes -= ENTRY_BYTES + this.name.length
+    this.slot.rows.cache.heldBytes -= entryBytes(this.name.length)
   }
 
   /** Unix ms of the last access, in whole seconds, for OBJECT IDLETIME and LRU. */
@@ -195,6 +200,6 @@ export class KeyEntry extends Row {
   }
 
   override rowBytes(): number {
-    return ENTRY_BYTES + this.name.length
+    return entryBytes(this.name.length)
   }
 }

@@ -55,11 +55,19 @@ function mixed(hash: number): number {
   return h ^ (h >>> 16)
 }
 
-type Slots = (KeyEntry | undefined)[]
+/** Keys whose entries are made when they are first asked for; until then a handle stands in the table. */
+export interface KeysToCome {
+  /** Called once for each. */
+  entryOf(handle: number): KeyEntry
+}
+
+type Held = KeyEntry | number
+type Slots = (Held | undefined)[]
 
 const NOTHING = Buffer.alloc(0)
-/** Spread, because V8 takes an array that was made by its length for one with holes. */
-const EMPTY_SEGMENT: Slots = [...new Array<undefined>(SEGMENT_GROUPS * GROUP_SLOTS)]
+/** Filled one by one, because V8 takes an array that was made by its length for one with holes. */
+const EMPTY_SEGMENT: Slots = []
+while (EMPTY_SEGMENT.length < SEGMENT_GROUPS * GROUP_SLOTS) EMPTY_SEGMENT.push(undefined)
 
 export class KeyTable {
   size = 0
@@ -73,6 +81,7 @@ export class KeyTable {
   readonly #overflow = new Map<number, KeyEntry[]>()
   /** What nameOf() found last: a command asks for the entry of the name that it was given. */
   #named: KeyEntry | undefined
+  #toCome: KeysToCome | undefined
 
   find(name: string): KeyEntry | undefined {
     const named = this.#named
@@ -98,7 +107,7 @@ export class KeyTable {
     let sum = 0
     for (let k = 0; k < count; k++) {
       const first = this.#groupOf(wanted[k]) * GROUP_SLOTS
-      sum ^= this.#hashAt(first) ^ (this.#entryAt(first + GROUP_SLOTS - 1) === undefined ? 0 : 1)
+      sum ^= this.#hashAt(first) ^ (this.#heldAt(first + GROUP_SLOTS - 1) === undefined ? 0 : 1)
     }
     // Places, not entries: to keep a reference V8 reads the head of its memory page, which is one more miss.
     for (let k = 0; k < count; k++) {
@@ -106,9 +115,9 @@ export class KeyTable {
       for (const last = place + GROUP_SLOTS - 1; place < last && this.#hashAt(place) !== wanted[k];) place++
       wanted[k] = place
     }
-    for (let k = 0; k < count; k++) sum ^= this.#entryAt(wanted[k])?.name.length ?? 0
+    for (let k = 0; k < count; k++) sum ^= this.#madeAt(wanted[k])?.name.length ?? 0
     for (let depth = 0; depth < PREFETCH_DEPTHS; depth++) {
-      for (let k = 0; k < count; k++) sum ^= this.#entryAt(wanted[k])?.prefetch(depth) ?? 0
+      for (let k = 0; k < count; k++) sum ^= this.#madeAt(wanted[k])?.prefetch(depth) ?? 0
     }
     wanted[0] = sum
   }
@@ -118,8 +127,19 @@ export class KeyTable {
     return this.#hashes[place >>> SEGMENT_SLOT_BITS][place & SEGMENT_SLOT_MASK]
   }
 
-  #entryAt(place: number): KeyEntry | undefined {
+  #heldAt(place: number): Held | undefined {
     return this.#entries[place >>> SEGMENT_SLOT_BITS][place & SEGMENT_SLOT_MASK]
+  }
+
+  #madeAt(place: number): KeyEntry | undefined {
+    const held = this.#heldAt(place)
+    return typeof held === 'number' ? undefined : held
+  }
+
+  /** The entry in a slot, made if need be. */
+  #entryIn(entries: Slots, i: number): KeyEntry | undefined {
+    const held = entries[i]
+    return typeof held === 'number' ? (entries[i] = this.#toCome!.entryOf(held)) : held
   }
 
   /** Looks for `name`, or without one for bytes[from, from + length). */
@@ -132,7 +152,7 @@ export class KeyTable {
     const last = entries[first + GROUP_SLOTS - 1]
     for (let i = first; i < first + GROUP_SLOTS; i++) {
       if (hashes[i] !== hash) continue
-      const entry = entries[i]
+      const entry = this.#entryIn(entries, i)
       if (entry === undefined) continue
       if (name === undefined ? isName(entry.name, bytes, from, length) : entry.name === name) return entry
     }
@@ -146,8 +166,17 @@ export class KeyTable {
 
   /** The name must not be in the table; not checked, because loading a directory would pay for it. */
   insert(entry: KeyEntry): void {
-    const hash = hashName(entry.name)
-    this.#place(this.#groupOf(hash), hash, entry)
+    this.#add(hashName(entry.name), entry)
+  }
+
+  /** As insert(), of a key that `keys` know by `handle`, a whole number. They are the same for all keys of a table. */
+  insertToCome(keys: KeysToCome, handle: number, hash: number): void {
+    this.#toCome = keys
+    this.#add(hash, handle)
+  }
+
+  #add(hash: number, held: Held): void {
+    this.#place(this.#groupOf(hash), hash, held)
     this.size++
     if (this.size > this.#groups * FILL) this.#split()
   }
@@ -232,7 +261,7 @@ export class KeyTable {
       const place = Math.floor(pick() * GROUP_SAMPLED)
       const entry =
         place < GROUP_SLOTS
-          ? this.#entryAt(group * GROUP_SLOTS + place)
+          ? this.#entryIn(this.#entries[group >>> SEGMENT_BITS], (group & SEGMENT_MASK) * GROUP_SLOTS + place)
           : this.#overflow.get(group)?.[place - GROUP_SLOTS]
       if (entry !== undefined) return entry
     }
@@ -250,15 +279,16 @@ export class KeyTable {
     return group >= half || group + half < this.#groups ? half * 2 : half
   }
 
-  #place(group: number, hash: number, entry: KeyEntry): void {
+  #place(group: number, hash: number, held: Held): void {
     const entries = this.#entries[group >>> SEGMENT_BITS]
     const first = (group & SEGMENT_MASK) * GROUP_SLOTS
     for (let i = first; i < first + GROUP_SLOTS; i++) {
       if (entries[i] !== undefined) continue
-      entries[i] = entry
+      entries[i] = held
       this.#hashes[group >>> SEGMENT_BITS][i] = hash
       return
     }
+    const entry = typeof held === 'number' ? this.#toCome!.entryOf(held) : held
     const others = this.#overflow.get(group)
     if (others === undefined) this.#overflow.set(group, [entry])
     else others.push(entry)
@@ -279,7 +309,7 @@ export class KeyTable {
     const entries = this.#entries[group >>> SEGMENT_BITS]
     const first = (group & SEGMENT_MASK) * GROUP_SLOTS
     for (let i = first; i < first + GROUP_SLOTS; i++) {
-      const entry = entries[i]
+      const entry = this.#entryIn(entries, i)
       if (entry === undefined) return
       out.push(entry)
     }

@@ -6,16 +6,18 @@
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
 import { LongList } from '../base/long-list.js'
-import { Table } from '../store/row.js'
-import type { Rows } from '../store/rows.js'
-import type { Frequencies } from './access.js'
+import { getU48, Table } from '../store/row.js'
+import type { BorrowedRow, Rows } from '../store/rows.js'
+import { stampOf } from './access.js'
+import type { Frequencies, Stamped } from './access.js'
 import { DatabaseMap } from './database-map.js'
 import { Database } from './database.js'
-import { damaged, decodeBorrowed, directoryPrefix } from './directory-row.js'
+import { damaged, decodeBorrowed, DIRECTORY_KEY, DIRECTORY_VALUE, directoryPrefix, isPlain } from './directory-row.js'
 import { KeyEntry } from './key-entry.js'
 import type { KeyValue } from './key-value.js'
 import { LazyFree } from './lazy-free.js'
 import { Libraries } from './libraries.js'
+import { PackedKeys } from './packed-keys.js'
 import { Slot } from './slot.js'
 import { specOf, typeByCode } from './types.js'
 
@@ -90,8 +92,8 @@ export class Keyspace {
     else this.frequencies.count(entry, this.nowMs)
   }
 
-  noteCreation(entry: KeyEntry): void {
-    if (this.frequencies === undefined) entry.accessMs = this.nowMs
+  noteCreation(entry: Stamped): void {
+    if (this.frequencies === undefined) entry.stamp = stampOf(this.nowMs)
     else this.frequencies.begin(entry, this.nowMs)
   }
 
@@ -133,23 +135,21 @@ export class Keyspace {
   }
 
   /**
-   * All entries are made before the first goes into the table. Then its size is known; and V8 moves new objects that
-   * are named from all over a large table at several times the cost of those in a list.
+   * All keys are read before the first goes into the table. Then its size is known; and V8 moves new objects that are
+   * named from all over a large table at several times the cost of those in a list.
    * @param db undefined for a dead slot
    */
   *#loadSlot(slot: Slot, keysBefore: number, db?: Database): Generator<number, number, undefined> {
+    const packed = new PackedKeys(slot)
     const entries = new LongList<KeyEntry>()
+    this.noteCreation(packed)
     let keys = keysBefore
-    for (const borrowed of this.rows.scanBorrowed(Table.Directory, directoryPrefix(slot.number))) {
-      const row = decodeBorrowed(borrowed)
-      const spec = typeByCode(row.typeCode)
-      if (spec === undefined) throw damaged(borrowed, `type code ${row.typeCode} is unknown`)
-      const entry = new KeyEntry(slot, row.name, spec, row.objectId)
-      entries.push(entry)
-      db?.adopt(entry, row)
+    for (const row of this.rows.scanBorrowed(Table.Directory, directoryPrefix(slot.number))) {
+      if (!pack(row, packed)) entries.push(entryOf(row, slot, db))
       if (++keys % LOAD_KEYS_PER_STEP === 0) yield keys
     }
-    for (const steps = slot.keys.reserving(entries.length); steps.next().done !== true;) yield keys
+    for (const steps = slot.keys.reserving(packed.count + entries.length); steps.next().done !== true;) yield keys
+    for (const steps = packed.entering(); steps.next().done !== true;) yield keys
     for (let entry = entries.pop(); entry !== undefined; entry = entries.pop()) {
       slot.keys.insert(entry)
       if (slot.keys.size % LOAD_KEYS_PER_STEP === 0) yield keys
@@ -182,4 +182,23 @@ export class Keyspace {
   lazyFreeSome(max: number): boolean {
     return this.#lazyFree.some(max)
   }
+}
+
+/** False when the key needs its entry from the start. */
+function pack(row: BorrowedRow, packed: PackedKeys): boolean {
+  const { key, keyFrom, keyTo, value } = row
+  const typeCode = value[DIRECTORY_VALUE.TYPE]
+  if (!isPlain(row) || typeByCode(typeCode) === undefined) return false
+  packed.add(key, keyFrom + DIRECTORY_KEY.NAME, keyTo, typeCode, getU48(value, DIRECTORY_VALUE.OBJECT))
+  return true
+}
+
+/** @throws CorruptionError */
+function entryOf(borrowed: BorrowedRow, slot: Slot, db: Database | undefined): KeyEntry {
+  const row = decodeBorrowed(borrowed)
+  const spec = typeByCode(row.typeCode)
+  if (spec === undefined) throw damaged(borrowed, `type code ${row.typeCode} is unknown`)
+  const entry = new KeyEntry(slot, row.name, spec, row.objectId)
+  db?.adopt(entry, row)
+  return entry
 }
