@@ -173,10 +173,12 @@ napi_value MakeThreadMortal(napi_env env, napi_callback_info) {
   return Number(env, 0);
 }
 
-// leaveOneCore(threadId): 0, or -errno
-napi_value LeaveOneCore(napi_env env, napi_callback_info info) {
+// standBack(threadId): 0, or -errno
+napi_value StandBack(napi_env env, napi_callback_info info) {
   int64_t id = 0;
-  return Number(env, Arguments(env, info).Integer(0, &id) ? millrace::LeaveOneCore(static_cast<int>(id)) : -EINVAL);
+  if (!Arguments(env, info).Integer(0, &id)) return Number(env, -EINVAL);
+  const int left = millrace::LeaveOneCore(static_cast<int>(id));
+  return Number(env, left < 0 ? left : millrace::WaitForTurn(static_cast<int>(id)));
 }
 
 // lockFile(fd): 0, or -errno
@@ -356,7 +358,7 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "readFaults", ReadFaults) &&
                         Export(env, exports, "restorePages", RestorePages) &&
                         Export(env, exports, "makeThreadMortal", MakeThreadMortal) &&
-                        Export(env, exports, "leaveOneCore", LeaveOneCore) &&
+                        Export(env, exports, "standBack", StandBack) &&
                         Export(env, exports, "lockFile", LockFile) && millrace::ExportLua(env, exports) &&
                         millrace::ExportHeapTrim(env, exports) && millrace::ExportReactor(env, exports) &&
                         millrace::ExportTurnMeter(env, exports);

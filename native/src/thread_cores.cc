@@ -22,4 +22,11 @@ int LeaveOneCore([[maybe_unused]] int thread_id) {
 #endif
 }
 
+int WaitForTurn(int thread_id) {
+  const sched_param none = {};
+  // A policy that the operator has chosen stays.
+  if (sched_getscheduler(thread_id) != SCHED_OTHER) return 0;
+  return sched_setscheduler(thread_id, SCHED_BATCH, &none) == 0 ? 0 : -errno;
+}
+
 }  // namespace millrace

@@ -37,7 +37,7 @@ export interface Addon
   shutDown(fd: number): number
   receiveNow(fd: number, bytes: Uint8Array): number
   acceptNow(fd: number): number
-  leaveOneCore(threadId: number): number
+  standBack(threadId: number): number
   lockFile(fd: number): number
   exchange(host: Buffer, port: number, timeoutMs: number, request: Buffer, lines: number): Buffer
 }

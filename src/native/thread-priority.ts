@@ -12,22 +12,21 @@ const V8_THREADS = 5
 const NICE_STEPS = 5
 const CALLING_THREAD = 0
 
-/** They also keep off one core: four of them together outweigh the main thread, however nice each is. */
 export function lowerV8Threads(): void {
-  wherePossible(() => {
-    for (const id of laterThreads().slice(0, V8_THREADS)) {
-      lower(id)
-      addon?.leaveOneCore(id)
-    }
-  })
+  wherePossible(() => laterThreads().slice(0, V8_THREADS).forEach(lower))
 }
 
 export function lowerThisThread(): void {
   wherePossible(() => lower(CALLING_THREAD))
 }
 
+/**
+ * It also keeps off one core, since several together outweigh the main thread however nice each is, and does not take
+ * the core of the thread that wakes it.
+ */
 function lower(id: number): void {
   setPriority(id, Math.min(getPriority(id) + NICE_STEPS, constants.priority.PRIORITY_LOW))
+  addon?.standBack(id)
 }
 
 /** Those that were started after the main thread, the first one first. */

@@ -12,6 +12,13 @@ function coresOf(id: number): bigint {
   return BigInt(`0x${mask.replaceAll(',', '')}`)
 }
 
+const POLICY = { OTHER: 0, BATCH: 3 } as const
+
+function policyOf(id: number): number {
+  const stat = readFileSync(`/proc/${id}/task/${id}/stat`, 'latin1')
+  return Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[38])
+}
+
 t.test('of a server the threads of V8 and that of checkpoints stand back, and no others', { skip }, async t => {
   const server = await startServer()
   t.teardown(() => server.stop())
@@ -31,9 +38,13 @@ t.test('of a server the threads of V8 and that of checkpoints stand back, and no
   const isOne = (cores: bigint) => (cores & (cores - 1n)) === 0n
   const left = threads.map(id => all ^ coresOf(id)).filter(cores => cores !== 0n)
   t.equal(coresOf(server.pid), all)
-  t.equal(left.length, isOne(all) ? 0 : 5)
+  t.equal(left.length, isOne(all) ? 0 : 6)
   t.ok(
     left.every(cores => cores === left[0]),
-    'those of V8 leave the same core alone',
+    'they leave the same core alone',
   )
+  const expected = steps.map(n =>
+    n === 0 || policyOf(process.pid) !== POLICY.OTHER ? policyOf(process.pid) : POLICY.BATCH,
+  )
+  t.same(threads.map(policyOf), expected, 'and wait for their turn when they wake')
 })
