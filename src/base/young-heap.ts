@@ -9,8 +9,8 @@
 //
 // Between two turns of the event loop V8 collects it when it is fuller than a part that it reads each time: while much
 // of what is made stays, at a fifth, so that the next turn does not meet a full one. Beside a large heap at two fifths:
-// there a collection takes 0.6 ms even when it finds nothing, and 10 ms when it comes late. Otherwise little is copied:
-// V8's own part is right, and waking other threads to help takes longer than the work.
+// there a collection takes 0.6 ms even when it finds nothing, and 10 ms when it comes late. Otherwise V8's own part is
+// right. Other threads help only while much stays: else waking them takes longer than the work.
 //
 // After a collection of the whole heap another thread goes through all buffers, and the next collection of new objects
 // waits for it: 30 to 45 ms with 100,000 streams. So beside a large heap the space is larger, but collected at as many
@@ -86,12 +86,13 @@ export class YoungHeap {
     if (oldBytes - this.#oldBytes >= STAYING_BYTES) this.#stayingLooks = STAYING_LOOKS
     else if (this.#stayingLooks > 0) this.#stayingLooks--
     const percent = this.#stayingLooks > 0 ? TRIGGER_STAYING_PERCENT : isLarge ? TRIGGER_LARGE_PERCENT : TRIGGER_PERCENT
-    this.#setTrigger(Math.ceil(percent * Math.min(HALF_BYTES / halfBytes, 1)))
-    this.#setFlag(percent < TRIGGER_PERCENT ? '--parallel-scavenge' : '--no-parallel-scavenge')
+    const factor = growthFactor(halfBytes, oldBytes)
+    // Of the size that it may have before the next look.
+    this.#setTrigger(Math.ceil(percent * Math.min(HALF_BYTES / (halfBytes * factor), 1)))
+    this.#setFlag(this.#stayingLooks > 0 ? '--parallel-scavenge' : '--no-parallel-scavenge')
     if (this.#hasRisen) this.#collect()
     this.#hasRisen = false
     this.#oldBytes = oldBytes
-    const factor = growthFactor(halfBytes, oldBytes)
     // Each time: the start of a thread sets it back to two.
     this.#setFlag(`--semi-space-growth-factor=${factor}`)
     return factor === 1 ? LOOK_MS : GROWING_LOOK_MS

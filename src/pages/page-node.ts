@@ -5,14 +5,14 @@
 
 import { assert } from '../base/assert.js'
 import { CorruptionError } from '../base/errors.js'
-import { numberedKey, Row, Table, TwoPieces, type RowImage, type StoreObject } from '../store/row.js'
+import { numberedKey, Row, Table, type StoreObject } from '../store/row.js'
 import type { Evictable } from '../store/rows.js'
 import type { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
 import type { BlockBody } from './descriptor-block.js'
 import type { Page, PageCodec } from './page.js'
 import type { PagePin } from './page-pin.js'
-import { encodePageRow, newPageRow, PAGE_HEADER, pageRowHead } from './page-row.js'
+import { newPageRow, PAGE_HEADER, PageImage } from './page-row.js'
 
 /** Page and block numbers are 32 bits of a row's key. */
 export const PAGE_NO_MAX = 0xffffffff
@@ -79,20 +79,19 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   }
 
   encodeRow(): Buffer {
+    const image = this.imageRow()
+    return image instanceof PageImage ? image.whole() : image
+  }
+
+  override imageRow(): Buffer | PageImage {
     const page = this.resident
     assert(page !== undefined, 'a dirty page is resident')
     const { kind } = this.tree.codec
-    if (page.putBody === undefined) return encodePageRow(kind, page.count, page.lendBody?.() ?? page.encodeBody())
+    if (page.lendImage !== undefined) return page.lendImage(kind)
+    if (page.putBody === undefined) return new PageImage(kind, page.count, page.encodeBody(), 0, page.bodyBytes)
     const value = newPageRow(kind, page.count, page.bodyBytes)
     page.putBody(value, PAGE_HEADER.BODY)
     return value
-  }
-
-  override imageRow(): RowImage {
-    const page = this.resident
-    if (page === undefined || page.putBody !== undefined) return this.encodeRow()
-    const body = page.lendBody?.() ?? page.encodeBody()
-    return new TwoPieces(pageRowHead(this.tree.codec.kind, page.count, body.length), body)
   }
 
   rowBytes(): number {

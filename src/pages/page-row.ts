@@ -10,6 +10,7 @@
 //     12     .  body
 
 import { CorruptionError } from '../base/errors.js'
+import { LentImage } from '../store/row.js'
 
 export const PAGE_HEADER = { MAGIC: 0, KIND: 2, VERSION: 3, COUNT: 4, BODY_BYTES: 8, BODY: 12 } as const
 const MAGIC = 0x4d50
@@ -39,11 +40,27 @@ export function newPageRow(kind: number, count: number, bodyBytes: number): Buff
   return value
 }
 
-/** The header alone. */
-export function pageRowHead(kind: number, count: number, bodyBytes: number): Buffer {
-  const head = Buffer.allocUnsafe(PAGE_HEADER.BODY)
-  putHead(head, kind, count, bodyBytes)
-  return head
+/** The row of a page whose body lies in bytes[from, to). */
+export class PageImage extends LentImage {
+  constructor(
+    readonly kind: number,
+    readonly count: number,
+    bytes: Buffer,
+    from: number,
+    to: number,
+  ) {
+    super(bytes, from, to)
+  }
+
+  override get length(): number {
+    return PAGE_HEADER.BODY + this.to - this.from
+  }
+
+  override head(): Buffer {
+    const head = Buffer.allocUnsafe(PAGE_HEADER.BODY)
+    putHead(head, this.kind, this.count, this.to - this.from)
+    return head
+  }
 }
 
 function putHead(value: Buffer, kind: number, count: number, bodyBytes: number): void {

@@ -3,6 +3,7 @@
 // lists).
 
 import type { PageArena } from '../store/page-arena.js'
+import type { PageImage } from './page-row.js'
 
 /** Page kinds on disk. Frozen: add, never change. */
 export const PAGE_KIND = {
@@ -48,8 +49,8 @@ export interface Page<K> {
   encodeBody(): Buffer
   /** Writes the body to `to` at `at`: for pages whose encodeBody() would be a copy made for one more copy. */
   putBody?(to: Buffer, at: number): void
-  /** As encodeBody(), for the checkpoint alone: good until its cut is encoded. */
-  lendBody?(): Buffer
+  /** Its row without a copy, for the checkpoint alone: good until the cut is encoded. */
+  lendImage?(kind: number): PageImage
   /** Where its bytes lie, unless they are its own. It makes them its own when its items are looked at, or by own(). */
   readonly arena?: PageArena | undefined
   own?(): void

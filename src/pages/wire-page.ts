@@ -13,7 +13,7 @@ import { CorruptionError } from '../base/errors.js'
 import { putId, type StreamId } from '../base/stream-id.js'
 import type { PageArena, Slab } from '../store/page-arena.js'
 import { PAGE_KIND, type Page, type PageCodec } from './page.js'
-import { bodyBytesFilling } from './page-row.js'
+import { bodyBytesFilling, PageImage } from './page-row.js'
 import { streamIdKey } from './stream-id-key.js'
 import { ENTRY_HEADER_BYTES_MAX, putEntryHeader } from './wire-entry.js'
 import { WireIndex } from './wire-index.js'
@@ -198,8 +198,8 @@ export class WirePage implements Page<StreamId> {
     return this.bytes.subarray(this.start, this.used)
   }
 
-  lendBody(): Buffer {
-    return this.#bytes.subarray(this.start, this.used)
+  lendImage(kind: number): PageImage {
+    return new PageImage(kind, this.count, this.#bytes, this.start, this.used)
   }
 
   own(): void {

@@ -7,7 +7,7 @@
 
 import { assert } from '../base/assert.js'
 import { LongList } from '../base/long-list.js'
-import { NEVER_STORED } from './row.js'
+import { LentImage, NEVER_STORED } from './row.js'
 import type { Row, RowImage } from './row.js'
 
 /** Rows that are looked through for one that is withdrawn: what a command makes, it soon unmakes or keeps. */
@@ -15,6 +15,11 @@ const WITHDRAWN_LOOK_MAX = 16
 
 /** In place of an epoch, downwards: where the cut keeps the row's image. A Map grows by pauses of 10 ms and more. */
 const FIRST_IMAGE = NEVER_STORED - 1
+
+/** Images up to here are kept side by side in chunks. */
+const SHORT_BYTES_MAX = 1024
+const CHUNK_BYTES = 64 * 1024
+const NO_CHUNK = Buffer.alloc(0)
 
 export class DirtyRows {
   /** The epoch that changes belong to now. Rows of the running cut, if any, have the one before or an older one. */
@@ -92,6 +97,8 @@ export class DirtyRows {
 export class Cut {
   /** Encodings of rows that were touched before their turn came; undefined for a removed row. */
   readonly #captured = new LongList<RowImage | undefined>()
+  #chunk = NO_CHUNK
+  #chunkUsed = 0
   #next = 0
   #nextClean = 0
 
@@ -114,7 +121,19 @@ export class Cut {
   /** Encodes a row of this cut now, because it is about to change. */
   capture(row: Row): void {
     if (row.dirtyEpoch !== this.epoch || row.capturedEpoch === this.epoch || this.isMoot(row)) return
-    row.capturedEpoch = FIRST_IMAGE - this.#captured.push(row.removed ? undefined : row.imageRow())
+    row.capturedEpoch = FIRST_IMAGE - this.#captured.push(row.removed ? undefined : this.#kept(row.imageRow()))
+  }
+
+  #kept(image: RowImage): RowImage {
+    if (image instanceof LentImage || image.length > SHORT_BYTES_MAX) return image
+    if (this.#chunkUsed + image.length > this.#chunk.length) {
+      this.#chunk = Buffer.allocUnsafeSlow(CHUNK_BYTES)
+      this.#chunkUsed = 0
+    }
+    const from = this.#chunkUsed
+    this.#chunk.set(image, from)
+    this.#chunkUsed += image.length
+    return new LentImage(this.#chunk, from, this.#chunkUsed)
   }
 
   /** Takes the next row and hands its key and value (undefined: to be deleted) to `put`. Not when all are encoded. */

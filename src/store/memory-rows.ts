@@ -6,7 +6,7 @@ import { assert } from '../base/assert.js'
 import { PageArena } from './page-arena.js'
 import { ClockCache } from './page-cache.js'
 import { PageMisses } from './page-misses.js'
-import { getU48, idKey, NEVER_STORED, Table, TwoPieces, TABLE_COUNT } from './row.js'
+import { getU48, idKey, LentImage, NEVER_STORED, Table, TABLE_COUNT } from './row.js'
 import type { Row, StoreObject } from './row.js'
 import type { BorrowedRow, Rows, RowsView } from './rows.js'
 import { rowName } from './table-name.js'
@@ -190,7 +190,7 @@ export class MemoryRows implements Rows {
     )
     assert(given.equals(row.encodeRow()), `${rowName(row.table, key)} encodes to different bytes each time`)
     const image = row.imageRow()
-    const whole = image instanceof TwoPieces ? Buffer.concat([image.head, image.body]) : image
+    const whole = image instanceof LentImage ? image.whole() : image
     assert(given.equals(whole), `${rowName(row.table, key)} has an image of other bytes than its encoding`)
     this.#tables[row.table].set(name, { given, bytes: Buffer.from(given) })
   }

@@ -14,7 +14,7 @@
 //      8     .  key, then value
 
 import { VALUE_CRC_BYTES } from './environment.js'
-import { TwoPieces } from './row.js'
+import { LentImage } from './row.js'
 import type { RowImage, Table } from './row.js'
 
 const PACK = { TABLE: 0, DELETE: 1, KEY_BYTES: 2, VALUE_BYTES: 4, BODY: 8 } as const
@@ -56,8 +56,8 @@ export class PackBuilder {
     bytes.writeUInt16LE(key.length, at + PACK.KEY_BYTES)
     bytes.writeUInt32LE(valueBytes, at + PACK.VALUE_BYTES)
     const valueAt = put(key, bytes, at + PACK.BODY)
-    if (value instanceof TwoPieces) put(value.body, bytes, put(value.head, bytes, valueAt))
-    else if (value !== undefined) put(value, bytes, valueAt)
+    if (value instanceof LentImage) put(value.body(), bytes, put(value.head(), bytes, valueAt))
+    else put(value, bytes, valueAt)
     this.used = at + PACK.BODY + key.length + valueBytes
   }
 
@@ -78,7 +78,8 @@ export class PackBuilder {
 }
 
 /** Returns where the copy ends. Into shared memory copy() goes atomically, mostly byte by byte; fill() is a memcpy. */
-function put(source: Buffer, target: Buffer, at: number): number {
+function put(source: Buffer | undefined, target: Buffer, at: number): number {
+  if (source === undefined) return at
   const end = at + source.length
   if (source.length < FILLED_BYTES_MIN) target.set(source, at)
   else target.fill(source, at, end)

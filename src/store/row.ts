@@ -38,19 +38,37 @@ export class StoreObject {
   ) {}
 }
 
-/** A row's value in two pieces of which the second follows the first. */
-export class TwoPieces {
+/**
+ * A row's value that lies in bytes[from, to), behind what head() gives. A checkpoint may keep one for each of its rows:
+ * a Buffer is twice as large, and a short one keeps a whole slab of Node's pool.
+ */
+export class LentImage {
   constructor(
-    readonly head: Buffer,
-    readonly body: Buffer,
+    readonly bytes: Buffer,
+    readonly from: number,
+    readonly to: number,
   ) {}
 
   get length(): number {
-    return this.head.length + this.body.length
+    return this.to - this.from
+  }
+
+  head(): Buffer | undefined {
+    return undefined
+  }
+
+  body(): Buffer {
+    return this.bytes.subarray(this.from, this.to)
+  }
+
+  /** A copy of all of it. */
+  whole(): Buffer {
+    const head = this.head()
+    return head === undefined ? Buffer.from(this.body()) : Buffer.concat([head, this.body()])
   }
 }
 
-export type RowImage = Buffer | TwoPieces
+export type RowImage = Buffer | LentImage
 
 export abstract class Row {
   /** Epoch of the last touch, 0 when clean. Owned by the store. */

@@ -143,6 +143,16 @@ t.test('a collection follows each rise of the part, and none is put off while ne
   t.same(events, ['5', '10', 'collect'])
 })
 
+t.test('while the space is to grow, the part is that of its size to come', async t => {
+  const flags: string[] = []
+  const young = new YoungHeap(
+    flag => flag.includes('trigger') && flags.push(flag),
+    () => ({ halfBytes: 4 * MIB, oldBytes: 64 * MIB }),
+  )
+  young.look()
+  t.same(flags, ['--minor-gc-task-trigger=10'])
+})
+
 t.test('other threads help once much stays', async t => {
   const flags: string[] = []
   const sizes = { halfBytes: 4 * MIB, oldBytes: 0 }

@@ -9,7 +9,8 @@ import { decodePageRow } from '../../src/pages/page-row.js'
 import { PAGE_KIND } from '../../src/pages/page.js'
 import { recordCodec } from '../../src/pages/record-page.js'
 import { wireCodec } from '../../src/pages/wire-page.js'
-import { numberedKey, StoreObject, Table, TwoPieces } from '../../src/store/row.js'
+import { numberedKey, StoreObject, Table } from '../../src/store/row.js'
+import type { LentImage } from '../../src/store/row.js'
 
 const codec = recordCodec({ kind: PAGE_KIND.consumerPel, payloadBytes: 0 })
 const tree = { id: 77, codec, owner: new StoreObject(1) }
@@ -74,10 +75,10 @@ t.test('a stream page is handed out as it is, and as it was: whatever is done to
   }
   for (const [what, change] of Object.entries(changes)) {
     const whole = streamNode.encodeRow()
-    const image = streamNode.imageRow() as TwoPieces
-    t.equal(image.body.buffer, page.bytes.buffer, 'nothing was copied')
+    const image = streamNode.imageRow() as LentImage
+    t.equal(image.bytes, page.bytes, 'nothing was copied')
     change()
-    t.same(Buffer.concat([image.head, image.body]), whole, `it may ${what}`)
+    t.same(image.whole(), whole, `it may ${what}`)
     t.notSame(streamNode.encodeRow(), whole)
   }
 })

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { DirtyRows } from '../../src/store/dirty-rows.js'
 import type { Cut } from '../../src/store/dirty-rows.js'
-import { idKey, StoreObject, Table } from '../../src/store/row.js'
+import { idKey, LentImage, StoreObject, Table } from '../../src/store/row.js'
 import type { Row } from '../../src/store/row.js'
 import { NumberRow, numberIn } from './store-fixture.js'
 
@@ -13,7 +13,9 @@ function row(value: number, owner?: StoreObject): NumberRow {
 function encodeAll(cut: Cut): (number | string | undefined)[] {
   const written: (number | string | undefined)[] = []
   while (!cut.allEncoded)
-    cut.encodeNext((_, value) => written.push(value === undefined ? '-' : numberIn(value as Buffer)))
+    cut.encodeNext((_, value) =>
+      written.push(value === undefined ? '-' : numberIn(value instanceof LentImage ? value.whole() : value)),
+    )
   return written
 }
 
@@ -44,6 +46,18 @@ t.test('a row touched while the cut is encoded is written as it was at the cut, 
   dirty.touch(gone)
   t.same(encodeAll(cut), [1, 2, '-'])
   t.same(encodeAll(dirty.cut()), [200, '-'], 'the next cut has the later state')
+})
+
+t.test('short images lie side by side in a few chunks, each with its own bytes', async t => {
+  const dirty = new DirtyRows()
+  const rows = Array.from({ length: 1000 }, (_, i) => new NumberRow(Table.Heads, idKey(i), undefined, i, i % 300))
+  for (const each of rows) dirty.touch(each)
+  const cut = dirty.cut()
+  for (const each of rows) dirty.touch(each)
+  const images: LentImage[] = []
+  while (!cut.allEncoded) cut.encodeNext((_, value) => images.push(value as LentImage))
+  t.ok(images.every((image, i) => image.whole().equals(rows[i].encodeRow())))
+  t.equal(new Set(images.map(image => image.bytes)).size, 3)
 })
 
 t.test('once all is encoded, touching a row of the cut encodes nothing', async t => {

@@ -78,27 +78,30 @@ function grow(stream: Stream, name: number, entries: number): Stream {
   return stream
 }
 
-t.test('a checkpoint has the pages of its cut, whatever grows, is trimmed or dropped before they are copied', async t => {
-  const folder = tempDir(t)
-  const store = openStore(folder, { cacheBytesMax: 1 << 30 })
-  const lengths = Array.from({ length: 300 }, (_, name) => 1 + name)
-  const streams = lengths.map((length, name) => grow(Stream.create(store), name, length))
-  const checkpoint = store.checkpoint()
-  await committedTick(store)
-  t.ok(store.checkpointRunning)
-  for (const [name, stream] of streams.entries()) {
-    if (name % 3 === 0) stream.drop()
-    else if (name % 3 === 1) grow(stream, name, 40)
-    else stream.trim({ by: 'maxlen', length: 0, approximate: true, limit: 0 })
-    grow(Stream.create(store), -1, lengths[name])
-  }
-  await checkpoint
-  await store.close()
-  const again = openStore(folder)
-  t.teardown(() => again.close())
-  const stored = streams.map(({ object }) => textOf(Stream.load(again, object.id).range(ID_MIN, ID_MAX, Infinity)))
-  t.ok(stored.every((text, name) => text === wiresOf(name, lengths[name])))
-})
+t.test(
+  'a checkpoint has the pages of its cut, whatever grows, is trimmed or dropped before they are copied',
+  async t => {
+    const folder = tempDir(t)
+    const store = openStore(folder, { cacheBytesMax: 1 << 30 })
+    const lengths = Array.from({ length: 300 }, (_, name) => 1 + name)
+    const streams = lengths.map((length, name) => grow(Stream.create(store), name, length))
+    const checkpoint = store.checkpoint()
+    await committedTick(store)
+    t.ok(store.checkpointRunning)
+    for (const [name, stream] of streams.entries()) {
+      if (name % 3 === 0) stream.drop()
+      else if (name % 3 === 1) grow(stream, name, 40)
+      else stream.trim({ by: 'maxlen', length: 0, approximate: true, limit: 0 })
+      grow(Stream.create(store), -1, lengths[name])
+    }
+    await checkpoint
+    await store.close()
+    const again = openStore(folder)
+    t.teardown(() => again.close())
+    const stored = streams.map(({ object }) => textOf(Stream.load(again, object.id).range(ID_MIN, ID_MAX, Infinity)))
+    t.ok(stored.every((text, name) => text === wiresOf(name, lengths[name])))
+  },
+)
 
 t.test('after a burst the slabs are within the budget of the cache, though some pages would stay', async t => {
   const cacheBytesMax = 16 * SLAB_BYTES

@@ -1,7 +1,8 @@
 import t from 'tap'
 import { VALUE_CRC_BYTES } from '../../src/store/environment.js'
 import { PACK_BYTES, PackBuilder, readPack } from '../../src/store/row-pack.js'
-import { Table, TwoPieces } from '../../src/store/row.js'
+import { encodePageRow, PageImage } from '../../src/pages/page-row.js'
+import { LentImage, Table } from '../../src/store/row.js'
 
 function rowsOf(builder: PackBuilder): [Table, string, string | undefined][] {
   const rows: [Table, string, string | undefined][] = []
@@ -27,14 +28,13 @@ t.test('rows come out of a pack as they went in, with room for the checksum', as
   t.same(rowsOf(builder), [[Table.Meta, 'next', 'x']])
 })
 
-t.test('a value in two pieces is one value', async t => {
+t.test('a lent value is one value, with its head if it has one', async t => {
   const builder = new PackBuilder()
-  const value = new TwoPieces(Buffer.from('head '), Buffer.from('.body').subarray(1))
-  t.equal(value.length, 9)
-  builder.add(Table.Pages, Buffer.from('page'), value)
-  builder.add(Table.Pages, Buffer.from('next'), Buffer.from('whole'))
+  const page = new PageImage(1, 7, Buffer.from('.body.'), 1, 5)
+  builder.add(Table.Pages, Buffer.from('page'), page)
+  builder.add(Table.Pages, Buffer.from('next'), new LentImage(Buffer.from('.whole.'), 1, 6))
   t.same(rowsOf(builder), [
-    [Table.Pages, 'page', 'head body'],
+    [Table.Pages, 'page', encodePageRow(1, 7, Buffer.from('body')).toString()],
     [Table.Pages, 'next', 'whole'],
   ])
 })

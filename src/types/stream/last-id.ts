@@ -16,6 +16,14 @@ export class LastId {
     return { msHi: this.#msHi >>> 0, msLo: this.#msLo >>> 0, seqHi: this.#seqHi >>> 0, seqLo: this.#seqLo >>> 0 }
   }
 
+  /** Without the object that get() makes. */
+  isBelow(id: StreamId): boolean {
+    if (this.#msHi !== (id.msHi | 0)) return this.#msHi >>> 0 < id.msHi
+    if (this.#msLo !== (id.msLo | 0)) return this.#msLo >>> 0 < id.msLo
+    if (this.#seqHi !== (id.seqHi | 0)) return this.#seqHi >>> 0 < id.seqHi
+    return this.#seqLo >>> 0 < id.seqLo
+  }
+
   /** See KeyValue.prefetch(). */
   prefetch(): number {
     return this.#seqLo

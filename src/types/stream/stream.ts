@@ -162,7 +162,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
    * The ID must be above lastId (asserted).
    */
   append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number, limits: NodeLimits): void {
-    assert(compareIds(id, this.lastId) > 0, 'an ID is above the last one')
+    assert(this.#last.isBelow(id), 'an ID is above the last one')
     this.#entries.prepareAppend()
     this.#nodes.prepareAppend(to - from, limits)
     this.rows.touch(this)
@@ -189,7 +189,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
 
   /** As append(), of an entry that the node adopted next counts. Leaves entriesAdded to setId(). */
   adoptEntry(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
-    assert(compareIds(id, this.lastId) > 0, 'an ID is above the last one')
+    assert(this.#last.isBelow(id), 'an ID is above the last one')
     this.rows.touch(this)
     this.#entries.append(id, pairs, fields, from, to)
     this.#last.set(id)

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ID_MAX, ID_MIN, idOf } from '../../../src/base/stream-id.js'
+import { compareIds, ID_MAX, ID_MIN, idOf } from '../../../src/base/stream-id.js'
 import { LastId } from '../../../src/types/stream/last-id.js'
 
 t.test('it gives what it was given, and what it gave stays as it was', async t => {
@@ -11,4 +11,14 @@ t.test('it gives what it was given, and what it gave stays as it was', async t =
     given.push(last.get())
   }
   t.same(given, [ID_MIN, ...ids])
+})
+
+t.test('it is below what compareIds puts above it', async t => {
+  const halves = [0, 1, 2 ** 31, 2 ** 32 - 1]
+  const ids = Array.from({ length: 256 }, (_, n) => {
+    const [msHi, msLo, seqHi, seqLo] = [6, 4, 2, 0].map(shift => halves[(n >> shift) & 3])
+    return { msHi, msLo, seqHi, seqLo }
+  })
+  const last = new LastId()
+  t.ok(ids.every(a => (last.set(a), ids.every(b => last.isBelow(b) === compareIds(a, b) < 0))))
 })
