@@ -9,7 +9,7 @@ import type { Environment } from '../store/environment.js'
 import { PageArena } from '../store/page-arena.js'
 import { ClockCache } from '../store/page-cache.js'
 import { RetiredKind } from '../store/retirement.js'
-import { idKey, Table } from '../store/row.js'
+import { idKey, isDropped, Table } from '../store/row.js'
 import type { Row, StoreObject } from '../store/row.js'
 import { PageMisses } from '../store/page-misses.js'
 import type { BorrowedRow, Rows, RowsView } from '../store/rows.js'
@@ -117,8 +117,7 @@ export class RepairRows implements Rows {
     }
     this.#environment.root.transactionSync(() => {
       for (const row of rows) {
-        if ((row.owner?.droppedEpoch ?? 0) === 0)
-          put(row.table, row.rowKey(), row.removed ? undefined : row.encodeRow())
+        if (!isDropped(row)) put(row.table, row.rowKey(), row.removed ? undefined : row.encodeRow())
       }
       for (const { table, key, value } of raw) put(table, key, value)
       put(Table.Meta, POSITION_KEY, encodePosition({ ...this.#position, nextId: this.#nextId }))
@@ -127,7 +126,7 @@ export class RepairRows implements Rows {
     this.cache.advance()
     for (const row of rows) {
       row.dirtyEpoch = 0
-      if (!row.removed && (row.owner?.droppedEpoch ?? 0) === 0) row.onClean()
+      if (!row.removed && !isDropped(row)) row.onClean()
     }
   }
 }

@@ -7,7 +7,7 @@
 
 import { assert } from '../base/assert.js'
 import { LongList } from '../base/long-list.js'
-import { LentImage, NEVER_STORED } from './row.js'
+import { isDropped, LentImage, NEVER_STORED } from './row.js'
 import type { Row, RowImage } from './row.js'
 
 /** Rows that are looked through for one that is withdrawn: what a command makes, it soon unmakes or keeps. */
@@ -140,10 +140,9 @@ export class Cut {
   encodeNext(put: (row: Row, value: RowImage | undefined) => void): void {
     const row = this.rows.at(this.#next++)
     assert(row !== undefined, 'there are rows left to encode')
-    const place = FIRST_IMAGE - row.capturedEpoch
-    // Of a worthless row too: a long reply that began before must not take it for unchanged once it is clean.
-    row.capturedEpoch = this.epoch
     if (this.isMoot(row)) return
+    const place = FIRST_IMAGE - row.capturedEpoch
+    row.capturedEpoch = this.epoch
     if (place < 0) return put(row, row.removed ? undefined : row.imageRow())
     put(row, this.#captured.at(place))
     this.#captured.set(place, undefined)
@@ -156,7 +155,7 @@ export class Cut {
       const row = this.rows.at(this.#nextClean)
       if (row?.dirtyEpoch !== this.epoch) continue
       row.dirtyEpoch = 0
-      if (!row.removed && (row.owner === undefined || row.owner.droppedEpoch === 0)) row.onClean()
+      if (!row.removed && !isDropped(row)) row.onClean()
     }
     return this.#nextClean < this.rows.length
   }

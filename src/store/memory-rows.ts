@@ -6,7 +6,7 @@ import { assert } from '../base/assert.js'
 import { PageArena } from './page-arena.js'
 import { ClockCache } from './page-cache.js'
 import { PageMisses } from './page-misses.js'
-import { getU48, idKey, LentImage, NEVER_STORED, Table, TABLE_COUNT } from './row.js'
+import { getU48, idKey, isDropped, LentImage, NEVER_STORED, Table, TABLE_COUNT } from './row.js'
 import type { Row, StoreObject } from './row.js'
 import type { BorrowedRow, Rows, RowsView } from './rows.js'
 import { rowName } from './table-name.js'
@@ -64,7 +64,7 @@ export class MemoryRows implements Rows {
   }
 
   read(table: Table, key: Buffer): Buffer | undefined {
-    const dirty = this.#dirty.find(row => row.table === table && this.#counts(row) && row.rowKey().equals(key))
+    const dirty = this.#dirty.find(row => row.table === table && !isDropped(row) && row.rowKey().equals(key))
     if (this.misses.armed) this.misses.check(table, key)
     assert(dirty === undefined, `read of ${rowName(table, key)}, which is dirty in memory`)
     const kept = this.#tables[table].get(key.toString('latin1'))
@@ -77,7 +77,7 @@ export class MemoryRows implements Rows {
     const wanted = (key: string): boolean =>
       key.startsWith(start) && (after === undefined || compareLatin1(key, after) > 0)
     const dirty = this.#dirty.find(
-      row => row.table === table && this.#counts(row) && wanted(row.rowKey().toString('latin1')),
+      row => row.table === table && !isDropped(row) && wanted(row.rowKey().toString('latin1')),
     )
     assert(dirty === undefined, `scan over ${dirty ? rowName(table, dirty.rowKey()) : ''}, which is dirty in memory`)
     const keys = [...this.#tables[table].keys()].filter(wanted).sort(compareLatin1)
@@ -112,7 +112,7 @@ export class MemoryRows implements Rows {
         return kept && Buffer.from(kept.bytes)
       },
       fetch: () => Promise.resolve(),
-      isUnchanged: row => row.dirtyEpoch === 0 && row.capturedEpoch <= epoch,
+      isUnchanged: row => row.dirtyEpoch === 0 && row.capturedEpoch <= epoch && !isDropped(row),
       close: () => undefined,
     }
   }
@@ -132,7 +132,7 @@ export class MemoryRows implements Rows {
     this.epoch++
     for (const row of list) {
       row.capturedEpoch = this.epoch
-      if (!this.#counts(row)) continue
+      if (isDropped(row)) continue
       const key = row.rowKey()
       assert(key.length <= KEY_BYTES_MAX, `key of ${rowName(row.table, key)} has ${key.length} bytes`)
       if (row.removed) this.#tables[row.table].delete(key.toString('latin1'))
@@ -142,7 +142,7 @@ export class MemoryRows implements Rows {
     this.cache.advance()
     for (const row of list) {
       row.dirtyEpoch = 0
-      if (!row.removed && this.#counts(row)) row.onClean()
+      if (!row.removed && !isDropped(row)) row.onClean()
     }
   }
 
@@ -158,7 +158,7 @@ export class MemoryRows implements Rows {
    */
   verifyClean(rows: Iterable<Row>): void {
     for (const row of rows) {
-      if (row.dirtyEpoch !== 0 || row.removed || !this.#counts(row)) continue
+      if (row.dirtyEpoch !== 0 || row.removed || isDropped(row)) continue
       const key = row.rowKey()
       const kept = this.#tables[row.table].get(key.toString('latin1'))
       assert(kept !== undefined, `${rowName(row.table, key)} is clean but was never written`)
@@ -174,10 +174,6 @@ export class MemoryRows implements Rows {
 
   rowCount(table: Table): number {
     return this.#tables[table].size
-  }
-
-  #counts(row: Row): boolean {
-    return row.owner === undefined || row.owner.droppedEpoch === 0
   }
 
   #keep(row: Row, key: Buffer): void {

@@ -6,6 +6,7 @@
 
 import { assert } from '../base/assert.js'
 import type { Environment, ReadTransaction } from './environment.js'
+import { isDropped } from './row.js'
 import type { RowRef } from './page-misses.js'
 import type { Row, Table } from './row.js'
 import type { RowsView } from './rows.js'
@@ -137,7 +138,8 @@ class View implements RowsView {
   }
 
   isUnchanged(row: Row): boolean {
-    return row.dirtyEpoch === 0 && row.capturedEpoch < this.epoch
+    // A dropped row becomes clean without having been written, and its page may have given its memory away.
+    return row.dirtyEpoch === 0 && row.capturedEpoch < this.epoch && !isDropped(row)
   }
 
   close(): void {

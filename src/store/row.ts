@@ -94,6 +94,11 @@ export abstract class Row {
   onClean(): void {}
 }
 
+/** Whether its object was dropped. */
+export function isDropped(row: Row): boolean {
+  return (row.owner?.droppedEpoch ?? 0) !== 0
+}
+
 /** Big-endian 6-byte id, so that byte order is numeric order. */
 export function putU48(bytes: Uint8Array, at: number, value: number): void {
   const hi = Math.floor(value / 4294967296)

@@ -54,7 +54,7 @@ export interface RowsView {
   read(table: Table, key: Buffer): Buffer | undefined
   /** Has these rows read off the main thread, so that read() need not wait for the disk. Never rejects for a row. */
   fetch(table: Table, keys: readonly Buffer[]): Promise<void>
-  /** True when a row that was clean at that moment has not changed since: what is in memory may stand for it. */
+  /** True when a row that was clean at that moment is neither changed nor dropped: it may stand for what is stored. */
   isUnchanged(row: Row): boolean
   close(): void
 }

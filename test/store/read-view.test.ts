@@ -41,12 +41,14 @@ t.test('a view reads clean rows as they were, whatever checkpoints write afterwa
   later.close()
 })
 
-t.test('a row that was changed and then dropped is not what a view knows, also after a checkpoint', async t => {
+t.test('a dropped row does not stand for what a view knows, changed or not, also after a checkpoint', async t => {
   const store = openStore(tempDir(t))
   t.teardown(() => store.close())
   const owner = new StoreObject(store.newId())
   const row = new NumberRow(Table.Pages, keyOf(1), owner, 1)
+  const same = new NumberRow(Table.Pages, keyOf(2), owner, 1)
   store.touch(row)
+  store.touch(same)
   await store.checkpoint()
   const view = store.view()
   store.touch(row)
@@ -55,6 +57,7 @@ t.test('a row that was changed and then dropped is not what a view knows, also a
   await store.checkpoint()
   t.equal(row.dirtyEpoch, 0)
   t.notOk(view.isUnchanged(row))
+  t.notOk(view.isUnchanged(same))
   view.close()
 })
 
