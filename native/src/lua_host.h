@@ -2,53 +2,44 @@
 // TypeScript. Everything that crosses goes through two buffers as RESP: `wire` holds the arguments of a call on their
 // way out and a script's result at its end, the reply buffer what TypeScript answered.
 //
-// Invariants: (1) Lua errors are raised only while no handle scope of ours is open, and never cross a frame of N-API:
-// every entry from TypeScript runs protected; (2) functions that may raise own nothing that needs a destructor.
+// It runs on a stack of its own and asks for something by returning to TypeScript, which answers by calling it again:
+// that costs a third of a call from C++ into V8, and no frame of either ever lies on one of the other.
+//
+// Invariants: (1) every order runs protected; (2) functions that may raise own nothing that needs a destructor; (3)
+// nothing on that stack calls N-API.
 #pragma once
 
-#include <node_api.h>
-
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 
 #include <lua.hpp>
 
+#include "fiber.h"
+#include "lua_board.h"
 #include "lua_watchdog.h"
 
 namespace millrace {
 
-// What a call asks TypeScript for. The same numbers stand in src/native/lua.ts.
-enum Service : int32_t {
-  kServiceCommand = 0,
-  kServiceSha1 = 1,
-  kServiceLog = 2,
-  kServiceProtocol = 3,
-  kServiceAclCheck = 4,
-  kServiceRegister = 5,
-  kServiceBusy = 6,
-  kServiceAdopt = 7,
-  kServices = 8,
+struct Bytes {
+  uint8_t* data = nullptr;
+  size_t length = 0;
 };
 
+// All buffers are TypeScript's, which keeps them alive.
 struct LuaHost {
-  napi_env env = nullptr;
   lua_State* state = nullptr;
-  napi_ref callback = nullptr;
-  // From a run's first call on: the callback as a handle, and how many more calls may leave theirs in the run's scope.
-  napi_value callback_now = nullptr;
-  int unscoped_calls = 0;
+  Fiber fiber;
+  Board* board = nullptr;
+  // The Buffer that came with the last order or answer, if one did.
+  Bytes given;
+  Bytes reply;
+  // What held the arguments of the last run.
+  Bytes input;
 
-  // Bytes on their way to TypeScript. A new, larger Buffer is made when they do not fit, and TypeScript is told.
-  napi_ref wire_ref = nullptr;
+  // Bytes on their way to TypeScript.
   uint8_t* wire = nullptr;
   size_t wire_capacity = 0;
   size_t wire_used = 0;
-  napi_ref reply_ref = nullptr;
-  const uint8_t* reply = nullptr;
-  // What held the arguments of the last run.
-  const uint8_t* input = nullptr;
-  size_t input_bytes = 0;
 
   // LuaJIT's own allocator.
   lua_Alloc allocate = nullptr;
@@ -61,9 +52,10 @@ struct LuaHost {
   bool refused = false;
 
   int globals_ref = LUA_NOREF;
-  // What lua_cpcall and lua_pushcfunction would make anew for each run.
-  int enter_ref = LUA_NOREF;
-  int handler_ref = LUA_NOREF;
+  // The globals without proxies, see lua_reach.h.
+  int plain_globals_ref = LUA_NOREF;
+  // What lua_cpcall would make anew for each run.
+  int perform_ref = LUA_NOREF;
   // Scripts have getfenv, setfenv and newproxy.
   bool deprecated = false;
   // Protocol of the replies inside the running script (redis.setresp), and of the client that waits for the result.
@@ -73,9 +65,8 @@ struct LuaHost {
   bool loading_library = false;
   // Where an error is said to be when its own place is lost.
   const char* chunk_name = "";
-  // Calls from C to Lua inside each other, and where the stack stood at the beginning of the run.
+  // Calls from C to Lua inside each other.
   int depth = 0;
-  const char* stack_base = nullptr;
   // State of math.random.
   uint64_t random = 0;
   Watchdog watchdog;
@@ -83,29 +74,33 @@ struct LuaHost {
   const char* killed = nullptr;
 };
 
-constexpr size_t kWireBytes = 64 * 1024;
-// A wire buffer above this is given up after the script that needed it.
-constexpr size_t kWireBytesKept = 4 * 1024 * 1024;
-
 LuaHost* HostOf(lua_State* L);
 
 // A new state with sandbox and libraries, or nullptr when there is no memory for it.
 lua_State* OpenState(LuaHost* host);
 void CloseState(LuaHost* host, lua_State* L);
 
-// Makes room for `bytes` more behind wire_used; false when there is no memory.
-bool WireRoom(LuaHost* host, size_t bytes);
-// Gives up a wire buffer that one large value made large.
-void WireShrink(LuaHost* host);
+// Takes the Buffer given as the wire.
+void AdoptWire(LuaHost* host);
 // Raises a Lua error when there is no room.
 void WireBytes(lua_State* L, LuaHost* host, const void* bytes, size_t length);
 // `type`, the decimal number, CR LF.
 void WireHeader(lua_State* L, LuaHost* host, char type, int64_t value);
 void WireBulk(lua_State* L, LuaHost* host, const char* bytes, size_t length);
 
-// Calls TypeScript with wire[0, wire_used). False when it threw (a defect). The reply is valid until the next call.
-bool Invoke(LuaHost* host, int32_t service, const uint8_t** reply, size_t* length);
-// The same without arguments, from the interrupt hook. Returns what TypeScript said, a number; negative: a defect.
-int32_t InvokePlain(LuaHost* host, int32_t service);
+// Hands over to TypeScript; returns with its next order or its answer on the board.
+inline void Tell(LuaHost* host, Service service, size_t number) {
+  host->board->message = service;
+  host->board->number = static_cast<uint32_t>(number);
+  host->board->memory_bytes = static_cast<uint32_t>(host->memory_used);
+  host->fiber.Leave();
+}
+
+// Whether TypeScript has answered. Finalizers that run while the interpreter is closed have nobody to ask.
+inline bool Ask(LuaHost* host, Service service, size_t number) {
+  if (!host->fiber.IsInside()) return false;
+  Tell(host, service, number);
+  return host->board->message != kOrderRefuse;
+}
 
 }  // namespace millrace

@@ -8,7 +8,7 @@ namespace millrace {
 void Interrupt(lua_State* L, lua_Debug*) {
   LuaHost* host = HostOf(L);
   if (host->killed == nullptr) {
-    const int32_t verdict = InvokePlain(host, kServiceBusy);
+    const uint32_t verdict = Ask(host, kServiceBusy, 0) ? host->board->number : 1;
     if (verdict == 0) return host->watchdog.Rest();
     host->killed = verdict == 1 ? "Script killed by user with SCRIPT KILL..." : "FUNCTION LOAD timeout";
     host->watchdog.Insist();

@@ -7,14 +7,9 @@ namespace millrace {
 namespace {
 
 constexpr int kDepthMax = 200;
-// V8 gives JavaScript a little less than 1 MiB from where the thread began.
-constexpr size_t kStackBytesMax = 600 * 1024;
 constexpr char kTooDeep[] = "C stack overflow";
 
-bool IsTooDeep(const LuaHost* host, int depth_max = kDepthMax - 1) {
-  const char* here = static_cast<const char*>(__builtin_frame_address(0));
-  return host->depth >= depth_max || static_cast<size_t>(host->stack_base - here) > kStackBytesMax;
-}
+bool IsTooDeep(const LuaHost* host, int depth_max = kDepthMax - 1) { return host->depth >= depth_max; }
 
 // Upvalue: the handler of xpcall. It must not see the end of a script: it would run inside the hook, where no other
 // hook is called, for as long as it likes.
@@ -111,12 +106,6 @@ int IsLess(lua_State* L) {
 }
 
 }  // namespace
-
-void BeginNesting(lua_State* L) {
-  LuaHost* host = HostOf(L);
-  host->depth = 1;
-  host->stack_base = static_cast<const char*>(__builtin_frame_address(0));
-}
 
 void Enter(lua_State* L) {
   LuaHost* host = HostOf(L);

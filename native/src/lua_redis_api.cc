@@ -20,74 +20,64 @@ int RaiseText(lua_State* L, const char* text) {
   return lua_error(L);
 }
 
-void WireNumber(lua_State* L, LuaHost* host, lua_Number number) {
-  char text[64];
-  int length = 0;
+// Returns how many bytes of `text` it takes.
+size_t FormatNumber(lua_Number number, char (&text)[64]) {
   const int64_t whole = std::fabs(number) < 1e15 ? static_cast<int64_t>(number) : 0;
   if ((whole != 0 || !std::signbit(number)) && static_cast<lua_Number>(whole) == number) {
-    length = static_cast<int>(std::to_chars(text, text + sizeof(text), whole).ptr - text);
-  } else if (std::isnan(number)) {
-    // Of a NaN, LuaJIT keeps no sign; x86 makes it negative.
-    length = snprintf(text, sizeof(text), "-nan");
-  } else {
-    length = snprintf(text, sizeof(text), "%.17g", number);
+    return static_cast<size_t>(std::to_chars(text, text + sizeof(text), whole).ptr - text);
   }
-  WireBulk(L, host, text, static_cast<size_t>(length));
+  // Of a NaN, LuaJIT keeps no sign; x86 makes it negative.
+  if (std::isnan(number)) return static_cast<size_t>(snprintf(text, sizeof(text), "-nan"));
+  return static_cast<size_t>(std::to_chars(text, text + sizeof(text), number, std::chars_format::general, 17).ptr - text);
 }
 
 // Writes the arguments of the running C function from `first` on. False when one is neither string nor number.
 bool WireArguments(lua_State* L, LuaHost* host, int first) {
-  const int last = lua_gettop(L);
+  const size_t count = static_cast<size_t>(lua_gettop(L) - first + 1);
   host->wire_used = 0;
-  WireHeader(L, host, '*', last - first + 1);
-  for (int i = first; i <= last; i++) {
-    const int type = lua_type(L, i);
-    if (type == LUA_TSTRING) {
-      size_t length = 0;
-      const char* bytes = lua_tolstring(L, i, &length);
-      WireBulk(L, host, bytes, length);
-    } else if (type == LUA_TNUMBER) {
-      WireNumber(L, host, lua_tonumber(L, i));
-    } else {
-      return false;
-    }
+  WireHeader(L, host, '*', static_cast<int64_t>(count));
+  char digits[64];
+  for (size_t i = 0; i < count; i++) {
+    const int index = first + static_cast<int>(i);
+    const int type = lua_type(L, index);
+    const char* bytes = digits;
+    size_t length = 0;
+    if (type == LUA_TSTRING) bytes = lua_tolstring(L, index, &length);
+    else if (type == LUA_TNUMBER) length = FormatNumber(lua_tonumber(L, index), digits);
+    else return false;
+    WireBulk(L, host, bytes, length);
+    if (i >= kPlacesMax) continue;
+    host->board->places[i] = {static_cast<uint32_t>(host->wire_used - 2 - length), static_cast<uint32_t>(length)};
   }
+  host->board->argc = static_cast<uint32_t>(count);
   return true;
 }
 
-// Asks TypeScript with what is on the wire and pushes its answer.
-void Ask(lua_State* L, LuaHost* host, Service service) {
-  const uint8_t* reply = nullptr;
-  size_t length = 0;
-  if (!Invoke(host, service, &reply, &length) || !PushReply(L, reply, length)) {
-    RaiseText(L, "internal error while a script was running");
+// Asks TypeScript with what is on the wire and pushes its answer; true when that is an error.
+inline __attribute__((always_inline)) bool PushAnswer(lua_State* L, LuaHost* host, Service service) {
+  if (Ask(host, service, host->wire_used)) {
+    const Bytes reply = host->given.data != nullptr ? host->given : host->reply;
+    const size_t length = host->board->number;
+    if (length <= reply.length && PushReply(L, reply.data, length)) return reply.data[0] == '-';
   }
+  return RaiseText(L, "internal error while a script was running") != 0;
 }
 
-bool IsError(lua_State* L) {
-  if (!lua_istable(L, -1)) return false;
-  lua_pushliteral(L, "err");
-  lua_rawget(L, -2);
-  const bool error = lua_isstring(L, -1) != 0;
-  lua_pop(L, 1);
-  return error;
-}
-
-int Command(lua_State* L, Service service, bool raise) {
+inline __attribute__((always_inline)) int Command(lua_State* L, Service service, bool raise) {
   LuaHost* host = HostOf(L);
+  bool failed = true;
   if (host->loading_library) {
     PushError(L, "redis.call/pcall can only be called inside a script invocation");
-  } else if (lua_gettop(L) == 0) {
-    PushError(L, kNoArguments);
   } else if (!WireArguments(L, host, 1)) {
     PushError(L, kWrongType);
+  } else if (host->board->argc == 0) {
+    PushError(L, kNoArguments);
   } else {
     // A script may have filled the stack with arguments; the reply needs room.
-    lua_settop(L, 0);
-    Ask(L, host, service);
+    if (host->board->argc > kPlacesMax) lua_settop(L, 0);
+    failed = PushAnswer(L, host, service);
   }
-  if (raise && IsError(L)) return lua_error(L);
-  return 1;
+  return raise && failed ? lua_error(L) : 1;
 }
 
 int Call(lua_State* L) { return Command(L, kServiceCommand, true); }
@@ -129,7 +119,7 @@ int Sha1Hex(lua_State* L) {
   }
   lua_tostring(L, 1);
   WireArguments(L, host, 1);
-  Ask(L, host, kServiceSha1);
+  PushAnswer(L, host, kServiceSha1);
   return 1;
 }
 
@@ -152,7 +142,7 @@ int Log(lua_State* L) {
   lua_replace(L, 2);
   lua_settop(L, 2);
   WireArguments(L, HostOf(L), 1);
-  Ask(L, HostOf(L), kServiceLog);
+  PushAnswer(L, HostOf(L), kServiceLog);
   return 0;
 }
 
@@ -163,7 +153,7 @@ int SetProtocol(lua_State* L) {
   LuaHost* host = HostOf(L);
   host->script_protocol = static_cast<int>(protocol);
   WireArguments(L, host, 1);
-  Ask(L, host, kServiceProtocol);
+  PushAnswer(L, host, kServiceProtocol);
   return 0;
 }
 
@@ -279,9 +269,7 @@ int Register(lua_State* L) {
     luaL_checkstack(L, 4, "unknown flag given");
   }
   WireArguments(L, host, first);
-  Ask(L, host, kServiceRegister);
-  if (IsError(L)) return lua_error(L);
-  return 0;
+  return PushAnswer(L, host, kServiceRegister) ? lua_error(L) : 0;
 }
 
 int UnknownMember(lua_State* L) {

@@ -153,8 +153,9 @@ bool SkipPairs(lua_State* L, Cursor& cursor) {
 
 bool Push(lua_State* L, Cursor& cursor) {
   if (cursor.at >= cursor.end) return false;
-  luaL_checkstack(L, 4, "reply is nested too deeply");
   const uint8_t type = *cursor.at++;
+  // What holds other values has made room for them.
+  if (type != '$' && type != ':') luaL_checkstack(L, 6, "reply is nested too deeply");
   int64_t value = 0;
   switch (type) {
     case '$':
@@ -338,13 +339,14 @@ bool PushReply(lua_State* L, const uint8_t* reply, size_t length) {
 }
 
 void WireResult(lua_State* L, LuaHost* host) {
-  if (lua_checkstack(L, 8) == 0) {
+  const int type = lua_type(L, -1);
+  if (type == LUA_TTABLE && lua_checkstack(L, 8) == 0) {
     WireText(L, host, "-ERR reached lua stack limit\r\n");
     lua_pop(L, 1);
     return;
   }
   size_t length = 0;
-  switch (lua_type(L, -1)) {
+  switch (type) {
     case LUA_TSTRING: {
       const char* text = lua_tolstring(L, -1, &length);
       WireBulk(L, host, text, length);

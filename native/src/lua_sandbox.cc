@@ -20,17 +20,6 @@ constexpr char kReadOnly[] = "Attempt to modify a readonly table";
 // Its address is the key under which a proxy's metatable keeps the real table.
 char real_table_key;
 
-// Pushes the real table behind the proxy at `index` and returns true; pushes nothing otherwise.
-bool PushReal(lua_State* L, int index) {
-  if (!lua_istable(L, index) || lua_getmetatable(L, index) == 0) return false;
-  lua_pushlightuserdata(L, &real_table_key);
-  lua_rawget(L, -2);
-  lua_remove(L, -2);
-  if (lua_istable(L, -1)) return true;
-  lua_pop(L, 1);
-  return false;
-}
-
 int RaiseReadOnly(lua_State* L) {
   lua_pushlstring(L, kReadOnly, sizeof(kReadOnly) - 1);
   return lua_error(L);
@@ -362,6 +351,16 @@ void AddBase(lua_State* L, int all) {
 }
 
 }  // namespace
+
+bool PushReal(lua_State* L, int index) {
+  if (!lua_istable(L, index) || lua_getmetatable(L, index) == 0) return false;
+  lua_pushlightuserdata(L, &real_table_key);
+  lua_rawget(L, -2);
+  lua_remove(L, -2);
+  if (lua_istable(L, -1)) return true;
+  lua_pop(L, 1);
+  return false;
+}
 
 void Protect(lua_State* L) {
   lua_newtable(L);

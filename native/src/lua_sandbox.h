@@ -14,6 +14,9 @@ void OpenSandbox(lua_State* L);
 // Replaces the table on the top by a proxy of it.
 void Protect(lua_State* L);
 
+// Pushes the real table behind the proxy at `index` and returns true; pushes nothing otherwise.
+bool PushReal(lua_State* L, int index);
+
 // Compiles text as Lua 5.1 would read it; the function (or the message) is on the top. Returns 0 or a Lua error code.
 int CompileText(lua_State* L, const char* source, size_t length, const char* chunk_name);
 

@@ -180,10 +180,7 @@ export class FunctionLibraries {
         throw new ReplyError('ERR Function already exists in the library')
       }
     }
-    const thresholdMs = state.thresholdMs
-    state.thresholdMs = LOAD_MS_MAX
-    const failure = state.load(reference)
-    state.thresholdMs = thresholdMs
+    const failure = state.load(reference, LOAD_MS_MAX)
     this.#calls.register = undefined
     if (failure !== undefined) throw new ReplyError(`ERR Error registering functions: ${failure.text}`)
     if (functions.length === 0) throw new ReplyError('ERR No functions registered')

@@ -87,8 +87,6 @@ export class ScriptCalls {
   readonly #host: CallHost
   readonly #request = new Request()
   readonly #reply: ClientReply
-  /** Keeps a reply that did not fit alive while it is read. */
-  #large: Buffer | undefined
   #state!: LuaState
 
   constructor(host: CallHost, session: ClientSession) {
@@ -113,7 +111,7 @@ export class ScriptCalls {
     const reply = this.#reply
     reply.restartIn(this.#state.reply)
     try {
-      parseOne(this.#state.wire, 0, this.#request, used)
+      this.#readRequest(used)
       if (service === Service.Command) this.#command()
       else this.#serve(service)
     } catch (error) {
@@ -128,15 +126,23 @@ export class ScriptCalls {
       reply.error('ERR internal error')
       return reply.contiguousBytes
     }
-    this.#large = Buffer.concat(reply.take())
-    return this.#large
+    return Buffer.concat(reply.take())
   }
 
   /** After a run: forgets what was large. */
   tidy(): void {
-    this.#large = undefined
+    this.#state.tidy()
+    this.#request.buffer = this.#state.wire
     const { starts, lengths } = this.#request
     if (starts.length > ARGS_KEPT) starts.length = lengths.length = 0
+  }
+
+  #readRequest(bytes: number): void {
+    const state = this.#state
+    const request = this.#request
+    if (!state.readPlaces(request)) return void parseOne(state.wire, 0, request, bytes)
+    request.buffer = state.wire
+    request.to = bytes
   }
 
   #busy(): number {

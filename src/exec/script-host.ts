@@ -281,8 +281,9 @@ export class ScriptHost implements Scripts {
     const result = this.#runInside(executor.context, code, keys)
     const failed = typeof result !== 'number' && result.counted
     if (!failed) executor.context.caughtErrors += this.#parts.stats.totalErrorReplies - errors
+    if (typeof result === 'number') this.#answer(ctx, result)
+    this.#calls.tidy()
     if (typeof result !== 'number') this.#fail(ctx, code, result)
-    else this.#answer(ctx, result)
   }
 
   /** Runs the code in the script's session and brings back the caller's context. */
@@ -319,7 +320,6 @@ export class ScriptHost implements Scripts {
     context.mayBlock = mayBlock
     // What the commands of the script did is recorded; EVAL itself did nothing.
     context.begin()
-    this.#calls.tidy()
     return result
   }
 

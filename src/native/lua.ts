@@ -2,11 +2,13 @@
 // scripts.
 //
 // Everything crosses as RESP in two shared buffers: `wire` carries what a script asks for, and its result at the end;
-// `reply` what it was answered.
+// `reply` what it was answered. The interpreter never calls: the door returns when it wants something or has finished,
+// with what that is on a shared board, and is called again with the answer.
 
+import { ReplyError } from '../base/errors.js'
 import { addon } from './addon.js'
 
-/** What a script asks for; the same numbers stand in native/src/lua_host.h. */
+/** What a script asks for; the same numbers, and those of Order and BOARD, stand in native/src/lua_board.h. */
 export const Service = {
   Command: 0,
   Sha1: 1,
@@ -15,38 +17,60 @@ export const Service = {
   AclCheck: 4,
   Register: 5,
   Busy: 6,
-  Adopt: 7,
+  Room: 7,
+  Done: 8,
+  Failed: 9,
 } as const
-const SERVICES = 8
-/** RunOrder of native/src/lua_door.cc, in 32-bit words: as arguments each would cost a call of N-API. */
-const ORDER = { REFERENCE: 0, FROM: 1, TO: 2, SKIP: 3, KEYS: 4, FLAGS: 5 } as const
+const Order = { Answer: 0, Run: 1, Compile: 2, Load: 3, Drop: 4, Collect: 5, Wire: 6, Refuse: 7 } as const
+const FLAG = { LIBRARY: 1, RESP3: 2 } as const
+/** In 32-bit words. */
+const BOARD = {
+  MESSAGE: 0,
+  NUMBER: 1,
+  REFERENCE: 2,
+  FLAGS: 3,
+  FROM: 4,
+  TO: 5,
+  SKIP: 6,
+  KEYS: 7,
+  THRESHOLD_MS: 8,
+  MEMORY_BYTES: 9,
+  ARGC: 10,
+  PLACES: 11,
+} as const
+const PLACES_MAX = 128
 
 /** Answers to Service.Busy. */
 export const Verdict = { GoOn: 0, Kill: 1, TimeOut: 2 } as const
 
-/** The addon's part; all integers are checked here or are our own. */
-export interface LuaAddon {
-  luaOpen(callback: LuaCallback, reply: Buffer, bytesMax: number, deprecated: number): unknown
-  luaCompile(handle: unknown, source: Buffer, library: number): number
-  luaLoad(handle: unknown, reference: number): number
-  luaRun(handle: unknown, buffer?: Buffer): number
-  luaDrop(handle: unknown, reference: number): void
-  luaTidy(handle: unknown, collect: number): number
-  luaThreshold(handle: unknown, ms: number): void
-}
+type Door = (buffer?: Buffer) => void
 
-/** @param asked bytes on the wire times SERVICES, plus the service */
-type LuaCallback = (asked: number, buffer?: Buffer) => number | Buffer
+/** The addon's part. It keeps the addresses of all buffers, not the buffers. */
+export interface LuaAddon {
+  luaOpen(board: Buffer, reply: Buffer, bytesMax: number, deprecated: boolean): Door | undefined
+}
 
 /**
  * Answers a request of the running script: an RESP array in wire[0, used). Returns how many bytes of the reply lie in
- * `reply`, or a Buffer with all of it when it did not fit; for Service.Busy a Verdict. Must not throw.
+ * `reply`, or a Buffer with all of it when it did not fit; for Service.Busy a Verdict. What it throws is an internal
+ * error to the script.
  */
 export type Serve = (service: number, used: number) => number | Buffer
 
+/** Where the arguments of a call lie on the wire. */
+export interface ArgumentPlaces {
+  argc: number
+  readonly starts: number[]
+  readonly lengths: number[]
+}
+
 /** Room for replies; longer ones cross in a Buffer of their own. */
 const REPLY_BYTES = 64 * 1024
+const WIRE_BYTES = 64 * 1024
+/** A wire above this is given up after the script that needed it. */
+const WIRE_BYTES_KEPT_MAX = 4 * 1024 * 1024
 const INPUT_BYTES_KEPT_MAX = 64 * 1024
+const WORD_MAX = 2 ** 32 - 1
 
 export interface LuaFailure {
   /** With its code: 'ERR …'. */
@@ -60,45 +84,50 @@ export interface LuaFailure {
 }
 
 export class LuaState {
-  wire: Buffer = Buffer.alloc(0)
-  readonly reply = Buffer.allocUnsafeSlow(REPLY_BYTES)
-  readonly #order = new Uint32Array(this.reply.buffer)
-  readonly #addon: LuaAddon
-  readonly #handle: unknown
-  #thresholdMs = 0
+  wire: Buffer = Buffer.allocUnsafeSlow(WIRE_BYTES)
+  readonly reply: Buffer
+  /** Milliseconds after which Service.Busy is asked for again and again; 0 for never. */
+  thresholdMs = 0
+  readonly #board: Uint32Array
+  readonly #door: Door
+  readonly #serve: Serve
   /** The buffer of the last run, unless it is large: the addon still has its address, and this keeps it alive. */
-  #input: Buffer | undefined
+  #input: Buffer | undefined = undefined
+  /** Where scripts have finalizers, one may ask for something while a long reply is read, which must stay until then. */
+  readonly #longReplies: Buffer[] | undefined
+  #isAtWork = false
 
   /**
    * Undefined when there is no addon, or no memory for an interpreter.
    * @param deprecated whether scripts have getfenv, setfenv and newproxy
    */
   static open(serve: Serve, bytesMax: number, deprecated = false): LuaState | undefined {
-    if (addon?.luaOpen === undefined) return undefined
-    const state = new LuaState(addon, serve, bytesMax, deprecated)
-    return state.#handle === undefined ? undefined : state
+    const board = new Uint32Array(BOARD.PLACES + 2 * PLACES_MAX)
+    const reply = Buffer.allocUnsafeSlow(REPLY_BYTES)
+    const door = addon?.luaOpen(Buffer.from(board.buffer), reply, bytesMax, deprecated)
+    return door === undefined ? undefined : new LuaState(door, board, reply, serve, deprecated)
   }
 
-  private constructor(lua: LuaAddon, serve: Serve, bytesMax: number, deprecated: boolean) {
-    this.#addon = lua
-    const callback: LuaCallback = (asked, buffer) => {
-      if (buffer === undefined) return serve(asked % SERVICES, (asked - (asked % SERVICES)) / SERVICES)
-      this.wire = buffer
-      return 0
-    }
-    this.#handle = lua.luaOpen(callback, this.reply, bytesMax, deprecated ? 1 : 0)
+  private constructor(door: Door, board: Uint32Array, reply: Buffer, serve: Serve, deprecated: boolean) {
+    this.#door = door
+    this.#board = board
+    this.reply = reply
+    this.#serve = serve
+    this.#longReplies = deprecated ? [] : undefined
+    this.#order(Order.Wire, this.wire)
   }
 
   /** Compiles a script or a library; returns its reference or the compiler's message. */
   compile(source: Buffer, kind: 'script' | 'library'): number | string {
-    const result = this.#addon.luaCompile(this.#handle, source, kind === 'library' ? 1 : 0)
-    return result >= 0 ? result : this.wire.latin1Slice(0, -1 - result)
+    this.#prepare(0, kind === 'library' ? FLAG.LIBRARY : 0, 0)
+    const board = this.#board
+    return this.#order(Order.Compile, source) ? board[BOARD.REFERENCE] : this.wire.latin1Slice(0, board[BOARD.NUMBER])
   }
 
-  /** Runs a library's code; undefined when all went well. */
-  load(reference: number): LuaFailure | undefined {
-    const result = this.#addon.luaLoad(this.#handle, reference)
-    return result >= 0 ? undefined : this.#failure(-1 - result)
+  /** Runs a library's code, once; undefined when all went well. @param thresholdMs for this run */
+  load(reference: number, thresholdMs: number): LuaFailure | undefined {
+    this.#prepare(reference, FLAG.LIBRARY, thresholdMs)
+    return this.#order(Order.Load, undefined) ? undefined : this.#failure()
   }
 
   /**
@@ -115,47 +144,109 @@ export class LuaState {
     keys: number,
     protocol: number,
   ): number | LuaFailure {
-    const order = this.#order
-    order[ORDER.REFERENCE] = reference
-    order[ORDER.FROM] = from
-    order[ORDER.TO] = to
-    order[ORDER.SKIP] = skip
-    order[ORDER.KEYS] = keys
-    order[ORDER.FLAGS] = (kind === 'function' ? 1 : 0) | (protocol === 3 ? 2 : 0)
-    const result = buffer === this.#input ? this.#addon.luaRun(this.#handle) : this.#runIn(buffer)
-    return result >= 0 ? result : this.#failure(-1 - result)
+    const flags = (kind === 'function' ? FLAG.LIBRARY : 0) | (protocol === 3 ? FLAG.RESP3 : 0)
+    this.#prepare(reference, flags, this.thresholdMs)
+    const board = this.#board
+    board[BOARD.FROM] = from
+    board[BOARD.TO] = to
+    board[BOARD.SKIP] = skip
+    board[BOARD.KEYS] = keys
+    const isKnown = buffer === this.#input
+    if (!isKnown) this.#input = buffer.length <= INPUT_BYTES_KEPT_MAX ? buffer : undefined
+    return this.#order(Order.Run, isKnown ? undefined : buffer) ? board[BOARD.NUMBER] : this.#failure()
   }
 
-  #runIn(buffer: Buffer): number {
-    this.#input = buffer.length <= INPUT_BYTES_KEPT_MAX ? buffer : undefined
-    return this.#addon.luaRun(this.#handle, buffer)
+  /** While a call is served: fills `places`. False when it has too many arguments for that, and must be parsed. */
+  readPlaces(places: ArgumentPlaces): boolean {
+    const board = this.#board
+    const argc = board[BOARD.ARGC]
+    if (argc > PLACES_MAX) return false
+    const { starts, lengths } = places
+    for (let i = 0; i < argc; i++) {
+      starts[i] = board[BOARD.PLACES + 2 * i]
+      lengths[i] = board[BOARD.PLACES + 2 * i + 1]
+    }
+    places.argc = argc
+    return true
   }
 
   drop(reference: number): void {
-    this.#addon.luaDrop(this.#handle, reference)
+    this.#prepare(reference, 0, 0)
+    this.#order(Order.Drop, undefined)
   }
 
   /** Bytes that Lua holds. */
   get bytes(): number {
-    return this.#addon.luaTidy(this.#handle, 0)
+    return this.#board[BOARD.MEMORY_BYTES]
   }
 
   /** Gives back what nobody needs any more. */
   collect(): void {
-    this.#addon.luaTidy(this.#handle, 1)
+    this.#prepare(0, 0, 0)
+    this.#order(Order.Collect, undefined)
+    this.tidy()
   }
 
-  /** Milliseconds after which Service.Busy is asked for again and again; 0 for never. */
-  get thresholdMs(): number {
-    return this.#thresholdMs
-  }
-  set thresholdMs(ms: number) {
-    this.#thresholdMs = ms
-    this.#addon.luaThreshold(this.#handle, ms)
+  /** When a result has been taken from the wire: gives up what one large value made large. */
+  tidy(): void {
+    if (this.#longReplies !== undefined) this.#longReplies.length = 0
+    if (this.wire.length <= WIRE_BYTES_KEPT_MAX) return
+    this.wire = Buffer.allocUnsafeSlow(WIRE_BYTES)
+    this.#order(Order.Wire, this.wire)
   }
 
-  #failure(bytes: number): LuaFailure {
-    const lines = this.wire.latin1Slice(0, bytes)
+  /** @throws ReplyError in the middle of a script, which can ask for that only where it may call every command */
+  #prepare(reference: number, flags: number, thresholdMs: number): void {
+    if (this.#isAtWork) throw new ReplyError('ERR a script cannot load or remove others')
+    const board = this.#board
+    board[BOARD.REFERENCE] = reference
+    board[BOARD.FLAGS] = flags
+    board[BOARD.THRESHOLD_MS] = thresholdMs < WORD_MAX ? thresholdMs : WORD_MAX
+  }
+
+  /** Gives the order and answers what is asked until it is carried out; whether that went well. */
+  #order(order: number, buffer: Buffer | undefined): boolean {
+    const board = this.#board
+    const door = this.#door
+    this.#isAtWork = true
+    board[BOARD.MESSAGE] = order
+    for (let given = buffer; ; given = this.#answer()) {
+      if (given === undefined) door()
+      else door(given)
+      if (board[BOARD.MESSAGE] >= Service.Done) break
+    }
+    this.#isAtWork = false
+    return board[BOARD.MESSAGE] === Service.Done
+  }
+
+  /** Writes the answer to what stands on the board; returns the Buffer that goes with it. */
+  #answer(): Buffer | undefined {
+    const board = this.#board
+    const service = board[BOARD.MESSAGE]
+    try {
+      if (service === Service.Room) return this.#widenWire(board[BOARD.NUMBER])
+      const answer = this.#serve(service, board[BOARD.NUMBER])
+      board[BOARD.MESSAGE] = Order.Answer
+      board[BOARD.NUMBER] = typeof answer === 'number' ? answer : answer.length
+      if (typeof answer === 'number') return undefined
+      this.#longReplies?.push(answer)
+      return answer
+    } catch {
+      // The interpreter stands in the middle of a call, and must get to its end.
+      board[BOARD.MESSAGE] = Order.Refuse
+      return undefined
+    }
+  }
+
+  #widenWire(bytes: number): Buffer {
+    const wider = Buffer.allocUnsafeSlow(2 ** Math.ceil(Math.log2(bytes)))
+    this.wire.copy(wider)
+    this.#board[BOARD.MESSAGE] = Order.Wire
+    return (this.wire = wider)
+  }
+
+  #failure(): LuaFailure {
+    const lines = this.wire.latin1Slice(0, this.#board[BOARD.NUMBER])
     const counted = lines.lastIndexOf('\n')
     const place = lines.lastIndexOf('\n', counted - 1)
     const kind = lines.slice(counted + 1)

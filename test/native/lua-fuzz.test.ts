@@ -115,29 +115,22 @@ t.test('decoders take any bytes', async t => {
   t.equal(run(state, 'return 1'), ':1\r\n')
 })
 
-t.test('the addon refuses handles and places that make no sense', async t => {
-  if (addon === undefined) return void t.comment('no addon')
+t.test('the addon refuses references, places and buffers that make no sense', async t => {
   const wire = Buffer.from('*4\r\n$4\r\nEVAL\r\n$1\r\nx\r\n$1\r\n1\r\n$1\r\nk\r\n')
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
-  const reply = Buffer.alloc(64 * KIB)
-  const run = (on: unknown, code: number, bytes: Buffer, ...order: number[]): number => {
-    new Uint32Array(reply.buffer).set([code, ...order])
-    return addon!.luaRun(on, bytes)
-  }
-  const handle = addon.luaOpen(() => 0, reply, 8 * KIB * KIB, 0)
-  const reference = addon.luaCompile(handle, Buffer.from('return {KEYS, ARGV}'), 0)
+  const state = LuaState.open(() => 0, 8 * KIB * KIB)!
+  const reference = state.compile(Buffer.from('return {KEYS, ARGV}'), 'script') as number
   const odd = () =>
-    rng.pick([0, 1, -1, 3, 7, 10, wire.length, wire.length + 1, 2 ** 31, -(2 ** 31), 2 ** 53, NaN, 1e300])
+    rng.pick([0, 1, -1, 2, 3, 4, 7, 10, wire.length, wire.length + 1, 2 ** 31, -(2 ** 31), 2 ** 53, NaN, 1e300])
   for (let i = 0; i < RUNS; i++) {
-    run(handle, rng.chance(0.8) ? reference : odd(), wire, odd(), odd(), odd(), odd(), odd())
-    const bytes = rng.bytes(40)
-    run(handle, reference, bytes, 0, rng.below(40), rng.below(5), rng.below(5), rng.below(4))
+    const kind = rng.pick(['script', 'function'] as const)
+    state.run(rng.chance(0.8) ? reference : odd(), kind, wire, odd(), odd(), odd(), odd(), odd())
+    state.run(reference, kind, rng.bytes(40), 0, rng.below(40), rng.below(5), rng.below(5), rng.below(4))
   }
-  t.ok(run(handle, reference, wire, 0, wire.length, 3, 1, 0) > 0)
+  const bytes = state.run(reference, 'script', wire, 0, wire.length, 3, 1, 2) as number
+  t.equal(state.wire.latin1Slice(0, bytes), '*2\r\n*1\r\n$1\r\nk\r\n*0\r\n')
   for (const wrong of [undefined, null, 1, 'x', {}, Buffer.alloc(4)]) {
-    t.doesNotThrow(() => run(wrong, 0, wire, 0, wire.length, 3, 1, 0))
-    t.doesNotThrow(() => addon!.luaTidy(wrong, 1))
-    t.doesNotThrow(() => addon!.luaDrop(wrong, 1))
+    t.equal(addon!.luaOpen(wrong as Buffer, wire, KIB * KIB, false), undefined)
   }
 })

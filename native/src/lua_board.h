@@ -1,0 +1,67 @@
+// What TypeScript and the interpreter tell each other when one hands over to the other: 32-bit words in shared memory,
+// since each argument and result would cost a call of N-API. The same layout and numbers stand in src/native/lua.ts.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+namespace millrace {
+
+// From TypeScript.
+enum Order : uint32_t {
+  // To what was asked: `number` bytes in the reply buffer or the Buffer given, or a verdict.
+  kOrderAnswer = 0,
+  // The Buffer given holds the request; without one it is that of the run before.
+  kOrderRun = 1,
+  // The Buffer given is the source.
+  kOrderCompile = 2,
+  kOrderLoad = 3,
+  kOrderDrop = 4,
+  kOrderCollect = 5,
+  // The Buffer given is the wire from now on; also the answer to kServiceRoom.
+  kOrderWire = 6,
+  // What was asked cannot be answered.
+  kOrderRefuse = 7,
+};
+
+// From the interpreter. `number` is the bytes on the wire unless said otherwise.
+enum Service : uint32_t {
+  kServiceCommand = 0,
+  kServiceSha1 = 1,
+  kServiceLog = 2,
+  kServiceProtocol = 3,
+  kServiceAclCheck = 4,
+  kServiceRegister = 5,
+  kServiceBusy = 6,
+  // A wire of `number` bytes or more, with what the present one holds.
+  kServiceRoom = 7,
+  // The order is carried out.
+  kServiceDone = 8,
+  kServiceFailed = 9,
+};
+
+enum OrderFlag : uint32_t { kFlagLibrary = 1, kFlagResp3 = 2 };
+
+// Calls with more arguments are parsed by TypeScript.
+constexpr size_t kPlacesMax = 128;
+
+struct Board {
+  // An Order or a Service.
+  uint32_t message;
+  uint32_t number;
+  // Of the function that an order is about, or that was compiled.
+  uint32_t reference;
+  uint32_t flags;
+  // A run's arguments are those of the RESP array [from, to) behind the first `skip`, and begin with `keys` keys.
+  uint32_t from, to, skip, keys;
+  // After so long kServiceBusy is asked for again and again; 0 for never.
+  uint32_t threshold_ms;
+  uint32_t memory_bytes;
+  // Of the call on the wire.
+  uint32_t argc;
+  struct Place {
+    uint32_t start, length;
+  } places[kPlacesMax];
+};
+
+}  // namespace millrace

@@ -1,0 +1,25 @@
+// Which code can do without the sandbox's proxies. Each look through one leaves the interpreter's fast path, and a line
+// such as redis.call('GET', KEYS[1]) has three.
+//
+// Code whose bytecode assigns no global, and takes a library's table only to read one member of it in the next
+// instruction, never holds a shared table, so it cannot change one: it is given the real tables. Nearly all scripts are
+// such; the others behave the same, more slowly.
+#pragma once
+
+#include <lua.hpp>
+
+namespace millrace {
+
+// In a fresh state, before the sandbox. Raises Lua errors, as the others do.
+void OpenReach(lua_State* L);
+
+// After the sandbox: sets the host's plain_globals_ref.
+void MakePlainGlobals(lua_State* L);
+
+// Of the compiled chunk on the top, and all functions inside it.
+bool NeedsNoProxies(lua_State* L);
+
+// Puts the plain globals, without a script's arguments, into the table on the top.
+void CopyPlainGlobals(lua_State* L);
+
+}  // namespace millrace
