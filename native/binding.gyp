@@ -23,6 +23,7 @@
         "src/lua_json_decode.cc",
         "src/lua_json_encode.cc",
         "src/lua_library.cc",
+        "src/lua_memory.cc",
         "src/lua_nesting.cc",
         "src/lua_order.cc",
         "src/lua_reach.cc",
@@ -38,6 +39,7 @@
         "src/reactor_door.cc",
         "src/socket_now.cc",
         "src/socket_send.cc",
+        "src/stopwatch.cc",
         "src/thread_cores.cc",
         "src/turn_meter.cc",
         "src/turn_meter_door.cc"

@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { setFlagsFromString } from 'node:v8'
 import { Script } from 'node:vm'
 import { rollup } from 'rollup'
+import { withInlineAsserts } from './inline-asserts.mjs'
 import { withPlainMembers } from './plain-members.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
@@ -34,7 +35,7 @@ const program = await rollup({
   input: join(dist, 'main.js'),
   external: id => (isAbsolute(id) ? APART.includes(id) : !id.startsWith('.')),
   treeshake: false,
-  plugins: [ownPlaces, plainMembers],
+  plugins: [ownPlaces, plainMembers, { name: 'inline-asserts', transform: withInlineAsserts }],
 })
 const { output } = await program.generate({ format: 'cjs', banner: '(function (require, programUrl) {', footer: '})' })
 // With one character beyond ASCII all of it would have to be decoded, and take two bytes each.

@@ -35,15 +35,20 @@ enum Service : uint32_t {
   kServiceBusy = 6,
   // A wire of `number` bytes or more, with what the present one holds.
   kServiceRoom = 7,
+  // The command that is still on the wire took `slow_us` or longer.
+  kServiceSlow = 8,
   // The order is carried out.
-  kServiceDone = 8,
-  kServiceFailed = 9,
+  kServiceDone = 9,
+  kServiceFailed = 10,
 };
 
 enum OrderFlag : uint32_t { kFlagLibrary = 1, kFlagResp3 = 2 };
 
 // Calls with more arguments are parsed by TypeScript.
 constexpr size_t kPlacesMax = 128;
+// See lua_atoms.h.
+constexpr int kAtomBits = 11;
+constexpr size_t kAtoms = 1 << kAtomBits;
 
 struct Board {
   // An Order or a Service.
@@ -57,11 +62,16 @@ struct Board {
   // After so long kServiceBusy is asked for again and again; 0 for never.
   uint32_t threshold_ms;
   uint32_t memory_bytes;
+  // What the last command took, and from where on that is slow.
+  float command_us, slow_us;
   // Of the call on the wire.
   uint32_t argc;
   struct Place {
     uint32_t start, length;
   } places[kPlacesMax];
+  uint32_t atoms[kPlacesMax];
+  // By atom: TypeScript has made its string.
+  uint8_t known[kAtoms];
 };
 
 }  // namespace millrace

@@ -57,7 +57,7 @@ napi_value Open(napi_env env, napi_callback_info info) {
   host->board = reinterpret_cast<Board*>(board.data);
   host->reply = BytesOf(env, args[1]);
   napi_get_value_int64(env, args[2], &memory_max);
-  host->memory_max = static_cast<size_t>(memory_max);
+  host->memory.bytes_max = static_cast<size_t>(memory_max);
   napi_get_value_bool(env, args[3], &host->deprecated);
   host->state = OpenState(host);
   napi_value door = nullptr;

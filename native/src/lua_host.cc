@@ -9,23 +9,9 @@
 namespace millrace {
 namespace {
 
-// Counts what Lua holds. A script that wants more than it may have gets "not enough memory", the server goes on. Behind
-// the count stands LuaJIT's own allocator, which is made for the many short-lived pieces that scripts are.
-void* Allocate(void* user, void* block, size_t old_size, size_t new_size) {
-  LuaHost* host = static_cast<LuaHost*>(user);
-  if (block == nullptr) old_size = 0;
-  if (new_size == 0) {
-    host->allocate(host->allocate_user, block, old_size, 0);
-    host->memory_used -= old_size;
-    return nullptr;
-  }
-  if (host->limited && new_size > old_size && host->memory_used - old_size + new_size > host->memory_max) {
-    host->refused = true;
-    return nullptr;
-  }
-  void* moved = host->allocate(host->allocate_user, block, old_size, new_size);
-  if (moved != nullptr) host->memory_used += new_size - old_size;
-  return moved;
+// Its user is the host, so that HostOf() finds it.
+void* Allocate(void* user, void* block, size_t old_bytes, size_t new_bytes) {
+  return static_cast<LuaHost*>(user)->memory.Resize(block, old_bytes, new_bytes);
 }
 
 int OpenProtected(lua_State* L) {
@@ -77,18 +63,14 @@ LuaHost* HostOf(lua_State* L) {
 lua_State* OpenState(LuaHost* host) {
   lua_State* L = luaL_newstate();
   if (L == nullptr) return nullptr;
-  host->allocate = lua_getallocf(L, &host->allocate_user);
-  host->memory_used = static_cast<size_t>(lua_gc(L, LUA_GCCOUNT, 0)) * 1024 +
-                      static_cast<size_t>(lua_gc(L, LUA_GCCOUNTB, 0));
-  lua_setallocf(L, Allocate, host);
+  host->memory.Attach(L, Allocate, host);
   if (lua_cpcall(L, OpenProtected, nullptr) == 0) return L;
   CloseState(host, L);
   return nullptr;
 }
 
 void CloseState(LuaHost* host, lua_State* L) {
-  // LuaJIT gives back its allocator's memory only when it finds that allocator in place.
-  lua_setallocf(L, host->allocate, host->allocate_user);
+  host->memory.Detach(L);
   lua_close(L);
 }
 

@@ -15,8 +15,11 @@
 #include <lua.hpp>
 
 #include "fiber.h"
+#include "lua_atoms.h"
 #include "lua_board.h"
+#include "lua_memory.h"
 #include "lua_watchdog.h"
+#include "stopwatch.h"
 
 namespace millrace {
 
@@ -41,15 +44,8 @@ struct LuaHost {
   size_t wire_capacity = 0;
   size_t wire_used = 0;
 
-  // LuaJIT's own allocator.
-  lua_Alloc allocate = nullptr;
-  void* allocate_user = nullptr;
-  size_t memory_used = 0;
-  size_t memory_max = 0;
-  // memory_max holds: while a script runs or is compiled. What we do ourselves must work when nothing is left.
-  bool limited = false;
-  // A request for memory was refused since the run began.
-  bool refused = false;
+  LuaMemory memory;
+  Stopwatch stopwatch;
 
   int globals_ref = LUA_NOREF;
   // The globals without proxies, see lua_reach.h.
@@ -72,6 +68,7 @@ struct LuaHost {
   Watchdog watchdog;
   // Set by SCRIPT KILL and the like: the script ends with this text whatever it catches.
   const char* killed = nullptr;
+  Atoms atoms;
 };
 
 LuaHost* HostOf(lua_State* L);
@@ -92,7 +89,7 @@ void WireBulk(lua_State* L, LuaHost* host, const char* bytes, size_t length);
 inline void Tell(LuaHost* host, Service service, size_t number) {
   host->board->message = service;
   host->board->number = static_cast<uint32_t>(number);
-  host->board->memory_bytes = static_cast<uint32_t>(host->memory_used);
+  host->board->memory_bytes = static_cast<uint32_t>(host->memory.UsedBytes());
   host->fiber.Leave();
 }
 

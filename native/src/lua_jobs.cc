@@ -77,7 +77,7 @@ void WireFailure(lua_State* L, LuaHost* host, bool returned) {
 // Calls the function at index 2 with what lies above it; the handler lies at 1. True when it returned a value.
 bool CallScript(lua_State* L, LuaHost* host) {
   const int status = lua_pcall(L, lua_gettop(L) - 2, 1, 1);
-  host->limited = false;
+  host->memory.limited = false;
   host->wire_used = 0;
   return status == 0;
 }
@@ -175,9 +175,9 @@ bool Load(lua_State* L, LuaHost* host) {
 int Perform(lua_State* L) {
   LuaHost* host = HostOf(L);
   // It lies among the scripts, where a wrong reference may find it.
-  if (host->limited) return 0;
+  if (host->memory.limited) return 0;
   const uint32_t order = host->board->message;
-  host->limited = true;
+  host->memory.limited = true;
   lua_pushvalue(L, kHandler);
   if (order != kOrderCompile) lua_rawgeti(L, LUA_REGISTRYINDEX, static_cast<int>(host->board->reference));
   lua_pushboolean(L, order == kOrderRun ? Run(L, host) : order == kOrderLoad ? Load(L, host) : Compile(L, host));
@@ -186,6 +186,7 @@ int Perform(lua_State* L) {
 
 int Collect(lua_State* L) {
   lua_gc(L, LUA_GCCOLLECT, 0);
+  HostOf(L)->memory.Trim();
   return 0;
 }
 
@@ -210,12 +211,12 @@ bool PerformProtected(LuaHost* host) {
   lua_rawgeti(L, LUA_REGISTRYINDEX, host->perform_ref);
   const int status = lua_pcall(L, 0, 1, 0);
   host->watchdog.End();
-  host->limited = host->loading_library = false;
+  host->memory.limited = host->loading_library = false;
   const bool is_done = status == 0 && lua_toboolean(L, -1) != 0;
   lua_settop(L, 0);
   // The next one would find no memory either: LuaJIT does not collect because of a refusal.
-  if (host->refused) CallQuietly(L, Collect);
-  host->refused = false;
+  if (host->memory.refused) CallQuietly(L, Collect);
+  host->memory.refused = false;
   if (status != 0) {
     constexpr char kText[] = "ERR not enough memory\n\ne";
     memcpy(host->wire, kText, sizeof(kText) - 1);

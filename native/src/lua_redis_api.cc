@@ -36,6 +36,8 @@ bool WireArguments(lua_State* L, LuaHost* host, int first) {
   const size_t count = static_cast<size_t>(lua_gettop(L) - first + 1);
   host->wire_used = 0;
   WireHeader(L, host, '*', static_cast<int64_t>(count));
+  Board& board = *host->board;
+  host->atoms.BeginCall();
   char digits[64];
   for (size_t i = 0; i < count; i++) {
     const int index = first + static_cast<int>(i);
@@ -47,20 +49,26 @@ bool WireArguments(lua_State* L, LuaHost* host, int first) {
     else return false;
     WireBulk(L, host, bytes, length);
     if (i >= kPlacesMax) continue;
-    host->board->places[i] = {static_cast<uint32_t>(host->wire_used - 2 - length), static_cast<uint32_t>(length)};
+    board.places[i] = {static_cast<uint32_t>(host->wire_used - 2 - length), static_cast<uint32_t>(length)};
+    board.atoms[i] = host->atoms.NumberOf(bytes, length, board.known);
   }
-  host->board->argc = static_cast<uint32_t>(count);
+  board.argc = static_cast<uint32_t>(count);
   return true;
 }
 
 // Asks TypeScript with what is on the wire and pushes its answer; true when that is an error.
 inline __attribute__((always_inline)) bool PushAnswer(lua_State* L, LuaHost* host, Service service) {
-  if (Ask(host, service, host->wire_used)) {
-    const Bytes reply = host->given.data != nullptr ? host->given : host->reply;
-    const size_t length = host->board->number;
-    if (length <= reply.length && PushReply(L, reply.data, length)) return reply.data[0] == '-';
+  Board& board = *host->board;
+  host->stopwatch.Start();
+  const bool is_answered = Ask(host, service, host->wire_used);
+  board.command_us = host->stopwatch.ElapsedUs();
+  const Bytes reply = host->given.data != nullptr ? host->given : host->reply;
+  if (!is_answered || board.number > reply.length || !PushReply(L, reply.data, board.number)) {
+    RaiseText(L, "internal error while a script was running");
   }
-  return RaiseText(L, "internal error while a script was running") != 0;
+  const bool is_error = reply.data[0] == '-';
+  if (service == kServiceCommand && board.command_us >= board.slow_us) Ask(host, kServiceSlow, 0);
+  return is_error;
 }
 
 inline __attribute__((always_inline)) int Command(lua_State* L, Service service, bool raise) {

@@ -2,12 +2,15 @@
 
 import { ReplyError, replyErrors } from '../base/errors.js'
 import { readInt64, readDouble } from '../base/numbers.js'
+import type { Atom } from '../resp/atoms.js'
 import type { Request } from '../resp/request.js'
 
 /** The names of the keys that there are. */
 export interface KeyNames {
   /** The latin1 string of bytes[from, from + length) when it is the name of a key. */
   nameOf(bytes: Buffer, from: number, length: number): string | undefined
+  /** The atom's text, which is about to be looked up. */
+  expect(atom: Atom): string
 }
 
 export class Args {
@@ -31,6 +34,8 @@ export class Args {
     this.#need()
     const i = this.at++
     const { request } = this
+    const atom = request.atom(i)
+    if (atom !== undefined) return this.names?.expect(atom) ?? atom.text
     return this.names?.nameOf(request.buffer, request.starts[i], request.lengths[i]) ?? request.text(i)
   }
 

@@ -40,6 +40,13 @@ export class Accounting {
     this.noteIfSlow(row, session, request, command.us + us, nowMs)
   }
 
+  /** No command that takes fewer microseconds is noted by noteIfSlow(). */
+  get slowUs(): number {
+    const { slowerThanUs } = this.#slowlog
+    const { thresholdMs } = this.#latency
+    return Math.min(slowerThanUs < 0 ? Infinity : slowerThanUs, thresholdMs === 0 ? Infinity : thresholdMs * 1000)
+  }
+
   noteIfSlow(row: TableRow, session: ClientSession, request: Request, us: number, nowMs: number): void {
     if (this.#latency.thresholdMs !== 0) {
       const event = (row.flags & Flag.Fast) !== 0 ? 'fast-command' : 'command'

@@ -1,12 +1,8 @@
 // Runs commands, one at a time: looks up the row, runs it if it may run now (admission.ts), and sees to what follows
 // from it - effects to the journal, clients that waited for its keys, counters. Replies leave at the end of the tick
 // (tick.ts).
-//
-// Times: the clock is read once at the start of a tick and once after each command; the reading after a command is the
-// start of the next. The Unix time of a command is the tick's plus what has passed since, and stands still inside it.
 
 import { assert } from '../base/assert.js'
-import type { Clock } from '../base/clock.js'
 import { Args } from '../commands/args.js'
 import type { Wait } from '../commands/context.js'
 import type { Server } from '../commands/server.js'
@@ -25,6 +21,7 @@ import { BusyClients } from './busy-clients.js'
 import { ExecContext, NO_REQUEST } from './context.js'
 import type { ContextParts, EffectArgument } from './context.js'
 import { ColdReads } from './cold-reads.js'
+import { CommandClock } from './command-clock.js'
 import { Deadlines } from './deadlines.js'
 import type { ExecutorParts } from './executor-parts.js'
 import type { ClientMemory } from './client-memory.js'
@@ -85,7 +82,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
 
   keyspace: Keyspace
   context: ExecContext
-  readonly #clock: Clock
+  readonly #clock: CommandClock
   readonly table: CommandTable
   readonly #stats: ServerStats
   readonly #parts: ExecutorParts
@@ -97,17 +94,13 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
   /** notify-keyspace-events. */
   #events = ''
   #parked: Wait | undefined
-  #tickMs = 0
-  #tickUs = 0
-  /** Monotonic reading after the last command, or at the start of the tick. */
-  #lastUs = 0
 
   constructor(parts: ExecutorParts) {
     this.#parts = parts
     this.server = parts.server
     this.defaultUser = parts.server.users.default
     this.sink = parts.sink
-    this.#clock = parts.clock
+    this.#clock = new CommandClock(parts.clock)
     this.table = parts.table
     this.#stats = parts.stats
     this.memory = parts.memory
@@ -165,7 +158,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
 
   /** Unix ms of the running command, or of now. */
   get nowMs(): number {
-    return this.tick.begun ? this.#frozenMs() : this.#clock.nowMs()
+    return this.tick.begun ? this.#clock.nowMs : this.#parts.clock.nowMs()
   }
 
   execute(session: ClientSession, request: Request): void {
@@ -175,7 +168,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
     if (this.#clientMemory.over) this.#clientMemory.enforce()
     if (session.closing) return
     this.tick.enlist(session)
-    session.lastInteractionMs = this.#frozenMs()
+    session.lastInteractionMs = this.#clock.nowMs
     if (this.tracking.active) this.tracking.enter(session)
     if (session.replyMode === 'on') this.#admit(session, request)
     else this.#admitQuietly(session, request)
@@ -184,7 +177,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
     if (session.replyMode === 'skip-next') session.replyMode = 'skip'
     session.endSpeaking()
     if (this.tracking.active) this.tracking.leave(session, request)
-    if (session.reply.position > OUTPUT_LOOK_BYTES) this.#parts.outputLimits.check(session, this.#tickMs)
+    if (session.reply.position > OUTPUT_LOOK_BYTES) this.#parts.outputLimits.check(session, this.#clock.nowMs)
     this.noteMemory(session)
   }
 
@@ -261,12 +254,21 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
     if (this.blocked.hasReady) this.#serveReady()
   }
 
-  /** Runs a command of a transaction or script inside the running command. */
+  /** Runs a command of a transaction inside the running command. */
   callInside(row: TableRow, session: ClientSession, request: Request): void {
-    const context = this.context
-    assert(context.inGroup, 'a command inside another belongs to its group')
-    context.db = this.keyspace.database(session.databaseIndex)
+    this.#bindInside(session)
     this.#call(row, session, request)
+  }
+
+  /** As callInside(), for a script, which times and accounts for its commands itself. True when it failed. */
+  callUntimed(row: TableRow, session: ClientSession, request: Request): boolean {
+    this.#bindInside(session)
+    return this.#run(row, session, request) === true
+  }
+
+  #bindInside(session: ClientSession): void {
+    assert(this.context.inGroup, 'a command inside another belongs to its group')
+    this.context.db = this.keyspace.database(session.databaseIndex)
   }
 
   /** The running command's changes can neither be completed nor be undone. */
@@ -280,16 +282,27 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
     context.session = session
     context.reply = session.reply
     context.db = this.keyspace.database(database)
-    context.nowMs = this.#frozenMs()
+    context.nowMs = this.#clock.nowMs
     this.keyspace.nowMs = context.nowMs
     this.keyspace.expiryHeld = this.pause.mode !== undefined
   }
 
   /** Returns the microseconds it took. */
   #call(row: TableRow, session: ClientSession, request: Request): number {
+    const startUs = this.#clock.lastUs
+    const failed = this.#run(row, session, request)
+    if (failed === undefined) return 0
+    const us = this.#clock.read() - startUs
+    this.accounting.called(row, us, failed)
+    // What waits is noted when it was served, as a whole.
+    if (this.#parked === undefined) this.accounting.noteIfSlow(row, session, request, us, this.context.nowMs)
+    return us
+  }
+
+  /** Whether its reply is an error; undefined when it comes back for pages. */
+  #run(row: TableRow, session: ClientSession, request: Request): boolean | undefined {
     const context = this.context
     const stats = this.#stats
-    const startUs = this.#lastUs
     const errors = stats.totalErrorReplies - context.caughtErrors
     session.lastCommand = row.name
     context.request = request
@@ -303,22 +316,15 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
     } catch (error) {
       if (error instanceof PageMiss) {
         this.cold.missed(session, request, error, position)
-        return 0
+        return undefined
       }
       failed = true
       this.failures.answer(error, session, position, row.name, request)
     }
     context.settle(failed)
     if (this.tracking.active) this.tracking.remember(session, row, request)
-
-    const endUs = this.#clock.monotonicUs()
-    this.#lastUs = endUs
-    const us = endUs - startUs
-    this.accounting.called(row, us, stats.totalErrorReplies - context.caughtErrors > errors)
-    // What waits is noted when it was served, as a whole.
-    if (this.#parked === undefined) this.accounting.noteIfSlow(row, session, request, us, context.nowMs)
     if (this.monitors.size > 0) this.monitors.after(session, row, request)
-    return us
+    return stats.totalErrorReplies - context.caughtErrors > errors
   }
 
   park(wait: Wait): void {
@@ -347,7 +353,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
     context.mayBlock = false
     context.begin()
     const position = session.reply.position
-    const startUs = this.#lastUs
+    const startUs = this.#clock.lastUs
     const errors = this.#stats.totalErrorReplies
     session.speaking = true
     let served = true
@@ -362,10 +368,10 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
     }
     context.settle(failed)
     this.running = false
-    this.#lastUs = this.#clock.monotonicUs()
+    const us = this.#clock.read() - startUs
     if (served) {
       const failedCall = this.#stats.totalErrorReplies > errors
-      this.accounting.served(session, waiter.command, this.#lastUs - startUs, failedCall, context.nowMs)
+      this.accounting.served(session, waiter.command, us, failedCall, context.nowMs)
       this.#unblocked(session, position)
     }
     session.endSpeaking()
@@ -402,7 +408,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
     }
     const position = session.reply.position
     session.reply.error('UNBLOCKED client unblocked via CLIENT UNBLOCK')
-    this.accounting.served(session, waiter.command, 0, true, this.#frozenMs())
+    this.accounting.served(session, waiter.command, 0, true, this.#clock.nowMs)
     this.#unblocked(session, position)
     return true
   }
@@ -411,7 +417,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
   background(work: () => void): void {
     if (this.dead) return
     if (!this.tick.begun) this.#beginTick()
-    this.context.nowMs = this.#frozenMs()
+    this.context.nowMs = this.#clock.nowMs
     this.keyspace.nowMs = this.context.nowMs
     assert(!this.running, 'background work runs between commands')
     this.running = true
@@ -419,7 +425,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
     this.running = false
     this.context.closeRecord()
     if (this.blocked.hasReady) this.#serveReady()
-    this.#lastUs = this.#clock.monotonicUs()
+    this.#clock.read()
   }
 
   reset(session: ClientSession): void {
@@ -487,13 +493,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
 
   #beginTick(): void {
     this.tick.begun = true
-    this.#tickMs = this.#clock.nowMs()
-    this.#tickUs = this.#clock.monotonicUs()
-    this.#lastUs = this.#tickUs
+    this.#clock.beginTick()
     this.tick.schedule()
-  }
-
-  #frozenMs(): number {
-    return this.#tickMs + Math.floor((this.#lastUs - this.#tickUs) / 1000)
   }
 }

@@ -11,6 +11,8 @@ export const REDACTED = '(redacted)'
 const OK_BYTES = 5
 
 export class Monitors {
+  /** Of the sessions; each command asks, and a Set's lies three references away. */
+  size = 0
   readonly #sessions = new Set<ClientSession>()
   /** Those whose '+OK' nothing stands before, until a line is to follow it. */
   readonly #fresh = new Set<ClientSession>()
@@ -20,21 +22,18 @@ export class Monitors {
     this.#clock = clock
   }
 
-  get size(): number {
-    return this.#sessions.size
-  }
-
   /** Before its '+OK' is written. */
   add(session: ClientSession): void {
     session.monitoring = true
     if (session.outputIsEmpty) this.#fresh.add(session)
-    this.#sessions.add(session)
+    this.size = this.#sessions.add(session).size
   }
 
   remove(session: ClientSession): void {
     session.monitoring = false
     this.#fresh.delete(session)
     this.#sessions.delete(session)
+    this.size = this.#sessions.size
   }
 
   /** Before a command is run: a script stands in front of what it calls. */

@@ -16,8 +16,10 @@ import { Flag } from '../commands/spec.js'
 import type { CommandTable, TableRow } from '../commands/table.js'
 import { Service, Verdict } from '../native/lua.js'
 import type { LuaState } from '../native/lua.js'
+import { Atoms } from '../resp/atoms.js'
 import { Request } from '../resp/request.js'
 import { parseOne } from '../resp/request-parser.js'
+import type { Accounting } from './accounting.js'
 import type { ClientReply } from './client-reply.js'
 import { LOADING } from './admission.js'
 import { flagOf } from './script-shebang.js'
@@ -28,7 +30,9 @@ export interface CallHost {
   readonly executor: {
     readonly loading: boolean
     readonly server: Server
-    callInside(row: TableRow, session: ClientSession, request: Request): void
+    readonly accounting: Accounting
+    readonly context: { readonly nowMs: number }
+    callUntimed(row: TableRow, session: ClientSession, request: Request): boolean
   }
   readonly table: CommandTable
   readonly log: Log | undefined
@@ -88,6 +92,9 @@ export class ScriptCalls {
   readonly #request = new Request()
   readonly #reply: ClientReply
   #state!: LuaState
+  /** The last command, until its time is known: the interpreter takes that, so that none of the script's own is in it. */
+  #uncounted: TableRow | undefined = undefined
+  #hasFailed = false
 
   constructor(host: CallHost, session: ClientSession) {
     this.#host = host
@@ -99,14 +106,18 @@ export class ScriptCalls {
   set caller(caller: ClientSession) {
     this.#caller = caller
     this.session.account = caller.account
+    this.#state.slowUs = this.#host.executor.accounting.slowUs
   }
 
   attach(state: LuaState): void {
     this.#state = state
+    this.#request.atoms = new Atoms(state.atomNumbers, state.knownAtoms)
   }
 
   /** See native/lua Serve. */
   serve(service: number, used: number): number | Buffer {
+    if (service === Service.Slow) return this.#noteSlow()
+    this.#count()
     if (service === Service.Busy) return this.#busy()
     const reply = this.#reply
     reply.restartIn(this.#state.reply)
@@ -129,12 +140,26 @@ export class ScriptCalls {
     return Buffer.concat(reply.take())
   }
 
-  /** After a run: forgets what was large. */
-  tidy(): void {
+  /** A run is over, and its result has been taken: forgets what was large. */
+  end(): void {
+    this.#count()
     this.#state.tidy()
     this.#request.buffer = this.#state.wire
     const { starts, lengths } = this.#request
     if (starts.length > ARGS_KEPT) starts.length = lengths.length = 0
+  }
+
+  #count(): void {
+    if (this.#uncounted === undefined) return
+    this.#host.executor.accounting.called(this.#uncounted, this.#state.commandUs, this.#hasFailed)
+    this.#uncounted = undefined
+  }
+
+  #noteSlow(): number {
+    const { accounting, context } = this.#host.executor
+    const row = this.#uncounted
+    if (row !== undefined) accounting.noteIfSlow(row, this.session, this.#request, this.#state.commandUs, context.nowMs)
+    return 0
   }
 
   #readRequest(bytes: number): void {
@@ -155,7 +180,7 @@ export class ScriptCalls {
 
   #command(): void {
     const request = this.#request
-    const row = this.#host.table.lookup(request)
+    const row = this.#lookUp(request)
     const refusal = this.#refusal(row)
     if (refusal !== undefined) {
       if (row !== undefined) this.#host.rejected(row)
@@ -163,7 +188,16 @@ export class ScriptCalls {
       return
     }
     if ((row!.flags & Flag.Write) !== 0) this.wrote = true
-    this.#host.executor.callInside(row!, this.session, request)
+    this.#hasFailed = this.#host.executor.callUntimed(row!, this.session, request)
+    this.#uncounted = row
+  }
+
+  #lookUp(request: Request): TableRow | undefined {
+    const name = request.atom(0)
+    if (name?.row !== undefined) return name.row as TableRow
+    const row = this.#host.table.lookup(request)
+    if (name !== undefined && row?.parent === undefined && row?.children === undefined) name.row = row
+    return row
   }
 
   #refusal(row: TableRow | undefined): string | undefined {

@@ -19,6 +19,7 @@ import type { LuaFailure } from '../native/lua.js'
 import { BY_REFERENCE_BYTES } from '../resp/output-pieces.js'
 import type { Request } from '../resp/request.js'
 import type { Clock } from '../base/clock.js'
+import type { Accounting } from './accounting.js'
 import type { BusyClients } from './busy-clients.js'
 import type { ExecContext } from './context.js'
 import { DigestMap } from './digest-map.js'
@@ -37,7 +38,8 @@ export interface ScriptExecutor extends SessionHost {
   readonly outOfMemory: boolean
   readonly loading: boolean
   readonly busyClients: BusyClients
-  callInside(row: TableRow, session: ClientSession, request: Request): void
+  readonly accounting: Accounting
+  callUntimed(row: TableRow, session: ClientSession, request: Request): boolean
 }
 
 export interface ScriptParts {
@@ -282,7 +284,7 @@ export class ScriptHost implements Scripts {
     const failed = typeof result !== 'number' && result.counted
     if (!failed) executor.context.caughtErrors += this.#parts.stats.totalErrorReplies - errors
     if (typeof result === 'number') this.#answer(ctx, result)
-    this.#calls.tidy()
+    this.#calls.end()
     if (typeof result !== 'number') this.#fail(ctx, code, result)
   }
 

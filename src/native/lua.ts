@@ -18,11 +18,13 @@ export const Service = {
   Register: 5,
   Busy: 6,
   Room: 7,
-  Done: 8,
-  Failed: 9,
+  Slow: 8,
+  Done: 9,
+  Failed: 10,
 } as const
 const Order = { Answer: 0, Run: 1, Compile: 2, Load: 3, Drop: 4, Collect: 5, Wire: 6, Refuse: 7 } as const
 const FLAG = { LIBRARY: 1, RESP3: 2 } as const
+const PLACES_MAX = 128
 /** In 32-bit words. */
 const BOARD = {
   MESSAGE: 0,
@@ -35,10 +37,14 @@ const BOARD = {
   KEYS: 7,
   THRESHOLD_MS: 8,
   MEMORY_BYTES: 9,
-  ARGC: 10,
-  PLACES: 11,
+  COMMAND_US: 10,
+  SLOW_US: 11,
+  ARGC: 12,
+  PLACES: 13,
+  ATOMS: 13 + 2 * PLACES_MAX,
+  KNOWN: 13 + 3 * PLACES_MAX,
 } as const
-const PLACES_MAX = 128
+const ATOMS = 2048
 
 /** Answers to Service.Busy. */
 export const Verdict = { GoOn: 0, Kill: 1, TimeOut: 2 } as const
@@ -88,7 +94,11 @@ export class LuaState {
   readonly reply: Buffer
   /** Milliseconds after which Service.Busy is asked for again and again; 0 for never. */
   thresholdMs = 0
+  /** Of the first arguments of the call that is served, and which of all have been made: see resp/atoms. */
+  readonly atomNumbers: Uint32Array
+  readonly knownAtoms: Uint8Array
   readonly #board: Uint32Array
+  readonly #times: Float32Array
   readonly #door: Door
   readonly #serve: Serve
   /** The buffer of the last run, unless it is large: the addon still has its address, and this keeps it alive. */
@@ -102,7 +112,7 @@ export class LuaState {
    * @param deprecated whether scripts have getfenv, setfenv and newproxy
    */
   static open(serve: Serve, bytesMax: number, deprecated = false): LuaState | undefined {
-    const board = new Uint32Array(BOARD.PLACES + 2 * PLACES_MAX)
+    const board = new Uint32Array(BOARD.KNOWN + ATOMS / Uint32Array.BYTES_PER_ELEMENT)
     const reply = Buffer.allocUnsafeSlow(REPLY_BYTES)
     const door = addon?.luaOpen(Buffer.from(board.buffer), reply, bytesMax, deprecated)
     return door === undefined ? undefined : new LuaState(door, board, reply, serve, deprecated)
@@ -111,6 +121,10 @@ export class LuaState {
   private constructor(door: Door, board: Uint32Array, reply: Buffer, serve: Serve, deprecated: boolean) {
     this.#door = door
     this.#board = board
+    this.#times = new Float32Array(board.buffer)
+    this.atomNumbers = board.subarray(BOARD.ATOMS, BOARD.KNOWN)
+    this.knownAtoms = new Uint8Array(board.buffer, BOARD.KNOWN * Uint32Array.BYTES_PER_ELEMENT)
+    this.slowUs = Infinity
     this.reply = reply
     this.#serve = serve
     this.#longReplies = deprecated ? [] : undefined
@@ -168,6 +182,16 @@ export class LuaState {
     }
     places.argc = argc
     return true
+  }
+
+  /** Microseconds that the last answer to Service.Command took; known from the next request or the end of the run on. */
+  get commandUs(): number {
+    return this.#times[BOARD.COMMAND_US]
+  }
+
+  /** A command that takes so many microseconds is followed by Service.Slow, while it still lies on the wire. */
+  set slowUs(us: number) {
+    this.#times[BOARD.SLOW_US] = us
   }
 
   drop(reference: number): void {

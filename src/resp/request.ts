@@ -2,6 +2,7 @@
 // until the parser is fed again. Scripts and the journal's replay fill the same structure.
 
 import { digitsOf } from '../base/decimal.js'
+import type { Atom, Atoms } from './atoms.js'
 import type { LargeArgument } from './large-argument.js'
 import { shortText } from './short-text.js'
 
@@ -27,6 +28,13 @@ export class Request {
   readonly lengths: number[] = []
   /** Arguments that were received in pieces, by index: see LargeRequest. Undefined in nearly all requests. */
   readonly large: ReadonlyMap<number, LargeArgument> | undefined = undefined
+  /** Of the requests of scripts. */
+  atoms: Atoms | undefined = undefined
+
+  /** Argument `i` as one that has come before; undefined when that is not known. */
+  atom(i: number): Atom | undefined {
+    return this.atoms?.at(i, this.buffer, this.starts[i], this.lengths[i])
+  }
 
   /** A view of argument `i`. Copy it before keeping it. */
   bytes(i: number): Buffer {
@@ -36,7 +44,9 @@ export class Request {
 
   /** Argument `i` as a latin1 string: one character per byte, lossless. */
   text(i: number): string {
-    return shortText(this.buffer, this.starts[i], this.lengths[i])
+    const start = this.starts[i]
+    if (this.atoms === undefined) return shortText(this.buffer, start, this.lengths[i])
+    return this.atom(i)?.text ?? this.buffer.latin1Slice(start, start + this.lengths[i])
   }
 
   /** A copy of argument `i` that may be kept. */

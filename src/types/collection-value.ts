@@ -115,7 +115,9 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
   }
 
   /** For trees: called before a change of their roots. */
-  protected readonly touchHead = () => this.rows.touch(this)
+  protected get touchHead(): () => void {
+    return () => this.rows.touch(this)
+  }
 
   #read(): C {
     const what = `head of ${this.type} ${this.object.id}`

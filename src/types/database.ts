@@ -9,6 +9,7 @@ import type { DirectoryRow } from './directory-row.js'
 import { Deadline } from './expiry.js'
 import type { HashValue } from './hash/hash-value.js'
 import { KeyEntry } from './key-entry.js'
+import type { KeptName } from './key-table.js'
 import type { KeyValue, TypeName } from './key-value.js'
 import type { Keyspace } from './keyspace.js'
 import type { Slot } from './slot.js'
@@ -97,6 +98,11 @@ export class Database {
   /** See KeyTable.nameOf(). */
   nameOf(bytes: Buffer, from: number, length: number): string | undefined {
     return this.#slot.keys.nameOf(bytes, from, length)
+  }
+
+  /** See KeyTable.expect(). */
+  expect(name: KeptName): string {
+    return this.#slot.keys.expect(name)
   }
 
   /** See KeyTable.prefetch(). */

@@ -30,6 +30,8 @@ const HASH_SPACE = 4294967296
 const SCAN_GROUPS_PER_KEY = 10
 /** random() accepts a place with chance keys / this: uniform for all but absurdly full groups. */
 const GROUP_SAMPLED = 24
+/** A longer name would be kept alive for nothing. */
+const HASHED_LENGTH_MAX = 1024
 
 /** Differs per process, so that nobody can prepare names that share a group. */
 const SEED = randomBytes(4).readInt32LE()
@@ -61,6 +63,12 @@ export interface KeysToCome {
   entryOf(handle: number): KeyEntry
 }
 
+/** A name that comes again and again, with room for its hash; 0 before that was asked for. */
+export interface KeptName {
+  text: string
+  keyHash: number
+}
+
 type Held = KeyEntry | number
 type Slots = (Held | undefined)[]
 
@@ -81,11 +89,34 @@ export class KeyTable {
   readonly #overflow = new Map<number, KeyEntry[]>()
   /** What nameOf() found last: a command asks for the entry of the name that it was given. */
   #named: KeyEntry | undefined
+  /** What was hashed last: a key that is made is looked for twice, and then inserted. */
+  #hashed = ''
+  #hash = hashName('')
   #toCome: KeysToCome | undefined
 
   find(name: string): KeyEntry | undefined {
     const named = this.#named
-    return named !== undefined && named.name === name ? named : this.#look(hashName(name), name, NOTHING, 0, 0)
+    return named !== undefined && named.name === name ? named : this.#look(this.#hashOf(name), name, NOTHING, 0, 0)
+  }
+
+  #hashOf(name: string): number {
+    if (name === this.#hashed) return this.#hash
+    if (name.length > HASHED_LENGTH_MAX) return hashName(name)
+    this.#hashed = name
+    return (this.#hash = hashName(name))
+  }
+
+  /** As nameOf(), of a name that is a string already; gives it whether there is such a key or not. */
+  expect(name: KeptName): string {
+    const hash = (name.keyHash ||= hashName(name.text))
+    const entry = this.#look(hash, name.text, NOTHING, 0, 0)
+    if (entry === undefined) {
+      this.#hash = hash
+      return (this.#hashed = name.text)
+    }
+    this.#named = entry
+    // The very same string is compared at a glance.
+    return (name.text = entry.name)
   }
 
   /**
@@ -166,7 +197,7 @@ export class KeyTable {
 
   /** The name must not be in the table; not checked, because loading a directory would pay for it. */
   insert(entry: KeyEntry): void {
-    this.#add(hashName(entry.name), entry)
+    this.#add(this.#hashOf(entry.name), entry)
   }
 
   /** As insert(), of a key that `keys` know by `handle`, a whole number. They are the same for all keys of a table. */
@@ -194,7 +225,7 @@ export class KeyTable {
 
   remove(entry: KeyEntry): void {
     if (this.#named === entry) this.#named = undefined
-    const group = this.#groupOf(hashName(entry.name))
+    const group = this.#groupOf(this.#hashOf(entry.name))
     const entries = this.#entries[group >>> SEGMENT_BITS]
     const hashes = this.#hashes[group >>> SEGMENT_BITS]
     const first = (group & SEGMENT_MASK) * GROUP_SLOTS

@@ -7,19 +7,20 @@ import { ByteReader } from '../../pages/byte-reader.js'
 import { ByteWriter } from '../../pages/byte-writer.js'
 import { FORM } from './fields.js'
 import type { Content, Fields } from './fields.js'
+import { TextMap } from './text-map.js'
 
 /** A form that Redis does not bound is packed up to here; the row fits one page of LMDB. */
 const BYTES_MAX = 3_900
 const COUNT_MAX = 256
 /** Lengths and the like around a field on the disk, at most for short ones. */
 const FIELD_BYTES = 3
-/** Map entry and two strings in memory, about. */
+/** Two strings and their places in memory, about. */
 const FIELD_MEMORY_BYTES = 90
-/** The Map in memory without its entries, as measured. */
+/** What holds them, as measured. */
 const MAP_BYTES = 100
 
 export class PackedFields implements Fields {
-  readonly #values = new Map<string, string>()
+  readonly #values = new TextMap()
   /** Bytes of names and values. */
   #bytes = 0
 
@@ -53,7 +54,7 @@ export class PackedFields implements Fields {
   }
 
   has(field: string): boolean {
-    return this.#values.has(field)
+    return this.#values.get(field) !== undefined
   }
 
   get(field: string): string | undefined {
@@ -62,33 +63,32 @@ export class PackedFields implements Fields {
 
   set(field: string, value: Content): boolean {
     const text = typeof value === 'string' ? value : value.latin1Slice()
-    const old = this.#values.get(field)
+    const old = this.#values.put(field, text)
     this.#bytes += old === undefined ? field.length + text.length : text.length - old.length
-    this.#values.set(field, text)
     return old === undefined
   }
 
   delete(field: string): boolean {
-    const old = this.#values.get(field)
+    const old = this.#values.take(field)
     if (old === undefined) return false
     this.#bytes -= field.length + old.length
-    return this.#values.delete(field)
+    return true
   }
 
   at(rank: number): string {
     let rest = rank
-    for (const field of this.#values.keys()) if (rest-- === 0) return field
+    const field = this.#values.find(() => rest-- === 0)
+    if (field !== undefined) return field
     throw new RangeError(`rank ${rank} of ${this.count} fields`)
   }
 
   some(test: (field: string, value: Content) => boolean): boolean {
-    for (const [field, value] of this.#values) if (test(field, value)) return true
-    return false
+    return this.#values.find(test) !== undefined
   }
 
   /** All of it: Redis takes no notice of COUNT here either. */
   scan(_cursor: number, _count: number, visit: (field: string, value: Content) => void): number {
-    for (const [field, value] of this.#values) visit(field, value)
+    this.#values.find((field, value) => void visit(field, value))
     return 0
   }
 
@@ -96,10 +96,10 @@ export class PackedFields implements Fields {
   encode(): Buffer {
     const writer = new ByteWriter(8 + this.#bytes + this.#values.size * FIELD_BYTES)
     writer.varint(this.#values.size)
-    for (const [field, value] of this.#values) {
+    this.#values.find((field, value) => {
       writer.sizedText(field)
       writer.sizedText(value)
-    }
+    })
     return writer.done()
   }
 }
