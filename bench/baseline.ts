@@ -57,17 +57,13 @@ export function worsened(then: Baseline, now: Baseline): Worsened[] {
   return found
 }
 
-export function readBaseline(): Baseline {
-  return JSON.parse(readFileSync(FILE, 'utf8')) as Baseline
+/** By machine: the same build costs a third more of Redis' CPU on one processor than on another. */
+export function readBaselines(): Readonly<Record<string, Baseline | undefined>> {
+  return JSON.parse(readFileSync(FILE, 'utf8')) as Record<string, Baseline>
 }
 
-/** Rows that were not measured this time keep what they had. */
-export function writeBaseline(baseline: Baseline): void {
-  let before: Baseline = {}
-  try {
-    before = readBaseline()
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
-  }
-  writeFileSync(FILE, `${JSON.stringify({ ...before, ...baseline }, null, 2)}\n`)
+/** Other machines, and rows that were not measured this time, keep what they had. */
+export function writeBaseline(machine: string, baseline: Baseline): void {
+  const before = readBaselines()
+  writeFileSync(FILE, `${JSON.stringify({ ...before, [machine]: { ...before[machine], ...baseline } }, null, 2)}\n`)
 }

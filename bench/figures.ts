@@ -6,6 +6,8 @@ import type { Result } from './sampling.js'
 export interface Figures {
   readonly perSecond: number
   readonly cpuUs: number
+  /** Of a core, by whoever made the load: near 1 the throughput is that of the client. */
+  readonly loadShare: number
   readonly p50Ms: number
   readonly p99Ms: number
   readonly rssAnonBytes: number
@@ -42,13 +44,15 @@ const cpuUs = (s: Sample) => (s.cpuSeconds * 1e6) / s.operations
 
 /** Samples that followed each other, as one; its percentiles are the medians of theirs. */
 export function joined(samples: readonly Sample[]): Sample {
-  const sum = (name: 'operations' | 'seconds' | 'cpuSeconds') => samples.reduce((all, s) => all + s[name], 0)
+  const sum = (name: 'operations' | 'seconds' | 'cpuSeconds' | 'loadCpuSeconds') =>
+    samples.reduce((all, s) => all + s[name], 0)
   const ms = (name: keyof Sample['latency']) => samples.map(s => s.latency[name])
   return {
     ...samples[samples.length - 1],
     operations: sum('operations'),
     seconds: sum('seconds'),
     cpuSeconds: sum('cpuSeconds'),
+    loadCpuSeconds: sum('loadCpuSeconds'),
     latency: { p50: median(ms('p50')), p95: median(ms('p95')), p99: median(ms('p99')), max: Math.max(...ms('max')) },
   }
 }
@@ -58,6 +62,7 @@ function figures(samples: readonly Sample[]): Figures {
   return {
     perSecond: of(rate),
     cpuUs: of(cpuUs),
+    loadShare: of(s => s.loadCpuSeconds / s.seconds),
     p50Ms: of(s => s.latency.p50),
     p99Ms: of(s => s.latency.p99),
     rssAnonBytes: of(s => s.rssAnonBytes),

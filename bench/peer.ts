@@ -158,14 +158,24 @@ export class Peer {
 
 /** Processor time of a process' threads and of its children, such as the one that rewrites Redis' log; seconds. */
 export function cpuSecondsOf(pid: number): number {
-  const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  let seconds = (Number(fields[13]) + Number(fields[14])) / CLOCK_TICKS_PER_S
+  let seconds = endedChildrenSeconds(pid)
   for (const thread of readdirSync(`/proc/${pid}/task`)) {
     seconds += unlessGone(() => parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1')) / 1e9, 0)
   }
   for (const child of childrenOf(pid)) seconds += unlessGone(() => cpuSecondsOf(child), 0)
   return seconds
+}
+
+/** Of this process and its children that have ended, such as redis-benchmark; the servers have not. */
+export function ownCpuSeconds(): number {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1e6 + endedChildrenSeconds(process.pid)
+}
+
+function endedChildrenSeconds(pid: number): number {
+  const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+  return (Number(fields[13]) + Number(fields[14])) / CLOCK_TICKS_PER_S
 }
 
 function childrenOf(pid: number): number[] {

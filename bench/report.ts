@@ -13,19 +13,23 @@ const percent = (share: number) => `${Math.round(share * 100)} %`
 const megabytes = (bytes: number) => (bytes === 0 ? '-' : `${compact(bytes / 1e6)} MB`)
 const row = (cells: readonly string[]) => `| ${cells.join(' | ')} |`
 
+export function machine(): string {
+  return `${cpus().length} x ${cpus()[0]?.model ?? 'unknown processor'}`
+}
+
 /** Machine, versions and conditions, in a few lines. */
 export function conditions(peer: PeerName, rounds: number): string {
   const redis = execFileSync('redis-server', ['--version'], { encoding: 'utf8' }).trim()
-  const cpu = cpus()[0]?.model ?? 'unknown processor'
   const memory = Math.round(totalmem() / 2 ** 30)
   return [
-    `${cpus().length} x ${cpu}, ${memory} GiB, Linux ${release()}, Node.js ${process.version}; ${redis}.`,
+    `${machine()}, ${memory} GiB, Linux ${release()}, Node.js ${process.version}; ${redis}.`,
     peer === 'redis'
       ? 'Both with an append-only log and the fsync policy named in the row, on the same disk;'
       : `Compared with the server at ${peer}, configured by whoever runs it;`,
     `medians of ${rounds} rounds in which the servers take turns; fresh processes and folders for each row.`,
     'CPU is the time of all threads and children of the server per operation. Spread is that of the two ratios;',
     '"all rounds" has them of the sums, with what a median leaves out, such as a checkpoint or a rewrite.',
+    '"load" is the share of a core that making the load took: near 100 % the client sets the pace.',
   ].join('\n')
 }
 
@@ -53,9 +57,9 @@ export function speedTable(results: readonly Result[], peerName: string): string
   ].join('\n')
 }
 
-/** Latencies, memory and disk. */
+/** Latencies, memory, disk, and how busy the client was. */
 export function costTable(results: readonly Result[], peerName: string): string {
-  const names = ['p50 ms', 'p99 ms', 'RssAnon', 'disk']
+  const names = ['p50 ms', 'p99 ms', 'RssAnon', 'disk', 'load']
   const head = ['row', ...names.flatMap(name => [`${peerName} ${name}`, `Millrace ${name}`])]
   const lines = results.map(result => {
     const { peer, millrace } = compare(result)
@@ -69,6 +73,8 @@ export function costTable(results: readonly Result[], peerName: string): string 
       megabytes(millrace.rssAnonBytes),
       megabytes(peer.diskBytes),
       megabytes(millrace.diskBytes),
+      percent(peer.loadShare),
+      percent(millrace.loadShare),
     ])
   })
   return [row(head), row(head.map(() => '---')), ...lines].join('\n')

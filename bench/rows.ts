@@ -15,12 +15,12 @@ const LOAD_BATCH = 500
 /** Each reads all of a stream: with fewer the first third of the measurement would be that of code half compiled. */
 const WARM_UP_GROUPS = 8
 
-/** Fills `streams` streams with `entries` entries each; IDs 1-0 … entries-0. */
-export async function fill(port: number, streams: number, entries: number, name = 'stream'): Promise<void> {
+/** Fills `streams` streams with `entries` entries each; IDs 1-0 … entries-0, of which they have `had` already. */
+export async function fill(port: number, streams: number, entries: number, name = 'stream', had = 0): Promise<void> {
   const client = await WireClient.connect(port)
   const fields = ENTRY.map(bulk).join('')
   const head = `*${3 + ENTRY.length}\r\n${bulk('XADD')}`
-  for (let from = 0; from < streams * entries; from += LOAD_BATCH) {
+  for (let from = streams * had; from < streams * entries; from += LOAD_BATCH) {
     const to = Math.min(from + LOAD_BATCH, streams * entries)
     let text = ''
     for (let i = from; i < to; i++) {

@@ -4,12 +4,13 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command, InvalidArgumentError } from 'commander'
-import { keep, readBaseline, worsened, writeBaseline } from './baseline.js'
+import { keep, readBaselines, worsened, writeBaseline } from './baseline.js'
+import type { Baseline } from './baseline.js'
 import { growthCharts, ratioChart } from './charts.js'
 import { growthRows } from './growth-rows.js'
 import type { Row } from './load.js'
 import type { PeerName } from './peer.js'
-import { conditions, costTable, legend, speedTable } from './report.js'
+import { conditions, costTable, legend, machine, speedTable } from './report.js'
 import { measureDirectoryStart, measureRestart, restartTable } from './restart.js'
 import type { Restart } from './restart.js'
 import { pendingRows } from './pending-rows.js'
@@ -59,7 +60,7 @@ const program = new Command('npm run bench --')
   .option('--out <dir>', 'write tables (Markdown), samples (JSON) and plots (SVG) to this folder')
   .option('--json <file>', 'write every sample to this file')
   .option('--check', 'name what costs more than in bench/baseline.json, and exit with 1 if anything does', false)
-  .option('--keep', 'write the ratios measured to bench/baseline.json', false)
+  .option('--keep', 'write the ratios measured to bench/baseline.json, for this machine', false)
   .option('--no-restart', 'leave out the restart and memory measurement')
   .option('--entries <n>', `entries of that measurement (${RESTART_ENTRIES.toLocaleString('en')})`, whole)
 
@@ -139,8 +140,15 @@ function report(
   return text
 }
 
-function check(results: readonly Result[]): void {
-  const found = worsened(readBaseline(), keep(results))
+function ownBaseline(): Baseline {
+  const baselines = readBaselines()
+  const known = Object.keys(baselines).join('; ')
+  const advice = `Make one with --keep on the build before the change. It has: ${known}.`
+  return baselines[machine()] ?? program.error(`--check: bench/baseline.json has nothing of ${machine()}. ${advice}`)
+}
+
+function check(baseline: Baseline, results: readonly Result[]): void {
+  const found = worsened(baseline, keep(results))
   for (const { row, was, is, allowed } of found) {
     const bounds = `it was ${was.toFixed(2)}, and ${allowed.toFixed(2)} is within the noise`
     process.stdout.write(`worse: ${row} costs ${is.toFixed(2)} of the peer's CPU; ${bounds}\n`)
@@ -153,6 +161,7 @@ async function main(): Promise<void> {
   const options = program.parse().opts<Options>()
   const rounds = options.rounds ?? (options.quick ? QUICK.rounds : ROUNDS)
   const peer = options.compare ?? 'redis'
+  const baseline = options.check ? ownBaseline() : undefined
   const results = await measureAll(options, peer, rounds)
   const restarts =
     options.restart && options.row === undefined && !options.growth && peer === 'redis'
@@ -164,8 +173,8 @@ async function main(): Promise<void> {
       ? []
       : [restartTable(restarts), await measureDirectoryStart(Math.ceil(restarts[0].entries / 10))]
   process.stdout.write(report(options, conditions(peer, rounds), results, restarts, starts))
-  if (options.keep) writeBaseline(keep(results))
-  if (options.check) check(results)
+  if (options.keep) writeBaseline(machine(), keep(results))
+  if (baseline !== undefined) check(baseline, results)
 }
 
 await main()

@@ -7,7 +7,7 @@
 import { joined } from './figures.js'
 import { growthRows } from './growth-rows.js'
 import type { Measured, Row } from './load.js'
-import { Peer } from './peer.js'
+import { ownCpuSeconds, Peer } from './peer.js'
 import type { PeerName } from './peer.js'
 import { pendingRows } from './pending-rows.js'
 import { rows } from './rows.js'
@@ -25,6 +25,8 @@ export interface SampleRequest {
 export interface Sample extends Measured {
   /** Processor time of the server's threads and children while it was measured. */
   readonly cpuSeconds: number
+  /** That of whoever made the load. */
+  readonly loadCpuSeconds: number
   /** After the measurement. */
   readonly rssAnonBytes: number
   readonly diskBytes: number
@@ -50,17 +52,22 @@ async function takeTurn(row: Row, server: Peer, operations: number, done: number
   server.signal('SIGCONT')
   await row.beforeTurn?.(server.port, operations, done)
   const before = server.cpuSeconds()
+  const loadBefore = ownCpuSeconds()
   const measured = await row.measure(server.port, operations, done)
   server.signal('SIGSTOP')
   const cpuSeconds = server.cpuSeconds() - before
-  return { ...measured, cpuSeconds, rssAnonBytes: server.rssAnonBytes(), diskBytes: server.diskBytes() }
+  const loadCpuSeconds = ownCpuSeconds() - loadBefore
+  return { ...measured, cpuSeconds, loadCpuSeconds, rssAnonBytes: server.rssAnonBytes(), diskBytes: server.diskBytes() }
 }
 
 async function takeSamples(row: Row, { peer: name, rounds, turns, operations }: SampleRequest): Promise<Sampled> {
   const servers = [new Peer(name, row.fsync), new Peer('millrace', row.fsync)]
   const taken: Sample[][] = [[], []]
   try {
-    for (const server of servers) await makeReady(row, server, rounds * turns * operations)
+    const ready = (server: Peer) => makeReady(row, server, rounds * turns * operations)
+    // Clients know one host at a time.
+    if (servers[0].foreign) for (const server of servers) await ready(server)
+    else await Promise.all(servers.map(ready))
     for (let turn = 0; turn < rounds * turns; turn++) {
       for (const side of [turn % 2, 1 - (turn % 2)]) {
         taken[side].push(await takeTurn(row, servers[side], operations, turn * operations))

@@ -42,7 +42,8 @@
         "src/stopwatch.cc",
         "src/thread_cores.cc",
         "src/turn_meter.cc",
-        "src/turn_meter_door.cc"
+        "src/turn_meter_door.cc",
+        "src/wire_entries.cc"
       ],
       "include_dirs": ["/usr/include/luajit-2.1", "/usr/local/include/luajit-2.1"],
       "libraries": ["-lluajit-5.1"],

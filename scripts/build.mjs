@@ -37,7 +37,9 @@ const program = await rollup({
   treeshake: false,
   plugins: [ownPlaces, plainMembers, { name: 'inline-asserts', transform: withInlineAsserts }],
 })
-const { output } = await program.generate({ format: 'cjs', banner: '(function (require, programUrl) {', footer: '})' })
+// Node's global Buffer is a getter, which compiled code calls each time.
+const banner = "(function (require, programUrl) { 'use strict'; const { Buffer } = require('node:buffer');"
+const { output } = await program.generate({ format: 'cjs', banner, footer: '})' })
 // With one character beyond ASCII all of it would have to be decoded, and take two bytes each.
 const escaped = character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
 const code = output[0].code.replace(/^#!.*/m, '').replace(/[\u0080-\uffff]/g, escaped)

@@ -1,7 +1,8 @@
 // npm test [-- file …]: builds the server, runs the test files (each a tap program in a process of its own, as many at
 // a time as there are cores), and ends with a line made from the counted assertions: 'N passed, N failed'. Without
-// files: every test/**/*.test.ts. A failing file's whole output is printed. Environment: TEST_TIMEOUT_S per file (300);
-// the counts of the long forms are set by scripts/test-long.mjs.
+// files: every test/**/*.test.ts, compiled into .compiled/ first; files that are named run from source, so that their
+// failures name its lines. A failing file's whole output is printed. Environment: TEST_TIMEOUT_S per file (300); the
+// counts of the long forms are set by scripts/test-long.mjs.
 
 import { spawn, spawnSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
@@ -9,6 +10,7 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Parser } from 'tap-parser'
+import { compileTests } from './compile-tests.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 300) * 1000
@@ -52,7 +54,7 @@ async function run(file, total) {
   const began = performance.now()
   // The tap library's own time limit is off: the one here covers the whole file.
   const env = { ...process.env, TAP_TIMEOUT: '0' }
-  const child = spawn(process.execPath, ['--import', 'tsx', file], {
+  const child = spawn(process.execPath, argumentsFor(file), {
     cwd: root,
     env,
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -89,6 +91,8 @@ build()
 needRedisServer()
 const asked = process.argv.slice(2)
 const files = asked.length > 0 ? asked : testFiles('test')
+const moduleOf = asked.length > 0 ? undefined : await compileTests(root, join(root, '.compiled'))
+const argumentsFor = file => (moduleOf === undefined ? ['--import', 'tsx', file] : [moduleOf(file)])
 const total = { passed: 0, failed: 0, skipped: 0, names: [] }
 const queue = [...files]
 const lane = async () => {

@@ -26,6 +26,7 @@
 #include "socket_send.h"
 #include "thread_cores.h"
 #include "turn_meter_door.h"
+#include "wire_entries.h"
 
 namespace {
 
@@ -118,14 +119,19 @@ napi_value SendPieces(napi_env env, napi_callback_info info) {
   return Number(env, millrace::SendPieces(static_cast<int>(fd), pieces, count));
 }
 
-// sendPiece(fd, piece): as sendPieces, of one: no array has to be looked into
-napi_value SendPiece(napi_env env, napi_callback_info info) {
+// sendRange(fd, bytes, from, to): as sendPieces, of one: no array has to be looked into
+napi_value SendRange(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
   int64_t fd = 0;
   uint8_t* bytes = nullptr;
   size_t length = 0;
-  if (!args.Integer(0, &fd) || !args.Bytes(1, &bytes, &length)) return Number(env, -EINVAL);
-  iovec piece = {bytes, length};
+  int64_t from = 0;
+  int64_t to = 0;
+  if (!args.Integer(0, &fd) || !args.Bytes(1, &bytes, &length) || !args.Integer(2, &from) || !args.Integer(3, &to) ||
+      from < 0 || to < from || static_cast<size_t>(to) > length) {
+    return Number(env, -EINVAL);
+  }
+  iovec piece = {bytes + from, static_cast<size_t>(to - from)};
   return Number(env, millrace::SendPieces(static_cast<int>(fd), &piece, 1));
 }
 
@@ -192,12 +198,12 @@ napi_value LockFile(napi_env env, napi_callback_info info) {
 constexpr size_t kPlaceBytes = 2 * sizeof(uint32_t);
 
 // The places of `count` items in argument `index`. False when they are fewer.
-bool Places(const Arguments& args, size_t index, int64_t count, uint32_t** places) {
+bool Places(const Arguments& args, size_t index, int64_t count, uint32_t** places, size_t bytes_each = kPlaceBytes) {
   uint8_t* bytes = nullptr;
   size_t length = 0;
   if (!args.Bytes(index, &bytes, &length)) return false;
   *places = reinterpret_cast<uint32_t*>(bytes);
-  return count >= 0 && static_cast<uint64_t>(count) <= length / kPlaceBytes;
+  return count >= 0 && static_cast<uint64_t>(count) <= length / bytes_each;
 }
 
 // gatherItems(bytes, places, count, to, at): where the items end in `to`, or -EINVAL
@@ -232,6 +238,22 @@ napi_value PlaceItems(napi_env env, napi_callback_info info) {
   }
   const int64_t skip = millrace::PlaceItems(bytes, length, places, static_cast<size_t>(count));
   return Number(env, skip < 0 ? -EINVAL : skip);
+}
+
+// placeEntries(bytes, from, to, count, words): 0, or -EINVAL
+napi_value PlaceEntries(napi_env env, napi_callback_info info) {
+  const Arguments args(env, info);
+  uint8_t* bytes = nullptr;
+  uint32_t* words = nullptr;
+  size_t length = 0;
+  int64_t from = 0;
+  int64_t to = 0;
+  int64_t count = 0;
+  const bool placed = args.Bytes(0, &bytes, &length) && args.Integer(1, &from) && args.Integer(2, &to) && from >= 0 &&
+                      from <= to && static_cast<size_t>(to) <= length && args.Integer(3, &count) &&
+                      Places(args, 4, count, &words, millrace::kEntryWords * sizeof(uint32_t)) &&
+                      millrace::PlaceEntries(bytes, from, to, words, count);
+  return Number(env, placed ? 0 : -EINVAL);
 }
 
 // adjustExternalMemory(bytes): what V8 counts from then on
@@ -343,7 +365,7 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "beginWriteBack", BeginWriteBack) &&
                         Export(env, exports, "reserveRoom", ReserveRoom) &&
                         Export(env, exports, "sendPieces", SendPieces) &&
-                        Export(env, exports, "sendPiece", SendPiece) &&
+                        Export(env, exports, "sendRange", SendRange) &&
                         Export(env, exports, "shutDown", ShutDown) &&
                         Export(env, exports, "receiveNow", ReceiveNow) &&
                         Export(env, exports, "acceptNow", AcceptNow) &&
@@ -351,6 +373,7 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "canMap", CanMap) &&
                         Export(env, exports, "gatherItems", GatherItems) &&
                         Export(env, exports, "placeItems", PlaceItems) &&
+                        Export(env, exports, "placeEntries", PlaceEntries) &&
                         Export(env, exports, "exchange", Exchange) &&
                         Export(env, exports, "sayAtBusError", SayAtBusError) &&
                         Export(env, exports, "guardMapped", GuardMapped) &&

@@ -1,5 +1,5 @@
-// Numbers for the short arguments that scripts give again and again: names of commands, keys and fields. With the number
-// TypeScript finds the string that it made of them, and its hash, without going through the bytes (src/resp/atoms.ts).
+// Numbers for the short arguments that scripts give again and again: names of commands, keys and fields. By its number
+// TypeScript finds the string that it made of one, and its hash, without going through the bytes (src/resp/atoms.ts).
 // A cache of fixed size that forgets by overwriting. What was seen once has no number yet: most such never come again.
 #pragma once
 

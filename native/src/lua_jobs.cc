@@ -167,7 +167,7 @@ bool Load(lua_State* L, LuaHost* host) {
   lua_rawgeti(L, LUA_REGISTRYINDEX, reference);
   lua_getfenv(L, -1);
   ShowGlobals(L, lua_gettop(L));
-  if (is_plain) CopyPlainGlobals(L);
+  if (is_plain) CopyGlobals(L);
   return true;
 }
 

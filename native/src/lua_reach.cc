@@ -1,7 +1,6 @@
 #include "lua_reach.h"
 
 #include <cstring>
-#include <initializer_list>
 
 #include "lua_host.h"
 #include "lua_sandbox.h"
@@ -45,11 +44,9 @@ end
 return onlyReads
 )";
 
-bool IsOneOf(lua_State* L, int index, std::initializer_list<const char*> names) {
-  for (const char* name : names) {
-    if (strcmp(lua_tostring(L, index), name) == 0) return true;
-  }
-  return false;
+// These lead to the guarded globals, which do not hold the arguments of a script that has the plain ones.
+bool LeadsToGuarded(const char* name) {
+  return strcmp(name, "_G") == 0 || strcmp(name, "load") == 0 || strcmp(name, "loadstring") == 0;
 }
 
 }  // namespace
@@ -76,8 +73,7 @@ void MakePlainGlobals(lua_State* L) {
   // Roomy, so that most names are found in the first place that is looked at.
   lua_createtable(L, 0, 128);
   for (lua_pushnil(L); lua_next(L, 1) != 0; lua_settop(L, 3)) {
-    // These lead to the guarded globals, which do not hold the arguments of a script that has the plain ones.
-    if (IsOneOf(L, 3, {"_G", "load", "loadstring"})) continue;
+    if (LeadsToGuarded(lua_tostring(L, 3))) continue;
     lua_pushvalue(L, 3);
     if (!PushReal(L, 4)) lua_pushvalue(L, 4);
     lua_rawset(L, 2);
@@ -104,11 +100,10 @@ bool NeedsNoProxies(lua_State* L) {
   return needs_none;
 }
 
-void CopyPlainGlobals(lua_State* L) {
+void CopyGlobals(lua_State* L) {
   const int target = lua_gettop(L);
-  lua_rawgeti(L, LUA_REGISTRYINDEX, HostOf(L)->plain_globals_ref);
+  lua_rawgeti(L, LUA_REGISTRYINDEX, HostOf(L)->globals_ref);
   for (lua_pushnil(L); lua_next(L, target + 1) != 0; lua_settop(L, target + 2)) {
-    if (IsOneOf(L, -2, {"KEYS", "ARGV"})) continue;
     lua_pushvalue(L, -2);
     lua_insert(L, -2);
     lua_rawset(L, target);

@@ -19,7 +19,8 @@ void MakePlainGlobals(lua_State* L);
 // Of the compiled chunk on the top, and all functions inside it.
 bool NeedsNoProxies(lua_State* L);
 
-// Puts the plain globals, without a script's arguments, into the table on the top.
-void CopyPlainGlobals(lua_State* L);
+// Puts the globals into the table on the top, the environment of a library that assigns none. Its libraries stay
+// proxies: a function that is killed between those two instructions could leave the table to its next call.
+void CopyGlobals(lua_State* L);
 
 }  // namespace millrace

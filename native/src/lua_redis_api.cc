@@ -28,7 +28,8 @@ size_t FormatNumber(lua_Number number, char (&text)[64]) {
   }
   // Of a NaN, LuaJIT keeps no sign; x86 makes it negative.
   if (std::isnan(number)) return static_cast<size_t>(snprintf(text, sizeof(text), "-nan"));
-  return static_cast<size_t>(std::to_chars(text, text + sizeof(text), number, std::chars_format::general, 17).ptr - text);
+  const char* end = std::to_chars(text, text + sizeof(text), number, std::chars_format::general, 17).ptr;
+  return static_cast<size_t>(end - text);
 }
 
 // Writes the arguments of the running C function from `first` on. False when one is neither string nor number.

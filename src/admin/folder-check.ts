@@ -41,7 +41,7 @@ export async function checkFolder(folder: string, output: ToolOutput, clock: Clo
   if (!existsSync(join(places.store, STORE_FILE))) {
     return { folder, inUse, store: NO_STORE, journal: checkJournal(places.journal, () => 1, inUse) }
   }
-  const environment = new Environment(places.store, true)
+  const environment = new Environment(places.store, 'read')
   try {
     const progress = new Progress(output, clock, 'checked % pages', environment.countOf(Table.Pages))
     const store = checkStore(environment, () => progress.step())

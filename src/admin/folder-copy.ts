@@ -115,7 +115,7 @@ export async function copyStore(from: string, to: string, output: ToolOutput, cl
   const copied = join(to, STORE_FILE)
   const progress = new Progress(output, clock, 'copied % bytes', statSync(file).size)
   const timer = setInterval(() => progress.look(statSync(copied, { throwIfNoEntry: false })?.size ?? 0), 200)
-  const environment = new Environment(from, true)
+  const environment = new Environment(from, 'read')
   try {
     // Compact: the free pages of the file are left out.
     await environment.root.backup(to, true)
@@ -129,7 +129,7 @@ export async function copyStore(from: string, to: string, output: ToolOutput, cl
 
 async function positionOf(store: string): Promise<number> {
   if (!existsSync(join(store, STORE_FILE))) return EMPTY_POSITION.sequence
-  const environment = new Environment(store, true)
+  const environment = new Environment(store, 'read')
   try {
     const row = environment.read(Table.Meta, POSITION_KEY)
     return row === undefined ? EMPTY_POSITION.sequence : decodePosition(row).sequence

@@ -67,7 +67,7 @@ export async function statsOf(folder: string, top: number): Promise<FolderStats>
   if (!existsSync(join(places.store, STORE_FILE))) {
     return { ...rest, keys: {}, streams: [], tables: {}, fileBytes: 0, reclaimableBytes: 0 }
   }
-  const environment = new Environment(places.store, true)
+  const environment = new Environment(places.store, 'read')
   try {
     const { fileBytes, freeBytes, tables } = environment.space()
     const named = Object.fromEntries(tables.map((table, i) => [TABLE_NAMES[i], table]))

@@ -48,7 +48,7 @@ export const dumpStreamTool: ToolRun = async (argv, output) => {
   const name = Buffer.from(key).latin1Slice()
   const places = placesIn(folder)
   if (!existsSync(join(places.store, STORE_FILE))) throw new UsageError(`${folder} has no checkpoint yet.`)
-  const environment = new Environment(places.store, true)
+  const environment = new Environment(places.store, 'read')
   try {
     if (checkpoint === true) environment.refresh()
     else refuseNews(places.journal, environment, name)

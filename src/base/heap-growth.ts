@@ -9,7 +9,7 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 /** What may gather while the heap is small: memory that is spent for fewer collections. */
-const GARBAGE_BYTES = 32 * 1024 * 1024
+const GARBAGE_BYTES = 16 * 1024 * 1024
 /** V8 itself goes down to 10 for a large heap that does not grow, and marks all of it for each 30 MB of pages. */
 const PERCENT_MIN = 100
 const HEAP_BYTES_MIN = 8 * 1024 * 1024

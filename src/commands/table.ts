@@ -8,6 +8,7 @@ import { assert } from '../base/assert.js'
 import type { Request } from '../resp/request.js'
 import type { Args } from './args.js'
 import type { CommandContext } from './context.js'
+import { NameIndex } from './name-index.js'
 import { Flag } from './spec.js'
 import type { CommandSpec, KeySpec } from './spec.js'
 
@@ -27,7 +28,7 @@ export class TableRow {
   /** Allowed to a RESP2 client that has subscribed to something. */
   readonly whileSubscribed: boolean
   /** Rows of a container's subcommands. */
-  readonly children: NameIndex | undefined
+  readonly children: NameIndex<TableRow> | undefined
 
   constructor(
     readonly spec: CommandSpec<unknown>,
@@ -70,7 +71,7 @@ export class CommandTable {
   readonly rows: TableRow[] = []
   /** Top-level commands that clients may see, in the order given. */
   readonly commands: readonly CommandSpec<never>[]
-  readonly #names = new NameIndex()
+  readonly #names = new NameIndex<TableRow>()
   readonly #byFullName = new Map<string, TableRow>()
 
   constructor(specs: readonly CommandSpec<never>[]) {
@@ -157,65 +158,6 @@ function checkSpec(spec: CommandSpec<never>, parent: CommandSpec<unknown> | unde
     assert(key.begin.index > 0, `${spec.name}: the name is no key`)
     assert(key.begin.index < Math.abs(spec.arity), `${spec.name}: the first key lies outside the minimum arity`)
   }
-}
-
-/** Names to rows: open addressing over a hash of the bytes with their case folded, compared in place. */
-class NameIndex {
-  #slots: (TableRow | undefined)[] = Array.from({ length: 16 })
-  #names: string[] = Array.from({ length: 16 }, () => '')
-  #mask = 15
-  #size = 0
-
-  add(name: string, row: TableRow): void {
-    if ((this.#size + 1) * 3 > this.#slots.length) this.#grow()
-    this.#size++
-    const bytes = Buffer.from(name, 'latin1')
-    let slot = hashOf(bytes, 0, bytes.length) & this.#mask
-    while (this.#slots[slot] !== undefined) slot = (slot + 1) & this.#mask
-    this.#slots[slot] = row
-    this.#names[slot] = name
-  }
-
-  find(buffer: Uint8Array, start: number, length: number): TableRow | undefined {
-    let slot = hashOf(buffer, start, length) & this.#mask
-    for (;;) {
-      const row = this.#slots[slot]
-      if (row === undefined) return undefined
-      if (sameName(this.#names[slot], buffer, start, length)) return row
-      slot = (slot + 1) & this.#mask
-    }
-  }
-
-  #grow(): void {
-    const old = this.#slots
-    const oldNames = this.#names
-    this.#slots = Array.from({ length: old.length * 2 })
-    this.#names = Array.from({ length: old.length * 2 }, () => '')
-    this.#mask = old.length * 2 - 1
-    this.#size = 0
-    for (let i = 0; i < old.length; i++) {
-      const row = old[i]
-      if (row !== undefined) this.add(oldNames[i], row)
-    }
-  }
-}
-
-function hashOf(buffer: Uint8Array, start: number, length: number): number {
-  // Names are short; a client's nonsense of megabytes must not cost a pass over it.
-  const end = start + (length < NAME_SHOWN_MAX ? length : NAME_SHOWN_MAX)
-  let hash = length
-  for (let i = start; i < end; i++) hash = (Math.imul(hash, 31) + (buffer[i] | 32)) | 0
-  return hash ^ (hash >>> 15)
-}
-
-function sameName(name: string, buffer: Uint8Array, start: number, length: number): boolean {
-  if (name.length !== length) return false
-  for (let i = 0; i < length; i++) {
-    let c = buffer[start + i]
-    if (c >= 65 && c <= 90) c += 32
-    if (c !== name.charCodeAt(i)) return false
-  }
-  return true
 }
 
 /**

@@ -92,7 +92,7 @@ export class ScriptCalls {
   readonly #request = new Request()
   readonly #reply: ClientReply
   #state!: LuaState
-  /** The last command, until its time is known: the interpreter takes that, so that none of the script's own is in it. */
+  /** The last command, until its time is known: the interpreter takes that, without the script's own. */
   #uncounted: TableRow | undefined = undefined
   #hasFailed = false
 

@@ -82,11 +82,9 @@ interface Code {
 
 /** The run under way. */
 interface Run {
-  readonly code: Code
-  readonly client: ClientSession
-  readonly request: Request
-  /** Unix ms: the command's frozen clock, which costs no reading. */
-  readonly startedMs: number
+  code: Code
+  client: ClientSession
+  request: Request
   /** Other clients have been heard in it. */
   busy: boolean
   killed: boolean
@@ -101,6 +99,8 @@ export class ScriptHost implements Scripts {
   #state: LuaState | undefined
   #thresholdMs = 0
   #run: Run | undefined
+  /** Used again: V8 notes each new object that is put into an old one, which costs more than filling this. */
+  #lastRun: Run | undefined
 
   constructor(parts: ScriptParts) {
     this.#parts = parts
@@ -299,8 +299,12 @@ export class ScriptHost implements Scripts {
     context.reply = script.reply
     context.mayBlock = false
     context.enterGroup()
-    this.#run = { code, client: session, request, startedMs: context.nowMs, busy: false, killed: false }
-    script.runner = this.#run
+    const run = (this.#lastRun ??= { code, client: session, request, busy: false, killed: false })
+    run.code = code
+    run.client = session
+    run.request = request
+    run.busy = run.killed = false
+    this.#run = script.runner = run
     const { buffer, from, to } = request
     const result = this.#state!.run(
       code.reference,
@@ -357,11 +361,12 @@ export class ScriptHost implements Scripts {
     const { code, request } = run
     const command: Buffer[] = []
     for (let i = 0; i < request.argc; i++) command.push(request.copy(i))
-    return { kind: code.kind, name: code.name, command, durationMs: this.#durationMs(run) }
+    return { kind: code.kind, name: code.name, command, durationMs: this.#durationMs() }
   }
 
-  #durationMs(run: Run): number {
-    return Math.max(this.#parts.clock.nowMs() - run.startedMs, 0)
+  /** Of the run under way, whose command's clock stands at its beginning. */
+  #durationMs(): number {
+    return Math.max(this.#parts.clock.nowMs() - this.#parts.executor.context.nowMs, 0)
   }
 
   kill(kind: 'script' | 'function'): void {
@@ -397,7 +402,7 @@ export class ScriptHost implements Scripts {
   #lookAround(run: Run): void {
     const { executor, log, lookNow } = this.#parts
     if (!run.busy) {
-      const ms = this.#durationMs(run)
+      const ms = this.#durationMs()
       log?.warning(
         `Slow ${run.code.kind} detected: still in execution after ${ms} milliseconds. You can try killing it with ` +
           `${run.code.kind.toUpperCase()} KILL. Its name is: ${run.code.name}`,

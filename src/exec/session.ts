@@ -350,6 +350,15 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     this.#host.noteMemory(this)
   }
 
+  /** End of a tick that waits for nothing: true when all its output has left, so that nothing is to be sealed. */
+  sendAtOnce(): boolean {
+    if (this.#sealed.length > 0 || this.closing || this.streaming !== undefined) return false
+    if (!this.reply.drainTo(this.transport)) return false
+    this.enlisted = false
+    this.#host.noteMemory(this)
+    return true
+  }
+
   /** End of a tick: takes out the tick's output. */
   seal(): SealedOutput {
     this.enlisted = false

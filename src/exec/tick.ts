@@ -112,14 +112,29 @@ export class Tick {
       except.enlisted = false
       this.enlist(except)
     }
-    const outputs: SealedOutput[] = []
-    for (let i = 0; i < sessions.length; i++) outputs.push(sessions[i].seal())
+    let outputs: Output[] | undefined
     this.#commit(fault => {
-      for (let i = 0; i < sessions.length; i++) {
+      outputs ??= sealAll(sessions, fault === undefined)
+      for (const { session, sealed } of outputs) {
         // A reply must not claim what was lost; the client sees a broken connection and knows nothing, as it should.
-        if (fault === undefined) sessions[i].release(outputs[i])
-        else sessions[i].close('now')
+        if (fault === undefined) session.release(sealed)
+        else session.close('now')
       }
     }, sessions.length)
+    outputs ??= sealAll(sessions, false)
   }
+}
+
+interface Output {
+  readonly session: ClientSession
+  readonly sealed: SealedOutput
+}
+
+/** All before any is released, which may run commands. @param mayLeave what can is sent instead */
+function sealAll(sessions: readonly ClientSession[], mayLeave: boolean): Output[] {
+  const outputs: Output[] = []
+  for (const session of sessions) {
+    if (!mayLeave || !session.sendAtOnce()) outputs.push({ session, sealed: session.seal() })
+  }
+  return outputs
 }

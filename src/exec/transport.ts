@@ -54,6 +54,8 @@ export interface Transport {
   readonly fd: number
   /** Sends the chunks in order by one writev. The bytes must never change afterwards; nothing is copied. */
   send(chunks: Buffer[]): void
+  /** Sends as much of bytes[from, to) as can leave now, behind all before it, and keeps none. Returns how many. */
+  sendAtOnce?(bytes: Buffer, from: number, to: number): number
   /** Goes on parsing after 'stop'. What has been buffered is parsed at once, from inside this call. */
   resume(): void
   /** Ends at once; unsent output is lost. */

@@ -33,7 +33,7 @@ export interface Addon
   canMap?(bytes: number): boolean
   reserveRoom?(fd: number, offset: number, bytes: number): number
   sendPieces(fd: number, pieces: readonly Uint8Array[]): number
-  sendPiece(fd: number, piece: Uint8Array): number
+  sendRange(fd: number, bytes: Uint8Array, from: number, to: number): number
   shutDown(fd: number): number
   receiveNow(fd: number, bytes: Uint8Array): number
   acceptNow(fd: number): number

@@ -103,7 +103,7 @@ export class LuaState {
   readonly #serve: Serve
   /** The buffer of the last run, unless it is large: the addon still has its address, and this keeps it alive. */
   #input: Buffer | undefined = undefined
-  /** Where scripts have finalizers, one may ask for something while a long reply is read, which must stay until then. */
+  /** Where scripts have finalizers, one may ask for something while a long reply is still being read. */
   readonly #longReplies: Buffer[] | undefined
   #isAtWork = false
 

@@ -1,5 +1,5 @@
 // The items of a page, many in one call: where they lie, and copied in the order of their places. Used by:
-// pages/item-page, which goes from item to item itself where the addon could not be built, and where it refuses.
+// pages/item-page and wire-index, which go from item to item themselves where there is no addon, or it refuses.
 
 import { addon } from './addon.js'
 
@@ -16,6 +16,11 @@ export interface PageItemsAddon {
    * bytes all keys begin with; below zero when the items are not so.
    */
   placeItems?(bytes: Uint8Array, places: Uint32Array, count: number): number
+  /**
+   * Fills in five words for each of `count` stream entries, which take all of bytes[from, to) with ascending IDs: the
+   * ID's halves and the offset. Below zero when they are not so, and for IDs with a part of twenty digits.
+   */
+  placeEntries?(bytes: Uint8Array, from: number, to: number, count: number, words: Uint32Array): number
 }
 
-export const { gatherItems, placeItems }: PageItemsAddon = addon ?? {}
+export const { gatherItems, placeEntries, placeItems }: PageItemsAddon = addon ?? {}

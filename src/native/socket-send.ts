@@ -11,11 +11,15 @@ export type SendPieces = (fd: number, pieces: readonly Uint8Array[]) => number
 
 const ENOTCONN = 107
 
+/** As SendPieces, of bytes[from, to). */
+export const sendRange: (fd: number, bytes: Uint8Array, from: number, to: number) => number =
+  addon?.sendRange ?? (() => -ENOTCONN)
+
 /** Node has no way to write to a socket's descriptor without blocking. Without the addon there are no sockets. */
 export const sendPieces: SendPieces = (fd, pieces) => {
   if (addon === undefined) return -ENOTCONN
   // Most replies are one piece, and an array is looked into by calls that cost as much as the rest.
-  return pieces.length === 1 ? addon.sendPiece(fd, pieces[0]) : addon.sendPieces(fd, pieces)
+  return pieces.length === 1 ? sendRange(fd, pieces[0], 0, pieces[0].length) : addon.sendPieces(fd, pieces)
 }
 
 /** Says to the peer that nothing more will be sent. Returns 0, or -errno. */

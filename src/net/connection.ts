@@ -9,7 +9,7 @@ import { isAllocationFailure } from '../base/allocation.js'
 import type { ClientHandler, ParserLimits, Transport } from '../exec/transport.js'
 import { Watch, type Reactor, type SocketUser } from '../native/reactor.js'
 import { receiveNow } from '../native/socket-now.js'
-import { shutDown } from '../native/socket-send.js'
+import { sendRange, shutDown } from '../native/socket-send.js'
 import { RequestParser } from '../resp/request-parser.js'
 import { OutputQueue } from './output-queue.js'
 
@@ -116,6 +116,15 @@ export class Connection implements Transport, SocketUser {
     const waited = this.#output.bytes > 0
     if (!this.#output.send(chunks, bytes)) return this.destroy()
     if (this.#output.bytes > 0 && !waited) this.#watch()
+  }
+
+  sendAtOnce(bytes: Buffer, from: number, to: number): number {
+    if (this.#slot < 0 || this.#endsAfterSend || this.#output.bytes > 0) return 0
+    // What is wrong, send() meets as well.
+    const sent = Math.max(sendRange(this.fd, bytes, from, to), 0)
+    this.lastActiveSecond = this.#host.second
+    this.#host.counters.netOutputBytes += sent
+    return sent
   }
 
   resume(): void {

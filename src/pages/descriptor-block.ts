@@ -31,6 +31,15 @@ export const INLINE_BLOCK_NO = 0
 /** What a node, its key and its place in the arrays take in memory; an estimate. */
 const NODE_MEMORY_BYTES = 280
 
+/**
+ * How many pages the last block of a tree of so many takes by appends. Its descriptors stay in memory as long as the
+ * tree is written to, and of every other block only its sums, which take about as much as one descriptor: the two
+ * together are least near the square root. Each checkpoint writes both, too.
+ */
+export function nodesOfLastBlock(pages: number): number {
+  return Math.min(Math.max(Math.ceil(Math.sqrt(2 * pages)), 2 * NODES_INLINE_MAX), NODES_PER_BLOCK_MAX)
+}
+
 const NO_NODES: never[] = []
 const NO_NUMBERS: number[] = []
 

@@ -19,6 +19,7 @@ import {
   INLINE_BLOCK_NO,
   NODES_INLINE_MAX,
   NODES_PER_BLOCK_MAX,
+  nodesOfLastBlock,
 } from './descriptor-block.js'
 import { ascends, type Page, type PageCodec } from './page.js'
 import { PAGE_NO_MAX, PageNode } from './page-node.js'
@@ -94,7 +95,10 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     assert(last === undefined || ascends(this.codec, last.firstKey, firstKey), 'a page is appended in order')
     if (last === undefined) this.#onRootChange()
     else this.#touch(this.homeOf(last))
-    return this.#insert(last, this.codec.separator(undefined, firstKey), this.codec.empty())
+    const separator = this.codec.separator(undefined, firstKey)
+    const isFull = last !== undefined && this.homeOf(last).nodes.length >= nodesOfLastBlock(this.nodeCount)
+    if (!isFull) return this.#insert(last, separator, this.codec.empty())
+    return this.#insertAt(this.#newBlock(this.list.blocks.length, separator), 0, separator, this.codec.empty())
   }
 
   /** As appendNode(), at the start; the tree has a page, and all its keys are above `firstKey`. */

@@ -4,6 +4,7 @@
 import { CorruptionError } from '../base/errors.js'
 import { equalIdAt } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
+import { placeEntries } from '../native/page-items.js'
 import { IdSearch } from './id-search.js'
 import { EntryCursor } from './wire-entry.js'
 
@@ -29,6 +30,10 @@ export class WireIndex extends IdSearch {
    */
   static scan(bytes: Buffer, from: number, to: number, count: number): WireIndex {
     const index = new WireIndex(count + (count >>> 3))
+    if (placeEntries?.(bytes, from, to, count, index.#slots) === 0) {
+      index.#end = count
+      return index
+    }
     const cursor = new EntryCursor(bytes, from, to)
     for (let i = 0; i < count; i++) {
       const at = cursor.at

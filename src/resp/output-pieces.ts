@@ -23,6 +23,11 @@ const DEFERRED_BYTES = 4
 /** Up to here a loop beats a call into the runtime. */
 const LOOP_BYTES_MAX = 32
 
+export interface Taker {
+  /** Returns how many of bytes[from, to) it has used; it keeps none. */
+  sendAtOnce?(bytes: Buffer, from: number, to: number): number
+}
+
 export class OutputPieces {
   #pieces: Buffer[] = []
   #pieceBytes = 0
@@ -54,6 +59,19 @@ export class OutputPieces {
     this.#pieces = []
     this.#pieceBytes = 0
     return pieces
+  }
+
+  /**
+   * Offers what was written, if that lies in one place, and forgets what `taker` has taken; true when nothing is left.
+   * Its room is then written to again: a client of short replies never needs another chunk.
+   */
+  drainTo(taker: Taker): boolean {
+    if (this.#pieces.length > 0) return false
+    const length = this.#at - this.#start
+    const taken = length === 0 ? 0 : (taker.sendAtOnce?.(this.#chunk, this.#start, this.#at) ?? 0)
+    if (taken === length) this.#at = this.#start
+    else this.#start += taken
+    return taken === length
   }
 
   /** Takes back everything written since `position`, deferred headers included. */

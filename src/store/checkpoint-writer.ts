@@ -62,7 +62,7 @@ class Writer {
 
   constructor(data: WriterData) {
     this.#data = data
-    this.#environment = new Environment(data.folder)
+    this.#environment = new Environment(data.folder, 'write')
     makeThreadMortal()
   }
 

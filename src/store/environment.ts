@@ -70,10 +70,10 @@ export class Environment {
 
   /**
    * @param folder must exist
-   * @param readOnly makes nothing: then there must be a store already, made by us
+   * @param use 'read' makes nothing: then there must be a store already, made by us; 'write' cannot read pages
    * @param mapBytes of address space at first
    */
-  constructor(folder: string, readOnly = false, mapBytes = MAP_BYTES) {
+  constructor(folder: string, use: 'read' | 'write' | 'both' = 'both', mapBytes = MAP_BYTES) {
     this.#folder = folder
     // No overlapping sync: a checkpoint is committed when it is on the device, and not before.
     this.root = open<Buffer, Buffer>({
@@ -81,13 +81,15 @@ export class Environment {
       mapSize: mapBytes,
       maxDbs: TABLE_NAMES.length + 1,
       maxReaders: READERS_MAX,
-      readOnly,
+      readOnly: use === 'read',
       overlappingSync: false,
       encoding: 'binary',
       keyEncoding: 'binary',
     })
     this.tables = TABLE_NAMES.map((name, table) => {
-      const options = { encoding: 'binary', keyEncoding: 'binary', compression: table === Table.Pages } as const
+      // lmdb's dictionary would be hashed anew for each page, which costs more than packing a short one.
+      const compression = table === Table.Pages && (use !== 'write' || { dictionary: NOTHING })
+      const options = { encoding: 'binary', keyEncoding: 'binary', compression } as const
       return this.root.openDB<Buffer, Buffer>(name, options) as TableOf
     })
   }

@@ -46,7 +46,7 @@ t.test('whatever row is damaged, a folder comes out that is whole and has the re
   const file = join(folder, 'store', 'data.mdb')
   const before = await countsOf(folder)
   for (const table of [Table.Pages, Table.Blocks, Table.Heads, Table.Parts, Table.Directory]) {
-    const environment = new Environment(join(folder, 'store'), true)
+    const environment = new Environment(join(folder, 'store'), 'read')
     const rows = environment.countOf(table)
     await environment.close()
     for (let sample = 0; sample < Math.min(SAMPLES, rows); sample++) {
@@ -87,7 +87,7 @@ t.test('what is kept twice is lost by none', async t => {
       return idIn(key) === tree && kinds.get(key.toString('hex')) === kind
     }
     const kinds = new Map<string, number>()
-    const environment = new Environment(join(folder, 'store'), true)
+    const environment = new Environment(join(folder, 'store'), 'read')
     for (const key of environment.keys(Table.Pages))
       kinds.set(key.toString('hex'), environment.read(Table.Pages, key)![2])
     await environment.close()

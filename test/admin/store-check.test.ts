@@ -9,7 +9,7 @@ import { damage, filledFolder, flip, idIn, remove } from './damage.js'
 import type { Change } from './damage.js'
 
 async function check(folder: string): Promise<StoreReport> {
-  const environment = new Environment(join(folder, 'store'), true)
+  const environment = new Environment(join(folder, 'store'), 'read')
   try {
     return checkStore(environment, () => undefined)
   } finally {
@@ -33,7 +33,7 @@ t.test('a store is whole until a row of it is not', async t => {
     await restore()
     return { ...report, texts: report.findings.map(findingText) }
   }
-  const environment = new Environment(join(whole, 'store'), true)
+  const environment = new Environment(join(whole, 'store'), 'read')
   const keysOf = (table: Table) => Array.from(environment.keys(table))
   const [pages, blocks, heads, parts, directory] = [
     Table.Pages,

@@ -5,15 +5,15 @@ import { growingPercent, HeapGrowth } from '../../src/base/heap-growth.js'
 const MIB = 1024 * 1024
 
 t.test('a small heap may gather as much garbage as a larger one', async t => {
-  t.equal(growingPercent(1), 400)
-  t.equal(growingPercent(8 * MIB), 400)
-  t.equal(growingPercent(16 * MIB), 200)
+  t.equal(growingPercent(1), 200)
+  t.equal(growingPercent(8 * MIB), 200)
+  t.equal(growingPercent(10 * MIB), 160)
   t.equal(growingPercent(1000 * MIB), 100, 'a large one as much as it holds')
 })
 
 t.test('the flag follows the heap and is set only when it changes', async t => {
   const flags: string[] = []
-  let heapBytes = 16 * MIB
+  let heapBytes = 8 * MIB
   const growth = new HeapGrowth(
     flag => flags.push(flag),
     () => heapBytes,

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { keep, readBaseline, worsened } from '../../bench/baseline.js'
+import { keep, readBaselines, worsened } from '../../bench/baseline.js'
 import { rows } from '../../bench/rows.js'
 import { result } from './samples.js'
 
@@ -26,7 +26,7 @@ t.test('rows that are new, or of a server that cannot be looked into, are not ju
 
 t.test('the baseline in the repository is one of rows that exist', async t => {
   const names = new Set(rows.map(({ name }) => name))
-  const kept = Object.entries(readBaseline())
+  const kept = Object.values(readBaselines()).flatMap(baseline => Object.entries(baseline!))
   t.ok(kept.length > 0)
   for (const [name, { cpuRatio, spread }] of kept) {
     t.ok(names.has(name), name)

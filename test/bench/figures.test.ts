@@ -34,3 +34,11 @@ t.test('a round is compared with its own twin, and turns add up', async t => {
   const { cpuSeconds, operations } = joined(measured.millrace)
   t.equal(Math.round((cpuSeconds * 1e6) / operations), 20)
 })
+
+t.test("the load's share of a core is that of the time measured", async t => {
+  const measured = result('xadd', { peer: [10, 20], millrace: [30, 10] })
+  t.equal(
+    compare({ ...measured, peer: [joined(measured.peer)], millrace: [joined(measured.millrace)] }).peer.loadShare,
+    0.5,
+  )
+})

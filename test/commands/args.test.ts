@@ -1,5 +1,6 @@
 import t from 'tap'
 import { Args } from '../../src/commands/args.js'
+import { Atoms } from '../../src/resp/atoms.js'
 import { requestOf } from '../../src/resp/request.js'
 
 const args = (...words: (string | number | Buffer)[]) => new Args(requestOf(['NAME', ...words]))
@@ -56,6 +57,7 @@ t.test('floats have the text of their own error', async t => {
 t.test('the string of a key is the one that the keys have, where they have one', async t => {
   const asked: string[] = []
   const names = {
+    expect: () => 'expected',
     nameOf(bytes: Buffer, from: number, length: number) {
       asked.push(bytes.latin1Slice(from, from + length))
       return asked.length === 1 ? 'theirs' : undefined
@@ -64,5 +66,7 @@ t.test('the string of a key is the one that the keys have, where they have one',
   const cursor = new Args(requestOf(['GET', 'here', 'away', 'text']), 1, names)
   t.same([cursor.key(), cursor.key(), cursor.text()], ['theirs', 'away', 'text'])
   t.same(asked, ['here', 'away'])
+  const atoms = new Atoms(Uint32Array.of(0, 1), new Uint8Array(2))
+  t.equal(new Args(Object.assign(requestOf(['GET', 'again']), { atoms }), 1, names).key(), 'expected')
   t.throws(() => cursor.key(), { message: /syntax error/ })
 })

@@ -91,3 +91,51 @@ t.test('a pause of writes lets scripts pass that announce to write nothing, queu
   await admin.text('CLIENT', 'UNPAUSE')
   t.same(await Promise.all(waiting), [':2\r\n', '*1\r\n:5\r\n'])
 })
+
+t.test("a script's commands are counted and logged with their own time, not with the script's", async t => {
+  const { connect } = await startInProcess(t, tempDir(t))
+  const client = await connect()
+  await client.text('CONFIG', 'SET', 'slowlog-log-slower-than', 0)
+  const script = `redis.call('SET', 'k', 'v') redis.pcall('LPUSH', 'k', 'x')
+    for i = 1, 30 do for k = 1, 2e6 do end redis.call('GET', 'k') end
+    return redis.call('STRLEN', 'k')`
+  t.equal(await client.text('EVAL', script, 0), ':1\r\n')
+  const stats = await client.text('INFO', 'commandstats')
+  const us = (name: string) => Number(new RegExp(`cmdstat_${name}:calls=\\d+,usec=(\\d+)`).exec(stats)![1])
+  t.ok(us('get') > 0 && us('get') < us('eval') / 2, `${us('get')} of ${us('eval')} µs`)
+  for (const line of [/get:calls=30,/, /strlen:calls=1,/, /lpush:calls=1,.*failed_calls=1/]) t.match(stats, line)
+  const log = await client.text('SLOWLOG', 'GET', 100)
+  t.equal(log.match(/\$3\r\nGET\r\n\$1\r\nk\r\n/g)?.length, 30)
+  t.match(log, /\$5\r\nLPUSH\r\n\$1\r\nk\r\n\$1\r\nx\r\n/)
+})
+
+t.test('a function finds nothing of what was given to a script, and can change no library', async t => {
+  const { connect } = await startInProcess(t, tempDir(t))
+  const client = await connect()
+  const library = (name: string, body: string) =>
+    `#!lua name=${name}\nredis.register_function('${name}', function() ${body} end)`
+  await client.text('EVAL', 'return ARGV[1]', 0, 'secret')
+  await client.text('EVAL', 'return _G.ARGV[1]', 0, 'secret')
+  for (const [name, body, answer] of [
+    ['plain', 'return ARGV[1]', /nonexistent global variable 'ARGV'/],
+    ['guarded', 'return _G.ARGV[1]', /nonexistent global variable 'ARGV'/],
+    ['writer', 'local r = redis r.call = 1', /readonly table/],
+    ['reader', "return redis.call('ECHO', math.floor(2.5))", /^\$1\r\n2\r\n$/],
+  ] as const) {
+    await client.text('FUNCTION', 'LOAD', library(name, body))
+    t.match(await client.text('FCALL', name, 0), answer, name)
+  }
+})
+
+t.test('a name that a script repeats means the key of the database and the subcommand at hand', async t => {
+  const { connect } = await startInProcess(t, tempDir(t))
+  const client = await connect()
+  const script = `local all = {}
+    for i = 1, 4 do
+      redis.call('SELECT', i % 2)
+      local n = redis.call('INCR', 'n')
+      all[#all + 1] = n .. redis.call('OBJECT', 'ENCODING', 'n') .. type(redis.call('OBJECT', 'HELP'))
+    end
+    return table.concat(all, ' ')`
+  t.match(await client.text('EVAL', script, 0), /\n1inttable 1inttable 2inttable 2inttable\r/)
+})

@@ -5,17 +5,19 @@ import { Tick } from '../../src/exec/tick.js'
 import type { Commit } from '../../src/exec/tick.js'
 
 /** A tick whose commits are answered when the test does so, and sessions that note what happens to them. */
-function setUp() {
+function setUp(isAtOnce = false) {
   const events: string[] = []
   const commits: Parameters<Commit>[0][] = []
   const clock = new FakeClock(0)
   const tick = new Tick(clock, done => {
     events.push('commit')
-    commits.push(done)
+    if (isAtOnce) done()
+    else commits.push(done)
   })
   const session = (name: string) => {
     const self = {
       enlisted: false,
+      sendAtOnce: () => name.startsWith('quick') && events.push(`send ${name}`) > 0,
       seal: () => {
         self.enlisted = false
         events.push(`seal ${name}`)
@@ -30,14 +32,14 @@ function setUp() {
   return { clock, events, commits, tick, session }
 }
 
-t.test('output is sealed, then committed, and leaves when that is done', async t => {
+t.test('output is sealed when its commit has begun, and leaves when that is done', async t => {
   const { events, commits, tick, session } = setUp()
-  const [a, b] = [session('a'), session('b')]
+  const [a, b] = [session('a'), session('quick')]
   for (const each of [a, b, a]) tick.enlist(each)
   tick.end()
-  t.same(events, ['seal a', 'seal b', 'commit'])
+  t.same(events, ['commit', 'seal a', 'seal quick'])
   commits[0]()
-  t.same(events.slice(3), ['release a', 'release b'])
+  t.same(events.slice(3), ['release a', 'release quick'])
 })
 
 t.test('what was lost is not answered: the connections break', async t => {
@@ -56,7 +58,7 @@ t.test('a tick does not wait for the commit of the one before', async t => {
   tick.enlist(a)
   tick.end()
   t.equal(commits.length, 2)
-  t.same(events, ['seal a', 'commit', 'seal a', 'commit'])
+  t.same(events, ['commit', 'seal a', 'commit', 'seal a'])
 })
 
 t.test('clients that may go on do so first, and what they do belongs to this tick', async t => {
@@ -70,7 +72,7 @@ t.test('clients that may go on do so first, and what they do belongs to this tic
   tick.resume(a)
   tick.begun = true
   tick.end()
-  t.same(events, ['a goes on', 'go on b', 'seal a', 'commit'])
+  t.same(events, ['a goes on', 'go on b', 'commit', 'seal a'])
   t.equal(tick.begun, false)
 })
 
@@ -80,7 +82,7 @@ t.test('a tick ends by itself behind what else is readable in this turn, once', 
   tick.schedule()
   t.same(events, [])
   await new Promise(resolve => setImmediate(resolve))
-  t.same(events, ['seal a', 'commit'])
+  t.same(events, ['commit', 'seal a'])
   await new Promise(resolve => setImmediate(resolve))
   t.same(events.length, 2)
 })
@@ -93,7 +95,7 @@ t.test('what was heard in a turn of the event loop is seen to at its end, once',
   tick.resume(b)
   t.same(events, [])
   tick.turnEnds()
-  t.same(events, ['go on b', 'seal a', 'commit'])
+  t.same(events, ['go on b', 'commit', 'seal a'])
   tick.turnBegins()
   tick.turnEnds()
   await new Promise(resolve => setImmediate(resolve))
@@ -105,7 +107,7 @@ t.test('what happens outside of a turn is seen to when the event loop comes roun
   tick.enlist(session('a'))
   t.same(events, [])
   await new Promise(resolve => setImmediate(resolve))
-  t.same(events, ['seal a', 'commit'])
+  t.same(events, ['commit', 'seal a'])
 })
 
 t.test('many that take their time go on in their order, some in each turn of the event loop', async t => {
@@ -119,4 +121,11 @@ t.test('many that take their time go on in their order, some in each turn of the
     await new Promise(resolve => setImmediate(resolve))
     t.same(gone, all.slice(0, count))
   }
+})
+
+t.test('after a commit without a wait some leaves unsealed; the rest is sealed before any is released', async t => {
+  const { events, tick, session } = setUp(true)
+  for (const name of ['a', 'quick', 'b']) tick.enlist(session(name))
+  tick.end()
+  t.same(events, ['commit', 'seal a', 'send quick', 'seal b', 'release a', 'release b'])
 })

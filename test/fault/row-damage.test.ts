@@ -107,7 +107,7 @@ t.test('one damaged row refuses what needs it, by name, and nothing else', async
   await whole.server.close({ save: false })
   let way = 0
   for (const table of [Table.Pages, Table.Blocks, Table.Heads, Table.Parts]) {
-    const environment = new Environment(join(folder, 'store'), true)
+    const environment = new Environment(join(folder, 'store'), 'read')
     const rows = environment.countOf(table)
     await environment.close()
     for (let sample = 0; sample < Math.min(SAMPLES, rows); sample++) {

@@ -2,7 +2,9 @@
 
 import t from 'tap'
 import { LuaState, Service } from '../../src/native/lua.js'
-import { requestOf } from '../../src/resp/request.js'
+import { Atoms } from '../../src/resp/atoms.js'
+import { Request, requestOf } from '../../src/resp/request.js'
+import { parseOne } from '../../src/resp/request-parser.js'
 
 const MIB = 1024 * 1024
 
@@ -117,7 +119,7 @@ t.test('calls work however deep a script is, and the depth is that of each run',
     return f()`
   for (let i = 0; i < 3; i++) t.equal(run(state, deep), '+PONG\r\n')
   const gsub = `local n = 0
-    local function f() n = n + 1 if n < 40 then return (('x'):gsub('x', f)) end return redis.call('PING').ok end
+    local function f() n = n + 1 if n < 190 then return (('x'):gsub('x', f)) end return redis.call('PING').ok end
     return f()`
   t.equal(run(state, gsub), '$4\r\nPONG\r\n')
   t.match(run(state, "error('x')"), /x/)
@@ -157,4 +159,91 @@ t.test('getfenv, setfenv and newproxy are there when they are wanted', async t =
   t.match(run(state, 'setfenv(pairs, {})'), /cannot change environment/)
   t.match(run(state, 'getfenv(string.gsub).x = 1 return tostring(x)'), /nonexistent global variable 'x'/)
   t.equal(run(state, 'return type(newproxy(true))'), '$8\r\nuserdata\r\n')
+})
+
+t.test('no way of holding a shared table lets a script change it', async t => {
+  const state = stateOf(() => ':1\r\n')
+  const constants = Array.from({ length: 300 }, (_, i) => `tostring('c${i}')`).join(' ')
+  const attempts = [
+    'redis.call = 1',
+    'type = 1',
+    'KEYS = 1',
+    'function string.len() end',
+    'function tonumber() end',
+    'local r = redis r.call = 1',
+    'local r = redis local c = r.call r.call = 1',
+    'local r, c = redis, 1 c = r.call r.call = 1',
+    'local r = ARGV[1] or redis r.call = 1',
+    'local r = (math or redis) r.pi = 1',
+    'local t = {math} t[1].pi = 1',
+    'local function f() return function() math.pi = 1 end end f()()',
+    'local function f(t) t.pi = 1 end f(math)',
+    "rawset(cjson, 'encode', 1)",
+    'table.insert(table, 1)',
+    'table:insert(1)',
+    'setmetatable(bit, {})',
+    '_G.type = 1',
+    '_G.redis.call = 1',
+    "loadstring('type = 1')()",
+    "loadstring('return math')().pi = 1",
+    `${constants} redis.call = 1`,
+  ]
+  for (const script of attempts) t.match(run(state, script), /Attempt to modify a readonly table/, script.slice(-60))
+  const whole = "return {type(redis.call), math.pi, ('ab'):len(), string.len('a'), tonumber('5'), #KEYS}"
+  for (const script of [whole, `local _ = _G ${whole}`, `${constants} ${whole}`]) {
+    t.equal(run(state, script), '*6\r\n$8\r\nfunction\r\n:3\r\n:2\r\n:1\r\n:5\r\n:0\r\n')
+  }
+})
+
+t.test('a script finds its own arguments and no unknown global, by whatever way it looks', async t => {
+  const state = stateOf(() => ':1\r\n')
+  for (const [i, way] of ['ARGV', '_G.ARGV', "loadstring('return ARGV')()", 'ARGV', "rawget(_G, 'ARGV')"].entries()) {
+    t.equal(run(state, `return ${way}[1]`, [`${i}`]), `$1\r\n${i}\r\n`, way)
+  }
+  for (const way of ['', '_G.']) t.match(run(state, `return ${way}nothing`), /nonexistent global variable 'nothing'/)
+})
+
+t.test('places and atoms tell the arguments that lie on the wire, however many and whichever came before', async t => {
+  const [placed, parsed] = [new Request(), new Request()]
+  const counts = { wrong: 0, atoms: 0, unplaced: 0 }
+  const state: LuaState = LuaState.open((_, used) => {
+    parseOne(state.wire, 0, parsed, used)
+    if (!state.readPlaces(placed) && ++counts.unplaced) parseOne(state.wire, 0, placed, used)
+    placed.buffer = state.wire
+    // Backwards, and not all: an atom is made when it is asked for.
+    for (let i = parsed.argc - 1; i >= 0; i -= 1 + (used % 2)) {
+      if (placed.argc !== parsed.argc || placed.text(i) !== parsed.bytes(i).latin1Slice()) counts.wrong++
+      if (placed.atom(i) !== undefined) counts.atoms++
+    }
+    return state.reply.write(':1\r\n')
+  }, 64 * MIB)!
+  placed.atoms = new Atoms(state.atomNumbers, state.knownAtoms)
+  const script = `for call = 1, 3000 do
+    local words = {}
+    for i = 1, math.random(140) do
+      local n = math.random(100)
+      words[i] = i % 5 == 0 and n / 4 or ('x'):rep(math.random(0, 62)) .. (n % 9 == 0 and '' or n)
+    end
+    redis.call(unpack(words))
+  end`
+  t.equal(run(state, script), '$-1\r\n')
+  t.equal(counts.wrong, 0)
+  t.ok(counts.atoms > 10_000 && counts.unplaced > 100, JSON.stringify(counts))
+})
+
+t.test('nothing is compiled or dropped in the middle of a script, which goes on', async t => {
+  const state: LuaState = stateOf(() => {
+    t.throws(() => state.compile(Buffer.from('return 1'), 'script'), /cannot load or remove/)
+    t.throws(() => state.drop(1), /cannot load or remove/)
+    return ':7\r\n'
+  })
+  t.equal(run(state, "return redis.call('X') + redis.call('Y')"), ':14\r\n')
+})
+
+t.test('a long result makes the wire wide until it has been taken', async t => {
+  const state = stateOf(() => '')
+  t.equal(run(state, "return ('x'):rep(5e6)").length, 5e6 + '$5000000\r\n\r\n'.length)
+  state.tidy()
+  t.ok(state.wire.length < MIB)
+  t.equal(run(state, 'return 1'), ':1\r\n')
 })

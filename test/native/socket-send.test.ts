@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import t from 'tap'
-import { sendPieces, shutDown } from '../../src/native/socket-send.js'
+import { sendPieces, sendRange, shutDown } from '../../src/native/socket-send.js'
 import { socketPair } from '../support/socket-pair.js'
 
 t.test('the addon sends pieces in order, as many as one call takes', async t => {
@@ -31,11 +31,15 @@ t.test('the addon takes what the kernel takes, and says when it takes nothing', 
 t.test('a closed descriptor and wrong arguments are refused', async t => {
   t.equal(sendPieces(-1, [Buffer.from('x')]), -9)
   t.equal(sendPieces(0, [{} as Uint8Array]), -22)
+  t.same(
+    [sendRange(0, Buffer.alloc(4), 1, 5), sendRange(0, Buffer.alloc(4), -1, 2), sendRange(0, Buffer.alloc(4), 3, 2)],
+    [-22, -22, -22],
+  )
 })
 
 t.test('a side that was shut down is seen to end by the other', async t => {
   const { far, fd, received } = await socketPair(t)
-  t.equal(sendPieces(fd, [Buffer.from('last')]), 4)
+  t.equal(sendRange(fd, Buffer.from('.last.'), 1, 5), 4)
   t.equal(shutDown(fd), 0)
   await once(far, 'end')
   t.equal(Buffer.concat(received).toString(), 'last')

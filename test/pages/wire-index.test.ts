@@ -1,7 +1,9 @@
 import t from 'tap'
 import { CorruptionError } from '../../src/base/errors.js'
-import { compareIds, formatId, idOf } from '../../src/base/stream-id.js'
+import { compareIds, formatId, ID_MAX, idOf } from '../../src/base/stream-id.js'
 import type { StreamId } from '../../src/base/stream-id.js'
+import { placeEntries } from '../../src/native/page-items.js'
+import { EntryCursor } from '../../src/pages/wire-entry.js'
 import { WireIndex } from '../../src/pages/wire-index.js'
 import { seeded } from '../support/seeded.js'
 import { probesOf, skewedLists } from '../support/skewed-ids.js'
@@ -120,4 +122,33 @@ t.test('a search finds its place however the IDs are spread', async t => {
       }
     }
   }
+})
+
+t.test('the addon reads whole pages, and of damaged ones nothing but what the cursor reads too', async t => {
+  const { bytes } = scanned([idOf(0), idOf(9, 2 ** 40), idOf(2 ** 53 - 1, 10)])
+  const byAddon = (page: Buffer) => {
+    const words = new Uint32Array(15)
+    return placeEntries!(page, 4, page.length, 3, words) === 0 ? words.join() : undefined
+  }
+  const byCursor = (page: Buffer) => {
+    const cursor = new EntryCursor(page, 4, page.length)
+    const words = [0, 1, 2].map(() => {
+      const { at } = cursor
+      cursor.next()
+      return [cursor.msHi, cursor.msLo, cursor.seqHi, cursor.seqLo, at]
+    })
+    return cursor.at === page.length ? words.join() : undefined
+  }
+  t.equal(byAddon(bytes), byCursor(bytes))
+  const differing: string[] = []
+  for (let at = 4; at < bytes.length; at++) {
+    for (const byte of Buffer.from('\0\r\n$*-01249x\xff', 'latin1')) {
+      const page = Buffer.from(bytes).fill(byte, at, at + 1)
+      if (byAddon(page) !== undefined && byAddon(page) !== byCursor(page)) differing.push(`${byte} at ${at}`)
+    }
+    if (byAddon(bytes.subarray(0, at)) !== undefined) differing.push(`cut at ${at}`)
+  }
+  t.same(differing, [])
+  t.equal(placeEntries!(bytes, 4, bytes.length, 3, new Uint32Array(14)), -22, 'too little room')
+  t.same(scanned([idOf(1), ID_MAX]).index.keyAt(1), ID_MAX, 'what it leaves is read all the same')
 })

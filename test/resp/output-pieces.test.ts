@@ -135,3 +135,31 @@ t.test('random writing, deferring and taking back equals the obvious model', asy
     }
   }
 })
+
+t.test('what is drained makes room for the next reply, and what is not stays', async t => {
+  const writer = new ReplyWriter()
+  const places = new Set<number>()
+  const chunks = new Set<Buffer>()
+  let sent = ''
+  const taking = (most: number) => ({
+    sendAtOnce(bytes: Buffer, from: number, to: number) {
+      chunks.add(bytes)
+      places.add(from)
+      sent += bytes.latin1Slice(from, Math.min(to, from + most))
+      return Math.min(to - from, most)
+    },
+  })
+  writer.integer(-1)
+  const [taken] = writer.take()
+  for (let i = 0; i < 5000; i++) {
+    writer.integer(i % 10)
+    writer.drainTo(taking(Infinity))
+  }
+  t.equal(sent, ':0\r\n:1\r\n:2\r\n:3\r\n:4\r\n:5\r\n:6\r\n:7\r\n:8\r\n:9\r\n'.repeat(500))
+  t.same([chunks.size, places.size, String(taken)], [1, 1, ':-1\r\n'])
+  writer.status('PONG')
+  t.same([writer.drainTo({}), writer.drainTo(taking(2)), String(writer.take())], [false, false, 'ONG\r\n'])
+  writer.wire(LONG, 0, LONG.length)
+  writer.ok()
+  t.same([writer.drainTo(taking(Infinity)), writer.pendingBytes], [false, LONG.length + 5], 'none overtakes a piece')
+})

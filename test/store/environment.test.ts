@@ -65,7 +65,7 @@ t.test('the first key behind a prefix', async t => {
 
 t.test('a full map grows, in the middle of a transaction and under a reader', async t => {
   const mapBytes = 1 << 20
-  const environment = new Environment(temporaryFolder(t), false, mapBytes)
+  const environment = new Environment(temporaryFolder(t), 'both', mapBytes)
   const { tables, root } = environment
   const key = (i: number) => Buffer.from(`row${i}`)
   const text = 'x'.repeat(3000)
@@ -109,4 +109,21 @@ t.test('lmdb is the one that was compiled here, with optimisation', t => {
   if (!existsSync('/proc/self/maps')) t.comment('no list of loaded files here: left out')
   else t.match(readFileSync('/proc/self/maps', 'utf8'), /\/lmdb\/build\/Release\/lmdb\.node$/m)
   t.end()
+})
+
+t.test("pages that were packed with and without lmdb's dictionary are read alike", async t => {
+  const folder = temporaryFolder(t)
+  const text = '{"name":"value","type":"text"}'.repeat(500)
+  for (const use of ['both', 'write'] as const) {
+    const environment = new Environment(folder, use)
+    environment.tables[Table.Pages].putSync(Buffer.from(use), sealed(text))
+    await environment.close()
+  }
+  const environment = new Environment(folder, 'read')
+  t.same(
+    ['both', 'write'].map(key => String(environment.read(Table.Pages, Buffer.from(key)))),
+    [text, text],
+  )
+  t.ok(environment.space().tables[Table.Pages].bytes < text.length, 'they are packed')
+  await environment.close()
 })

@@ -135,3 +135,18 @@ t.test('names are found by their bytes, those in an overflow too, and not once t
   t.equal(wrong, 0)
   t.equal(table.size, 0)
 })
+
+t.test('a kept name follows its key as that comes and goes, in any table', async t => {
+  const [table, other] = [new KeyTable(), new KeyTable()]
+  const name = { text: 'kept', keyHash: 0 }
+  t.equal(table.find(table.expect(name)), undefined)
+  const entry = entryOf('kept')
+  table.insert(entry)
+  t.equal(table.find('else'), undefined)
+  t.equal(table.find('kept'), entry, 'it was put where its name belongs')
+  t.equal(table.find(table.expect(name)), entry)
+  t.equal(other.find(other.expect(name)), undefined)
+  table.remove(entry)
+  t.equal(table.find(table.expect(name)), undefined)
+  t.equal(name.keyHash, hashName('kept'))
+})

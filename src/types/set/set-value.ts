@@ -62,7 +62,8 @@ export class SetValue extends FieldsValue {
   /** Integers as members by name, in the form that has room for `member` too. */
   #unpack(fields: Fields, member: string): Fields {
     const packed = new PackedFields(FORM.packed)
-    const fits = fields.count === 0 || !fields.some(field => !(packed.hasRoom(field.length) && packed.set(field, NOTHING)))
+    const fits =
+      fields.count === 0 || !fields.some(field => !(packed.hasRoom(field.length) && packed.set(field, NOTHING)))
     return fits && packed.hasRoom(member.length) ? packed : this.#moved(fields, this.makeTree())
   }
 

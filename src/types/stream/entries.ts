@@ -34,7 +34,7 @@ export type { WireSlice } from './entry-run.js'
  * A last page of so many bytes that has left the cache stays as it is. With more streams than the cache holds last
  * pages of, each would be read, copied and written again for every few entries.
  */
-const COLD_TAIL_BYTES_MAX = 2048
+const COLD_TAIL_BYTES_MAX = 1024
 
 export class Entries {
   readonly #pages: OrderedPages<StreamId, WirePage>

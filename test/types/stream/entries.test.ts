@@ -148,3 +148,22 @@ for (const [how, end] of Object.entries(ENDS)) {
     t.equal(rows.arena.bytes, 7 * SLAB_BYTES, 'and one is left of each size')
   })
 }
+
+t.test('a stream that is only written to keeps few of its descriptors in memory', async t => {
+  const rows = new MemoryRows()
+  const entries = new Entries(rows, new StoreObject(rows.newId()), () => undefined)
+  const page = wireOf(['f', 'x'.repeat(10_000)])
+  let mostBytes = 0
+  for (let pages = 1; pages <= 300; pages++) {
+    entries.append(idOf(pages), 1, page, 0, page.length)
+    entries.encodeRoot()
+    rows.flush()
+    // A block goes after its pages.
+    rows.cache.evictAll()
+    rows.cache.evictAll()
+    entries.prepareAppend()
+    mostBytes = Math.max(mostBytes, rows.cache.bytesUsed)
+  }
+  t.ok(mostBytes > 0 && mostBytes < 8000, `${mostBytes} bytes, of a whole block 35,840`)
+  t.equal(entries.countRange(idOf(17), idOf(290)), 274)
+})
