@@ -184,7 +184,7 @@ export class LuaState {
     return true
   }
 
-  /** Microseconds that the last answer to Service.Command took; known from the next request or the end of the run on. */
+  /** Microseconds that the last answer took; known from the next request or the end of the run on. */
   get commandUs(): number {
     return this.#times[BOARD.COMMAND_US]
   }

@@ -1,11 +1,10 @@
 // Runs a script in a process that may have 600 MB of memory of its own, what Node and tsx take (some 150) included.
 
 import { spawnSync } from 'node:child_process'
-import { join } from 'node:path'
 import type { Test } from 'tap'
+import { ROOT } from './sources.js'
 
 const DATA_BYTES = 600_000_000
-const ROOT = join(import.meta.dirname, '../..')
 
 /**
  * What the script wrote. It imports by `load('src/…')`.
