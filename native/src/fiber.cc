@@ -33,10 +33,10 @@ bool Fiber::Open(size_t stack_bytes, Body body, void* user) {
   // As after a call. The return address is zero, at which unwinders and profilers stop.
   own_ = {reinterpret_cast<void*>(&Begin), stack + stack_bytes - sizeof(void*), nullptr};
 #else
-  if (getcontext(&own_) != 0) return false;
-  own_.uc_stack.ss_sp = stack;
-  own_.uc_stack.ss_size = stack_bytes;
-  makecontext(&own_, Begin, 0);
+  if (getcontext(&own_.state) != 0) return false;
+  own_.stack = own_.state.uc_stack.ss_sp = stack;
+  own_.stack_bytes = own_.state.uc_stack.ss_size = stack_bytes;
+  makecontext(&own_.state, Begin, 0);
 #endif
   return true;
 }
@@ -47,6 +47,9 @@ void Fiber::Start(Fiber* fiber) {
 }
 
 void Fiber::Begin() {
+#ifdef __SANITIZE_ADDRESS__
+  __sanitizer_finish_switch_fiber(nullptr, &starting->caller_.stack, &starting->caller_.stack_bytes);
+#endif
   starting->body_(starting->user_);
   abort();
 }

@@ -11,6 +11,9 @@
 #else
 #include <ucontext.h>
 #endif
+#ifdef __SANITIZE_ADDRESS__
+#include <sanitizer/common_interface_defs.h>
+#endif
 
 namespace millrace {
 
@@ -36,7 +39,12 @@ class Fiber {
     void* frame;
   };
 #else
-  using Context = ucontext_t;
+  struct Context {
+    ucontext_t state;
+    // For AddressSanitizer, which must know the stack to clear what an error unwinds.
+    const void* stack;
+    size_t stack_bytes;
+  };
 #endif
   static inline void Switch(Context* from, Context* to);
   static void Begin();
@@ -71,7 +79,16 @@ inline __attribute__((always_inline)) void Fiber::Switch(Context* from, Context*
         "cc", "memory");
 }
 #else
-inline void Fiber::Switch(Context* from, Context* to) { swapcontext(from, to); }
+inline void Fiber::Switch(Context* from, Context* to) {
+#ifdef __SANITIZE_ADDRESS__
+  void* fake_stack = nullptr;
+  __sanitizer_start_switch_fiber(&fake_stack, to->stack, to->stack_bytes);
+#endif
+  swapcontext(&from->state, &to->state);
+#ifdef __SANITIZE_ADDRESS__
+  __sanitizer_finish_switch_fiber(fake_stack, &to->stack, &to->stack_bytes);
+#endif
+}
 #endif
 
 inline void Fiber::Enter() {

@@ -9,6 +9,9 @@
 namespace millrace {
 namespace {
 
+// Below LuaJIT's 200, so that small scripts hold less than 100 KiB with their garbage, as they do in Redis.
+constexpr int kPausePercent = 175;
+
 // Its user is the host, so that HostOf() finds it.
 void* Allocate(void* user, void* block, size_t old_bytes, size_t new_bytes) {
   return static_cast<LuaHost*>(user)->memory.Resize(block, old_bytes, new_bytes);
@@ -20,6 +23,7 @@ int OpenProtected(lua_State* L) {
   luaJIT_setmode(L, 0, LUAJIT_MODE_ENGINE | LUAJIT_MODE_OFF);
   OpenSandbox(L);
   MakePlainGlobals(L);
+  lua_gc(L, LUA_GCSETPAUSE, kPausePercent);
   return 0;
 }
 

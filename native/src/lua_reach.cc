@@ -1,6 +1,7 @@
 #include "lua_reach.h"
 
 #include <cstring>
+#include <initializer_list>
 
 #include "lua_host.h"
 #include "lua_sandbox.h"
@@ -64,14 +65,20 @@ void OpenReach(lua_State* L) {
   lua_call(L, 0, 1);
   lua_call(L, 1, 1);
   lua_rawset(L, LUA_REGISTRYINDEX);
+  // The rest of these libraries would be marked in each collection, and counted twice in the interpreter's memory.
+  for (const char* name : {"_LOADED", "_PRELOAD"}) {
+    lua_pushnil(L);
+    lua_setfield(L, LUA_REGISTRYINDEX, name);
+  }
+  lua_pushnil(L);
+  lua_setglobal(L, "jit");
 }
 
 void MakePlainGlobals(lua_State* L) {
   LuaHost* host = HostOf(L);
   lua_settop(L, 0);
   lua_rawgeti(L, LUA_REGISTRYINDEX, host->globals_ref);
-  // Roomy, so that most names are found in the first place that is looked at.
-  lua_createtable(L, 0, 128);
+  lua_newtable(L);
   for (lua_pushnil(L); lua_next(L, 1) != 0; lua_settop(L, 3)) {
     if (LeadsToGuarded(lua_tostring(L, 3))) continue;
     lua_pushvalue(L, 3);
