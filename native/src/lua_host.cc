@@ -9,7 +9,7 @@
 namespace millrace {
 namespace {
 
-// Below LuaJIT's 200, so that small scripts hold less than 100 KiB with their garbage, as they do in Redis.
+// Below LuaJIT's 200, so that small scripts hold about 100 KiB with their garbage, as they do in Redis.
 constexpr int kPausePercent = 175;
 
 // Its user is the host, so that HostOf() finds it.
