@@ -62,9 +62,9 @@ export const expiryCases: Cases = {
     await at.storage.setPolicy({ kind: 'after', seconds: 0.001 })
     await eventually('all are gone', async () => {
       await at.storage.expire()
-      return (await at.storage.messageCount()) === 0
+      // A pass looks at queues and storage one after the other, and a message may come of age in between.
+      return (await at.storage.messageCount()) === 0 && (await queue.counts()).total === 0
     })
-    t.equal((await queue.counts()).total, 0)
     await fill(at, 'q', 2)
     t.equal((await at.storage.queues())[0].watermark, 5, 'distribution goes on above what expired')
   },
