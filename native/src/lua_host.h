@@ -3,7 +3,7 @@
 // way out and a script's result at its end, the reply buffer what TypeScript answered.
 //
 // It runs on a stack of its own and asks for something by returning to TypeScript, which answers by calling it again:
-// that costs a third of a call from C++ into V8, and no frame of either ever lies on one of the other.
+// that costs less than a call from C++ into V8, and no frame of either ever lies on one of the other.
 //
 // Invariants: (1) every order runs protected; (2) functions that may raise own nothing that needs a destructor; (3)
 // nothing on that stack calls N-API.

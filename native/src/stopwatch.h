@@ -1,5 +1,5 @@
 // Times what takes a microsecond. The system's clock waits for all instructions before it and converts what it reads;
-// the processor's own counter costs a third of that.
+// the processor's own counter does neither.
 #pragma once
 
 #include <cstdint>
