@@ -47,10 +47,12 @@ int Reactor::Start(uv_loop_t* loop) {
   const int status = uv_poll_init(loop, &poll_, epoll_fd_);
   if (status != 0) return status;
   uv_check_init(loop, &check_);
-  poll_.data = check_.data = this;
+  uv_idle_init(loop, &idle_);
+  poll_.data = check_.data = idle_.data = this;
   // Only sockets keep the process alive.
   uv_unref(reinterpret_cast<uv_handle_t*>(&poll_));
   uv_unref(reinterpret_cast<uv_handle_t*>(&check_));
+  uv_unref(reinterpret_cast<uv_handle_t*>(&idle_));
   uv_check_start(&check_, OnCheck);
   return uv_poll_start(&poll_, UV_READABLE,
                        [](uv_poll_t* poll, int, int) { static_cast<Reactor*>(poll->data)->ready_ = true; });
@@ -68,25 +70,32 @@ int Reactor::Add(int fd) {
   const size_t slot = free_slots_.back();
   free_slots_.pop_back();
   sockets_[slot].fd = fd;
+  sockets_[slot].ending = false;
   return static_cast<int>(slot);
 }
 
 void Reactor::Watch(size_t slot, int watched) {
   if (slot >= sockets_.size() || sockets_[slot].fd < 0 || sockets_[slot].watched == watched) return;
   Socket& socket = sockets_[slot];
-  epoll_event event = {};
-  if ((watched & kWatchRead) != 0) event.events |= EPOLLIN;
-  if ((watched & kWatchWrite) != 0) event.events |= EPOLLOUT;
-  event.data.u64 = slot;
   // One that stayed in the set would be named for ever once its peer has gone.
   const int operation = watched == 0 ? EPOLL_CTL_DEL : socket.watched == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
+  socket.watched = watched;
+  Register(slot, operation);
+  if (operation == EPOLL_CTL_ADD && watched_count_++ == 0) uv_ref(reinterpret_cast<uv_handle_t*>(&poll_));
+  if (operation == EPOLL_CTL_DEL && --watched_count_ == 0) uv_unref(reinterpret_cast<uv_handle_t*>(&poll_));
+}
+
+void Reactor::Register(size_t slot, int operation) {
+  const Socket& socket = sockets_[slot];
+  epoll_event event = {};
+  if ((socket.watched & kWatchRead) != 0) event.events |= EPOLLIN | EPOLLRDHUP;
+  // Named once for each arrival: else the kernel would look at all that wait in queue_ again in each turn.
+  event.events |= (socket.watched & kWatchWrite) != 0 ? uint32_t{EPOLLOUT} : uint32_t{EPOLLET};
+  event.data.u64 = slot;
   if (epoll_ctl(epoll_fd_, operation, socket.fd, &event) != 0) {
     perror("millrace: the kernel refuses to watch a socket");
     abort();
   }
-  socket.watched = watched;
-  if (operation == EPOLL_CTL_ADD && watched_count_++ == 0) uv_ref(reinterpret_cast<uv_handle_t*>(&poll_));
-  if (operation == EPOLL_CTL_DEL && --watched_count_ == 0) uv_unref(reinterpret_cast<uv_handle_t*>(&poll_));
 }
 
 void Reactor::Close(size_t slot) {
@@ -105,6 +114,7 @@ void Reactor::Stop() {
     delete reactor;
   };
   uv_close(reinterpret_cast<uv_handle_t*>(&check_), closed);
+  uv_close(reinterpret_cast<uv_handle_t*>(&idle_), closed);
   uv_close(reinterpret_cast<uv_handle_t*>(&poll_), closed);
 }
 
@@ -122,6 +132,7 @@ void Reactor::Poll() {
       continue;
     }
     if ((events & (EPOLLOUT | EPOLLHUP)) != 0 && (socket.watched & kWatchWrite) != 0) Report(slot, kWritable, 0);
+    if ((events & (EPOLLRDHUP | EPOLLHUP)) != 0) socket.ending = true;
     // Whoever found no room in the turn before keeps its place.
     if ((events & (EPOLLIN | EPOLLHUP)) == 0 || socket.queued) continue;
     socket.queued = true;
@@ -140,14 +151,16 @@ void Reactor::ReceiveQueued() {
 }
 
 void Reactor::Receive(size_t slot) {
-  const size_t room = input_bytes_ - used_;
+  const size_t room = std::min(input_bytes_ - used_, kReceiveBytesMax);
   ssize_t received;
   do {
-    received = recv(sockets_[slot].fd, input_ + used_, std::min(room, kReceiveBytesMax), MSG_DONTWAIT);
+    received = recv(sockets_[slot].fd, input_ + used_, room, MSG_DONTWAIT);
   } while (received < 0 && errno == EINTR);
   if (received > 0) {
     Report(slot, static_cast<int32_t>(received), used_);
     used_ += static_cast<size_t>(received);
+    // What has arrived already would not be named again.
+    if (static_cast<size_t>(received) == room || sockets_[slot].ending) Register(slot, EPOLL_CTL_MOD);
     return;
   }
   if (received < 0 && errno == EAGAIN) return;
@@ -162,7 +175,9 @@ void Reactor::Report(size_t slot, int32_t result, size_t offset) {
 
 void Reactor::OnCheck(uv_check_t* check) {
   auto* reactor = static_cast<Reactor*>(check->data);
-  if (reactor->ready_) reactor->RunTurn();
+  if (reactor->ready_ || !reactor->queue_.empty()) reactor->RunTurn();
+  if (reactor->queue_.empty() || uv_is_closing(reinterpret_cast<uv_handle_t*>(check))) uv_idle_stop(&reactor->idle_);
+  else uv_idle_start(&reactor->idle_, [](uv_idle_t*) {});
   for (const size_t slot : reactor->closed_slots_) reactor->free_slots_.push_back(slot);
   reactor->closed_slots_.clear();
 }
@@ -173,8 +188,8 @@ size_t Reactor::ReceiveMore() {
 }
 
 void Reactor::RunTurn() {
+  if (ready_ && queue_.size() < kPolledMax) Poll();
   ready_ = false;
-  if (queue_.size() < kPolledMax) Poll();
   ReceiveQueued();
   if (count_ == 0) return;
   turn_over_ns_ = uv_hrtime() + kTurnNs;

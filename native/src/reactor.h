@@ -60,9 +60,13 @@ class Reactor {
     int watched = 0;
     // Readable, and not heard yet: it is in queue_.
     bool queued = false;
+    // Behind what it has brought lies its end.
+    bool ending = false;
   };
 
   static void OnCheck(uv_check_t* check);
+  // Tells the kernel what is watched for; it then names the socket if that is there already.
+  void Register(size_t slot, int operation);
   void Poll();
   void RunTurn();
   void ReceiveQueued();
@@ -78,8 +82,10 @@ class Reactor {
   int epoll_fd_ = -1;
   uv_poll_t poll_ = {};
   uv_check_t check_ = {};
-  // Of those two, how many the loop has not let go of.
-  int handles_ = 2;
+  // Keeps the loop from sleeping while sockets wait in queue_.
+  uv_idle_t idle_ = {};
+  // Of those three, how many the loop has not let go of.
+  int handles_ = 3;
   // The loop has found some socket ready.
   bool ready_ = false;
   size_t watched_count_ = 0;

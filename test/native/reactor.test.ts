@@ -218,3 +218,18 @@ t.test('of many busy sockets a turn is told of some only, and all have theirs', 
   t.ok(heard.indexOf(')') < 200)
   t.equal(new Set(heard.filter(word => word.length > 1).slice(0, 400)).size, 400, 'none twice before each once')
 })
+
+t.test('what had to wait is heard though nothing else wakes the loop, and so is an end behind the bytes', async t => {
+  const { heard, reactor, pairs } = await start(t, 'a', 'b', 'c')
+  for (const { peer } of pairs) await new Promise<void>(resolve => peer.end(Buffer.alloc(3000), resolve))
+  const ends = pairs.map(({ user }) => new Promise<void>(resolve => (user.ended = resolve)))
+  for (const { user } of pairs) {
+    user.received = (_bytes, from, to) => {
+      heard.push(String(to - from))
+      for (const overMs = performance.now() + 3; performance.now() < overMs;);
+    }
+    reactor.watch(user.slot, Watch.Read)
+  }
+  await Promise.all(ends)
+  t.equal(heard.filter(word => word === '3000').length, 3)
+})
