@@ -14,6 +14,7 @@
         "src/heap_trim_door.cc",
         "src/journal_index.cc",
         "src/journal_write.cc",
+        "src/lua_atoms.cc",
         "src/lua_cjson.cc",
         "src/lua_cmsgpack.cc",
         "src/lua_door.cc",

@@ -1,11 +1,16 @@
-// Numbers for the short arguments that scripts give again and again: names of commands, keys and fields. By its number
-// TypeScript finds the string that it made of one, and its hash, without going through the bytes (src/resp/atoms.ts).
-// A cache of fixed size that forgets by overwriting. What was seen once has no number yet: most such never come again.
+// Numbers for the short strings that scripts give as arguments again and again: names of commands, keys and fields. By
+// its number TypeScript finds the string that it made of one, and its hash, without going through the bytes
+// (src/resp/atoms.ts). A cache of fixed size that forgets by overwriting.
+//
+// Lua has each string once, so it is known by its address for as long as it is kept from being collected. What was seen
+// once has no number yet: most such never come again.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+
+#include <lua.hpp>
 
 #include "lua_board.h"
 
@@ -13,56 +18,51 @@ namespace millrace {
 
 class Atoms {
  public:
-  // The numbers given since the call before keep their meaning until this is called again.
+  // Of a string as a bulk of RESP.
+  static constexpr size_t kBulkBytesMax = 80;
+
+  // Forgets all strings, which may then be collected. Also before the first use; may raise.
+  void Reset(lua_State* L);
+
+  // The numbers found since the call before keep their meaning until this is called again.
   void BeginCall() { call_++; }
 
-  // Below kAtoms; 0 for none. Clears known[number] when that number gets another meaning.
-  uint32_t NumberOf(const char* bytes, size_t length, uint8_t* known) {
-    if (length > kBytesMax) return 0;
-    const uint32_t number = Hash(bytes, length);
+  // Of the Lua value with that address, below kAtoms; 0 for none.
+  uint16_t Find(const void* address) {
+    const uint16_t number = NumberOf(address);
     Slot& slot = slots_[number];
-    if (slot.length == length && memcmp(slot.bytes, bytes, length) == 0) {
-      slot.call = call_;
-      return number;
-    }
-    if (slot.call == call_) return 0;
-    known[number] = 0;
-    slot.length = static_cast<uint8_t>(length);
-    memcpy(slot.bytes, bytes, length);
-    return 0;
+    if (slot.kept != address) return 0;
+    slot.call = call_;
+    return number;
   }
+
+  // Writes kBulkBytesMax bytes, and returns how many of them are the bulk. `length` is that of the string.
+  size_t CopyBulk(uint16_t number, uint8_t* to, size_t* length) const {
+    memcpy(to, bulks_[number], kBulkBytesMax);
+    *length = slots_[number].length;
+    return slots_[number].bulk_bytes;
+  }
+
+  // The string at `index` has no number. Clears known[number] when it gets one; may raise.
+  void Note(lua_State* L, int index, size_t length, const uint8_t* bulk, size_t bulk_bytes, uint8_t* known);
 
  private:
-  static constexpr size_t kBytesMax = 59;
-  struct alignas(64) Slot {
+  struct Slot {
+    const void* kept;
+    const void* seen;
     uint32_t call;
     uint8_t length;
-    char bytes[kBytesMax];
+    uint8_t bulk_bytes;
   };
 
-  template <typename Word>
-  static uint64_t Read(const char* at) {
-    Word word;
-    memcpy(&word, at, sizeof(word));
-    return word;
-  }
-
-  static uint32_t Hash(const char* bytes, size_t length) {
-    constexpr uint64_t kOdd = 0x9e3779b97f4a7c15;
-    uint64_t hash = length;
-    if (length >= 8) {
-      for (size_t at = 0; at + 8 < length; at += 8) hash = (hash ^ (hash >> 29) ^ Read<uint64_t>(bytes + at)) * kOdd;
-      hash ^= Read<uint64_t>(bytes + length - 8);
-    } else if (length >= 4) {
-      hash += Read<uint32_t>(bytes) << 32 | Read<uint32_t>(bytes + length - 4);
-    } else {
-      for (size_t at = 0; at < length; at++) hash = hash << 8 | Read<uint8_t>(bytes + at);
-    }
-    return static_cast<uint32_t>(((hash ^ (hash >> 32)) * kOdd) >> (64 - kAtomBits));
+  // 0 for what has no address, such as a number.
+  static uint16_t NumberOf(const void* address) {
+    return static_cast<uint16_t>((reinterpret_cast<uintptr_t>(address) * 0x9e3779b97f4a7c15) >> (64 - kAtomBits));
   }
 
   uint32_t call_ = 0;
   Slot slots_[kAtoms] = {};
+  uint8_t bulks_[kAtoms][kBulkBytesMax];
 };
 
 }  // namespace millrace

@@ -47,7 +47,7 @@ enum OrderFlag : uint32_t { kFlagLibrary = 1, kFlagResp3 = 2 };
 // Calls with more arguments are parsed by TypeScript.
 constexpr size_t kPlacesMax = 128;
 // See lua_atoms.h.
-constexpr int kAtomBits = 11;
+constexpr int kAtomBits = 10;
 constexpr size_t kAtoms = 1 << kAtomBits;
 
 struct Board {
@@ -66,10 +66,9 @@ struct Board {
   float command_us, slow_us;
   // Of the call on the wire.
   uint32_t argc;
-  struct Place {
-    uint32_t start, length;
-  } places[kPlacesMax];
-  uint32_t atoms[kPlacesMax];
+  uint32_t starts[kPlacesMax];
+  uint32_t lengths[kPlacesMax];
+  uint16_t atoms[kPlacesMax];
   // By atom: TypeScript has made its string.
   uint8_t known[kAtoms];
 };

@@ -23,22 +23,17 @@ int OpenProtected(lua_State* L) {
   luaJIT_setmode(L, 0, LUAJIT_MODE_ENGINE | LUAJIT_MODE_OFF);
   OpenSandbox(L);
   MakePlainGlobals(L);
+  HostOf(L)->atoms.Reset(L);
   lua_gc(L, LUA_GCSETPAUSE, kPausePercent);
   return 0;
 }
 
-[[gnu::noinline]] void GrowWire(lua_State* L, LuaHost* host, size_t needed) {
-  if (needed > UINT32_MAX || !Ask(host, kServiceRoom, needed)) luaL_error(L, "not enough memory");
-  AdoptWire(host);
-}
+constexpr size_t kLineBytesMax = 32;
 
-inline void WireRoom(lua_State* L, LuaHost* host, size_t bytes) {
-  if (host->wire_used + bytes > host->wire_capacity) GrowWire(L, host, host->wire_used + bytes);
-}
+[[gnu::noinline]] char* PutLong(char* out, int64_t value) { return std::to_chars(out, out + kLineBytesMax, value).ptr; }
 
 // Writes `type` and `value`, with room behind them for `more` bytes and two line ends; returns where they end.
 inline char* BeginLine(lua_State* L, LuaHost* host, char type, int64_t value, size_t more) {
-  constexpr size_t kLineBytesMax = 32;
   WireRoom(L, host, kLineBytesMax + more);
   char* out = reinterpret_cast<char*>(host->wire) + host->wire_used;
   *out = type;
@@ -46,7 +41,7 @@ inline char* BeginLine(lua_State* L, LuaHost* host, char type, int64_t value, si
     out[1] = static_cast<char>('0' + value);
     return out + 2;
   }
-  return std::to_chars(out + 1, out + kLineBytesMax, value).ptr;
+  return PutLong(out + 1, value);
 }
 
 inline char* EndLine(LuaHost* host, char* out) {
@@ -81,6 +76,11 @@ void CloseState(LuaHost* host, lua_State* L) {
 void AdoptWire(LuaHost* host) {
   host->wire = host->given.data;
   host->wire_capacity = host->given.length;
+}
+
+[[gnu::noinline]] void GrowWire(lua_State* L, LuaHost* host, size_t needed) {
+  if (needed > UINT32_MAX || !Ask(host, kServiceRoom, needed)) luaL_error(L, "not enough memory");
+  AdoptWire(host);
 }
 
 void WireBytes(lua_State* L, LuaHost* host, const void* bytes, size_t length) {

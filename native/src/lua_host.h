@@ -79,7 +79,11 @@ void CloseState(LuaHost* host, lua_State* L);
 
 // Takes the Buffer given as the wire.
 void AdoptWire(LuaHost* host);
-// Raises a Lua error when there is no room.
+// These raise a Lua error when there is no room.
+void GrowWire(lua_State* L, LuaHost* host, size_t needed);
+inline void WireRoom(lua_State* L, LuaHost* host, size_t bytes) {
+  if (host->wire_used + bytes > host->wire_capacity) GrowWire(L, host, host->wire_used + bytes);
+}
 void WireBytes(lua_State* L, LuaHost* host, const void* bytes, size_t length);
 // `type`, the decimal number, CR LF.
 void WireHeader(lua_State* L, LuaHost* host, char type, int64_t value);

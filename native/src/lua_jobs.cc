@@ -185,6 +185,7 @@ int Perform(lua_State* L) {
 }
 
 int Collect(lua_State* L) {
+  HostOf(L)->atoms.Reset(L);
   lua_gc(L, LUA_GCCOLLECT, 0);
   HostOf(L)->memory.Trim();
   return 0;

@@ -32,26 +32,42 @@ size_t FormatNumber(lua_Number number, char (&text)[64]) {
   return static_cast<size_t>(end - text);
 }
 
+// An argument without a number; false when it is neither string nor number.
+[[gnu::noinline]] bool WireUnknown(lua_State* L, LuaHost* host, int index, size_t* length) {
+  char digits[64];
+  const char* bytes = digits;
+  const int type = lua_type(L, index);
+  if (type == LUA_TSTRING) bytes = lua_tolstring(L, index, length);
+  else if (type == LUA_TNUMBER) *length = FormatNumber(lua_tonumber(L, index), digits);
+  else return false;
+  const size_t from = host->wire_used;
+  WireBulk(L, host, bytes, *length);
+  if (type != LUA_TSTRING) return true;
+  host->atoms.Note(L, index, *length, host->wire + from, host->wire_used - from, host->board->known);
+  return true;
+}
+
 // Writes the arguments of the running C function from `first` on. False when one is neither string nor number.
-bool WireArguments(lua_State* L, LuaHost* host, int first) {
+bool WireArguments(lua_State* L, LuaHost* host, int first = 1) {
   const size_t count = static_cast<size_t>(lua_gettop(L) - first + 1);
   host->wire_used = 0;
   WireHeader(L, host, '*', static_cast<int64_t>(count));
   Board& board = *host->board;
   host->atoms.BeginCall();
-  char digits[64];
   for (size_t i = 0; i < count; i++) {
     const int index = first + static_cast<int>(i);
-    const int type = lua_type(L, index);
-    const char* bytes = digits;
+    const uint16_t number = host->atoms.Find(lua_topointer(L, index));
     size_t length = 0;
-    if (type == LUA_TSTRING) bytes = lua_tolstring(L, index, &length);
-    else if (type == LUA_TNUMBER) length = FormatNumber(lua_tonumber(L, index), digits);
-    else return false;
-    WireBulk(L, host, bytes, length);
+    if (number != 0) {
+      WireRoom(L, host, Atoms::kBulkBytesMax);
+      host->wire_used += host->atoms.CopyBulk(number, host->wire + host->wire_used, &length);
+    } else if (!WireUnknown(L, host, index, &length)) {
+      return false;
+    }
     if (i >= kPlacesMax) continue;
-    board.places[i] = {static_cast<uint32_t>(host->wire_used - 2 - length), static_cast<uint32_t>(length)};
-    board.atoms[i] = host->atoms.NumberOf(bytes, length, board.known);
+    board.starts[i] = static_cast<uint32_t>(host->wire_used - 2 - length);
+    board.lengths[i] = static_cast<uint32_t>(length);
+    board.atoms[i] = number;
   }
   board.argc = static_cast<uint32_t>(count);
   return true;
@@ -77,7 +93,7 @@ inline __attribute__((always_inline)) int Command(lua_State* L, Service service,
   bool failed = true;
   if (host->loading_library) {
     PushError(L, "redis.call/pcall can only be called inside a script invocation");
-  } else if (!WireArguments(L, host, 1)) {
+  } else if (!WireArguments(L, host)) {
     PushError(L, kWrongType);
   } else if (host->board->argc == 0) {
     PushError(L, kNoArguments);
@@ -127,7 +143,7 @@ int Sha1Hex(lua_State* L) {
     lua_replace(L, 1);
   }
   lua_tostring(L, 1);
-  WireArguments(L, host, 1);
+  WireArguments(L, host);
   PushAnswer(L, host, kServiceSha1);
   return 1;
 }
@@ -150,7 +166,7 @@ int Log(lua_State* L) {
   luaL_pushresult(&text);
   lua_replace(L, 2);
   lua_settop(L, 2);
-  WireArguments(L, HostOf(L), 1);
+  WireArguments(L, HostOf(L));
   PushAnswer(L, HostOf(L), kServiceLog);
   return 0;
 }
@@ -161,7 +177,7 @@ int SetProtocol(lua_State* L) {
   if (protocol != 2 && protocol != 3) return RaiseText(L, "RESP version must be 2 or 3.");
   LuaHost* host = HostOf(L);
   host->script_protocol = static_cast<int>(protocol);
-  WireArguments(L, host, 1);
+  WireArguments(L, host);
   PushAnswer(L, host, kServiceProtocol);
   return 0;
 }

@@ -1,19 +1,24 @@
 // Copies and comparisons that are fast for the lengths of names, values and entries. Used by: resp and all above.
 //
-// A call into the runtime costs 55 ns and more whatever the length, a loop over bytes 1 ns for each. Words of four
-// bytes take half of either for the lengths of most entries, but need a DataView, which costs as much as a call: one is
-// made for a buffer that comes again soon, as that of the journal, of what was received and of a page that grows do.
+// A call into the runtime costs 55 ns and more whatever the length, a loop over bytes 1 ns for each. Words of eight
+// bytes take a fraction of either for the lengths of most entries, but need a DataView, which costs as much as a call:
+// one is made for a buffer that comes again soon, as that of what was received and of a page that grows do.
 
 /** Up to here a loop is fastest. */
-const LOOP_BYTES_MAX = 12
+const LOOP_BYTES_MAX = 7
 /** As LOOP_BYTES_MAX, where there are no views. */
 const LOOP_BYTES_MAX_BLIND = 36
 /** From here on the runtime is faster than words. */
-const WORDS_BYTES_MAX = 144
+const WORDS_BYTES_MAX = 320
+/** Up to here a loop over the characters of a string beats the runtime. */
+const LOOP_CHARS_MAX = 24
 /** Of longer buffers no views are kept: they would not be freed. */
 const VIEWED_BYTES_MAX = 1024 * 1024
 /** Returns before a view is made: where three buffers take turns, each would get a new one every time. */
 const RETURNS_PER_VIEW = 16
+
+/** Code that V8 compiles in the background looks each method of a Buffer up anew whenever it calls it. */
+const { copy, latin1Slice, latin1Write } = Buffer.prototype as Buffer
 
 /** Views of the two buffers that came again last; two, because what is stored goes to a page and to the journal. */
 class LastViews {
@@ -41,7 +46,7 @@ class LastViews {
     this.#second = this.#first
     this.#secondView = this.#firstView
     this.#first = bytes
-    return (this.#firstView = new DataView(bytes.buffer, bytes.byteOffset, bytes.length))
+    return (this.#firstView = viewOf(bytes))
   }
 }
 
@@ -81,21 +86,49 @@ export function copyIntoView(
   at: number,
 ): number {
   const length = to - from
-  const end = at + length
-  let i = from
-  let k = at
   if (length > LOOP_BYTES_MAX) {
-    const read = length > WORDS_BYTES_MAX ? undefined : sources.of(source)
-    if (read !== undefined && write !== undefined) {
-      for (const last = to - 4; i < last; i += 4, k += 4) write.setInt32(k, read.getInt32(i, true), true)
-      write.setInt32(end - 4, read.getInt32(to - 4, true), true)
-      return end
-    }
-    if (length > LOOP_BYTES_MAX_BLIND) {
-      source.copy(target, at, from, to)
-      return end
-    }
+    const read = length > WORDS_BYTES_MAX || write === undefined ? undefined : sources.of(source)
+    if (read !== undefined && copyWords(read, from, to, write!, at)) return at + length
+    if (length > LOOP_BYTES_MAX_BLIND) return at + copy.call(source, target, at, from, to)
   }
-  for (; i < to; i++, k++) target[k] = source[i]
-  return end
+  for (let i = from, k = at; i < to; i++, k++) target[k] = source[i]
+  return at + length
+}
+
+/** Of eight bytes or more, as doubles. False at a NaN, whose bits JavaScript need not keep: the copy is unfinished. */
+function copyWords(read: DataView, from: number, to: number, write: DataView, at: number): boolean {
+  const shift = at - from
+  const last = to - 8
+  let i = from
+  for (; i + 8 < last; i += 16) {
+    const first = read.getFloat64(i, true)
+    const second = read.getFloat64(i + 8, true)
+    if (first !== first || second !== second) return false
+    write.setFloat64(i + shift, first, true)
+    write.setFloat64(i + shift + 8, second, true)
+  }
+  if (i > last) i = last
+  const first = read.getFloat64(i, true)
+  const second = read.getFloat64(last, true)
+  write.setFloat64(i + shift, first, true)
+  write.setFloat64(last + shift, second, true)
+  return first === first && second === second
+}
+
+/** bytes[from, to) as a string of one character per byte. */
+export function latin1Of(bytes: Buffer, from: number, to: number): string {
+  return latin1Slice.call(bytes, from, to)
+}
+
+/** Writes a string of one character per byte to `target` at `at`, which must have room; returns where it ends. */
+export function putLatin1(text: string, target: Buffer, at: number): number {
+  const { length } = text
+  if (length > LOOP_CHARS_MAX) return at + latin1Write.call(target, text, at, length)
+  for (let i = 0; i < length; i++) target[at + i] = text.charCodeAt(i)
+  return at + length
+}
+
+/** Of the same bytes. */
+export function viewOf(bytes: Buffer): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
 }

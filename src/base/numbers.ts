@@ -40,10 +40,27 @@ export function int64Of(text: string): number | bigint | undefined {
   const first = text.charCodeAt(0)
   if (first > 57 || (first < 48 && first !== 45)) return undefined
   if (text.length > SAFE_DIGITS) return readInt64(Buffer.from(text, 'latin1'), 0, text.length)
-  for (let i = 1; i < text.length; i++) if (text.charCodeAt(i) > 57 || text.charCodeAt(i) < 48) return undefined
-  // What is left to refuse: '-', '-0', leading zeros.
-  const value = Number(text)
-  return value === 0 ? (text === '0' ? 0 : undefined) : String(value).length === text.length ? value : undefined
+  const digitsAt = first === MINUS ? 1 : 0
+  if (digitsAt === text.length || text.charCodeAt(digitsAt) === ZERO) return text === '0' ? 0 : undefined
+  let value = 0
+  for (let i = digitsAt; i < text.length; i++) {
+    const digit = text.charCodeAt(i) - ZERO
+    if (digit < 0 || digit > 9) return undefined
+    value = value * 10 + digit
+  }
+  return digitsAt === 0 ? value : -value
+}
+
+const THREE_DIGITS = Array.from({ length: 1000 }, (_, value) => String(value).padStart(3, '0'))
+
+/**
+ * The text of a counter. V8 keeps each text that it makes of a number, long enough for it to be moved to the old
+ * objects: here it makes one for a thousand.
+ */
+export function counterText(value: number | bigint): string {
+  if (typeof value !== 'number' || value < 1000 || value >= 1e9) return String(value)
+  const thousands = (value / 1000) | 0
+  return `${thousands}${THREE_DIGITS[value - thousands * 1000]}`
 }
 
 function readLongInt64(bytes: Uint8Array, first: number, to: number, negative: boolean): number | bigint | undefined {
@@ -92,13 +109,13 @@ function readDecimal(bytes: Uint8Array, first: number, to: number): number | und
     if (c === DOT && !fraction) fraction = true
     else if (isDigit(c)) {
       digits++
-      whole = whole * 10 + c - ZERO
+      whole = whole * 10 + (c - ZERO)
       if (c !== ZERO) significant = true
     } else break
   }
   if (digits === 0) return undefined
-  // Most scores are whole numbers of few digits: no text is made of them.
-  if (at === to && !fraction && digits <= SAFE_DIGITS) return whole
+  // Most scores are whole numbers that lose nothing on the way: no text is made of them.
+  if (at === to && !fraction && whole <= Number.MAX_SAFE_INTEGER) return whole
   if (at < to && readExponent(bytes, at, to, 101) === undefined) return undefined
   const value = Number(latin1(bytes, first, to))
   if (value === Infinity || (value === 0 && significant)) return undefined

@@ -35,7 +35,7 @@ export class Args {
     const i = this.at++
     const { request } = this
     const atom = request.atom(i)
-    if (atom !== undefined) return this.names?.expect(atom) ?? atom.text
+    if (atom !== undefined) return this.names === undefined ? atom.text : this.names.expect(atom)
     return this.names?.nameOf(request.buffer, request.starts[i], request.lengths[i]) ?? request.text(i)
   }
 
@@ -87,7 +87,8 @@ export class Args {
 
   /** A signed 64-bit integer as a number: values beyond 2^53 lose low bits, which no count or duration needs. */
   integer(error: string = replyErrors.notAnInteger): number {
-    return Number(this.int64(error))
+    const value = this.int64(error)
+    return typeof value === 'number' ? value : Number(value)
   }
 
   double(error: string = replyErrors.notAFloat): number {

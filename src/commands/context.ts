@@ -41,7 +41,7 @@ export interface CommandContext {
    * Journals the request with arguments [argFrom, argTo) replaced by the same number of arguments; without building
    * the rest again. For XADD, whose '*' becomes an ID and whose trim becomes exact.
    */
-  effectSpliced(argFrom: number, argTo: number, ...args: (Buffer | string | number)[]): void
+  effectSpliced(argFrom: number, argTo: number, ...args: (string | number | StreamId)[]): void
   /** As effectSpliced() of argument `index` alone, in whose place the ID is written. */
   effectWithId(index: number, id: StreamId): void
   /** Nothing is journaled although changed() was called: state that may be lost by a crash (statistics). */

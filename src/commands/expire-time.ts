@@ -4,6 +4,8 @@
 import { ReplyError } from '../base/errors.js'
 
 const INT64_MAX = 0x7fffffffffffffffn
+/** Up to here a time is reckoned without bigints: as milliseconds from now it stays below 2^53. */
+const EXACT_MAX = 2 ** 42
 const SECONDS_MAX = INT64_MAX / 1000n
 const SECONDS_MIN = -0x8000000000000000n / 1000n
 
@@ -20,6 +22,9 @@ export function invalidExpireTime(command: string): ReplyError {
 
 /** Unix ms. @throws ReplyError when it does not fit 64 bits */
 export function expireAtMsOf(time: ExpireTime, nowMs: number, command: string): number {
+  if (typeof time.value === 'number' && Math.abs(time.value) <= EXACT_MAX) {
+    return time.value * (time.unit === 's' ? 1000 : 1) + (time.absolute ? 0 : nowMs)
+  }
   if (time.unit === 's' && (time.value > SECONDS_MAX || time.value < SECONDS_MIN)) throw invalidExpireTime(command)
   const ms = BigInt(time.value) * (time.unit === 's' ? 1000n : 1n)
   const base = time.absolute ? 0n : BigInt(nowMs)

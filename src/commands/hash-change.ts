@@ -2,7 +2,7 @@
 
 import { ReplyError, replyErrors } from '../base/errors.js'
 import { LongDouble } from '../base/long-double.js'
-import { int64Of } from '../base/numbers.js'
+import { counterText, int64Of } from '../base/numbers.js'
 import type { Content } from '../types/hashed/fields.js'
 import type { Args } from './args.js'
 import type { CommandContext } from './context.js'
@@ -147,7 +147,7 @@ const hincrby = defineCommand({
     if (old === undefined) throw new ReplyError('ERR hash value is not an integer')
     const sum = addInt64(old, delta)
     const hash = found ?? createHash(ctx, key)
-    hash.set(field, String(sum), listpackLimits(ctx), true)
+    hash.set(field, counterText(sum), listpackLimits(ctx), true)
     ctx.changed()
     ctx.touched(key)
     ctx.notify('h', 'hincrby', key)

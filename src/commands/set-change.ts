@@ -36,7 +36,7 @@ const sadd = defineCommand({
   complexity: 'O(log N) for each member',
   parse: parseKeyAndMembers,
   run(ctx, { key, members }) {
-    const set = setToWrite(ctx, key) ?? createSet(ctx, key)
+    const set = setToWrite(ctx, key) ?? createSet(ctx, key, members[0])
     const most = integersMax(ctx)
     let added = 0
     for (let i = 0; i < members.length; i++) if (set.add(members[i], most)) added++

@@ -14,8 +14,8 @@ export function setToWrite(ctx: CommandContext, key: string): SetValue | undefin
 }
 
 /** A new, empty set behind the key; the caller adds to it at once. */
-export function createSet(ctx: CommandContext, key: string): SetValue {
-  const set = SetValue.create(ctx.keyspace.rows)
+export function createSet(ctx: CommandContext, key: string, first?: string): SetValue {
+  const set = SetValue.create(ctx.keyspace.rows, first)
   ctx.db.put(key, set)
   return set
 }

@@ -6,7 +6,6 @@ import { streamErrors } from '../base/stream-errors.js'
 import {
   compareIds,
   equalIds,
-  formatId,
   ID_MAX,
   ID_MIN,
   idOf,
@@ -165,7 +164,7 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   ctx.reply.streamId(id)
   // What ACKED removes follows from the groups, and from nothing else.
   if (trim !== undefined && trim.approximate && trim.policy !== 'acked') {
-    ctx.effectSpliced(2, idIndex + 1, ...exactTrimOptions(request, 2, idIndex, stream.length), formatId(id))
+    ctx.effectSpliced(2, idIndex + 1, ...exactTrimOptions(request, 2, idIndex, stream.length), id)
   } else journalAdd(ctx, options, id)
   ctx.touched(key)
   ctx.notify('t', 'xadd', key)

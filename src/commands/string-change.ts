@@ -2,6 +2,7 @@
 
 import { ReplyError, replyErrors } from '../base/errors.js'
 import { LongDouble, NUMBER_CHARS_MAX } from '../base/long-double.js'
+import { counterText } from '../base/numbers.js'
 import { LargeArgument } from '../resp/large-argument.js'
 import type { Args } from './args.js'
 import type { CommandContext } from './context.js'
@@ -88,8 +89,7 @@ function increment(ctx: CommandContext, key: string, delta: number | bigint): vo
   const old = entry === undefined ? 0 : stringOf(entry).int64()
   if (old === undefined) throw new ReplyError(replyErrors.notAnInteger)
   const sum = addInt64(old, delta)
-  const text = String(sum)
-  storeContent(ctx, key, entry, text, true)
+  storeContent(ctx, key, entry, counterText(sum), true)
   ctx.changed()
   ctx.touched(key)
   ctx.notify('$', 'incrby', key)

@@ -152,7 +152,7 @@ export class ExecContext implements CommandContext {
     this.#sink.addArguments(database, journaled)
   }
 
-  effectSpliced(argFrom: number, argTo: number, ...args: (Buffer | string | number)[]): void {
+  effectSpliced(argFrom: number, argTo: number, ...args: (string | number | StreamId)[]): void {
     assert(args.length === argTo - argFrom, 'a splice keeps the number of arguments')
     this.#explicit()
     if (this.replaying) return

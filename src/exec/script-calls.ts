@@ -72,9 +72,6 @@ const DENIED_TO_SCRIPT: Record<number, string> = {
   [Denied.Channel]: "ERR The user executing the script can't publish to the channel mentioned in the command",
 }
 
-/** What a request is written into once it was larger than this, so that one huge call is not paid for ever. */
-const ARGS_KEPT = 4096
-
 export class ScriptCalls {
   /** Set for the time of a run. */
   readonly rules: CallRules = { flags: undefined, readOnly: false, outOfMemory: false }
@@ -89,7 +86,10 @@ export class ScriptCalls {
   /** The client that runs the script; its rules are the script's. */
   #caller: ClientSession | undefined
   readonly #host: CallHost
-  readonly #request = new Request()
+  /** Its places are the interpreter's. */
+  readonly #placed = new Request()
+  /** That, or one with more arguments. */
+  #request = this.#placed
   readonly #reply: ClientReply
   #state!: LuaState
   /** The last command, until its time is known: the interpreter takes that, without the script's own. */
@@ -111,7 +111,8 @@ export class ScriptCalls {
 
   attach(state: LuaState): void {
     this.#state = state
-    this.#request.atoms = new Atoms(state.atomNumbers, state.knownAtoms)
+    const { starts, lengths, atoms, knownAtoms } = state.places
+    Object.assign(this.#placed, { starts, lengths, atoms: new Atoms(atoms, knownAtoms) })
   }
 
   /** See native/lua Serve. */
@@ -126,27 +127,32 @@ export class ScriptCalls {
       if (service === Service.Command) this.#command()
       else this.#serve(service)
     } catch (error) {
-      reply.restartIn(this.#state.reply)
-      if (error instanceof ReplyError) reply.error(error.message)
-      else reply.error(`ERR internal error: ${error instanceof Error ? error.message : String(error)}`)
+      this.#answerError(error)
     }
     const bytes = reply.contiguousBytes
-    if (bytes > 0) return bytes
-    if (bytes === 0) {
-      // The server is stopping over a defect: what the script gets no longer matters, but it must be a reply.
-      reply.error('ERR internal error')
-      return reply.contiguousBytes
-    }
-    return Buffer.concat(reply.take())
+    return bytes > 0 ? bytes : this.#oddAnswer(bytes)
+  }
+
+  #answerError(error: unknown): void {
+    const reply = this.#reply
+    reply.restartIn(this.#state.reply)
+    if (error instanceof ReplyError) reply.error(error.message)
+    else reply.error(`ERR internal error: ${error instanceof Error ? error.message : String(error)}`)
+  }
+
+  #oddAnswer(contiguousBytes: number): number | Buffer {
+    if (contiguousBytes < 0) return Buffer.concat(this.#reply.take())
+    // The server is stopping over a defect: what the script gets no longer matters, but it must be a reply.
+    this.#reply.error('ERR internal error')
+    return this.#reply.contiguousBytes
   }
 
   /** A run is over, and its result has been taken: forgets what was large. */
   end(): void {
     this.#count()
     this.#state.tidy()
-    this.#request.buffer = this.#state.wire
-    const { starts, lengths } = this.#request
-    if (starts.length > ARGS_KEPT) starts.length = lengths.length = 0
+    this.#request = this.#placed
+    this.#placed.buffer = this.#state.wire
   }
 
   #count(): void {
@@ -163,10 +169,12 @@ export class ScriptCalls {
   }
 
   #readRequest(bytes: number): void {
-    const state = this.#state
-    const request = this.#request
-    if (!state.readPlaces(request)) return void parseOne(state.wire, 0, request, bytes)
-    request.buffer = state.wire
+    const { argc, wire } = this.#state
+    const request = argc > this.#placed.starts.length ? new Request(argc) : this.#placed
+    this.#request = request
+    if (request !== this.#placed) return void parseOne(wire, 0, request, bytes)
+    request.argc = argc
+    request.buffer = wire
     request.to = bytes
   }
 

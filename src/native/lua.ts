@@ -40,11 +40,12 @@ const BOARD = {
   COMMAND_US: 10,
   SLOW_US: 11,
   ARGC: 12,
-  PLACES: 13,
+  STARTS: 13,
+  LENGTHS: 13 + PLACES_MAX,
   ATOMS: 13 + 2 * PLACES_MAX,
-  KNOWN: 13 + 3 * PLACES_MAX,
+  KNOWN: 13 + 2.5 * PLACES_MAX,
 } as const
-const ATOMS = 2048
+const ATOMS = 1024
 
 /** Answers to Service.Busy. */
 export const Verdict = { GoOn: 0, Kill: 1, TimeOut: 2 } as const
@@ -63,11 +64,14 @@ export interface LuaAddon {
  */
 export type Serve = (service: number, used: number) => number | Buffer
 
-/** Where the arguments of a call lie on the wire. */
+/** Of the call that is served, unless it has more arguments than these have room for: then it must be parsed. */
 export interface ArgumentPlaces {
-  argc: number
-  readonly starts: number[]
-  readonly lengths: number[]
+  /** Where they lie on the wire. */
+  readonly starts: Uint32Array
+  readonly lengths: Uint32Array
+  /** Their numbers, and which of all numbers have been made: see resp/atoms. */
+  readonly atoms: Uint16Array
+  readonly knownAtoms: Uint8Array
 }
 
 /** Room for replies; longer ones cross in a Buffer of their own. */
@@ -94,9 +98,7 @@ export class LuaState {
   readonly reply: Buffer
   /** Milliseconds after which Service.Busy is asked for again and again; 0 for never. */
   thresholdMs = 0
-  /** Of the first arguments of the call that is served, and which of all have been made: see resp/atoms. */
-  readonly atomNumbers: Uint32Array
-  readonly knownAtoms: Uint8Array
+  readonly places: ArgumentPlaces
   readonly #board: Uint32Array
   readonly #times: Float32Array
   readonly #door: Door
@@ -122,8 +124,13 @@ export class LuaState {
     this.#door = door
     this.#board = board
     this.#times = new Float32Array(board.buffer)
-    this.atomNumbers = board.subarray(BOARD.ATOMS, BOARD.KNOWN)
-    this.knownAtoms = new Uint8Array(board.buffer, BOARD.KNOWN * Uint32Array.BYTES_PER_ELEMENT)
+    const bytesAt = (word: number) => word * board.BYTES_PER_ELEMENT
+    this.places = {
+      starts: board.subarray(BOARD.STARTS, BOARD.LENGTHS),
+      lengths: board.subarray(BOARD.LENGTHS, BOARD.ATOMS),
+      atoms: new Uint16Array(board.buffer, bytesAt(BOARD.ATOMS), PLACES_MAX),
+      knownAtoms: new Uint8Array(board.buffer, bytesAt(BOARD.KNOWN)),
+    }
     this.slowUs = Infinity
     this.reply = reply
     this.#serve = serve
@@ -170,18 +177,9 @@ export class LuaState {
     return this.#order(Order.Run, isKnown ? undefined : buffer) ? board[BOARD.NUMBER] : this.#failure()
   }
 
-  /** While a call is served: fills `places`. False when it has too many arguments for that, and must be parsed. */
-  readPlaces(places: ArgumentPlaces): boolean {
-    const board = this.#board
-    const argc = board[BOARD.ARGC]
-    if (argc > PLACES_MAX) return false
-    const { starts, lengths } = places
-    for (let i = 0; i < argc; i++) {
-      starts[i] = board[BOARD.PLACES + 2 * i]
-      lengths[i] = board[BOARD.PLACES + 2 * i + 1]
-    }
-    places.argc = argc
-    return true
+  /** Of the call that is served. */
+  get argc(): number {
+    return this.#board[BOARD.ARGC]
   }
 
   /** Microseconds that the last answer took; known from the next request or the end of the run on. */

@@ -152,7 +152,7 @@ export class ElementPage implements Page<undefined> {
     let to = 0
     for (let i = 0; i < this.count; i++) {
       const at = this.#slots[this.#first + i]
-      to += this.#bytes.copy(body, to, at, at + this.#sizeAt(i))
+      to = copyBytes(this.#bytes, at, at + this.#sizeAt(i), body, to)
     }
     assert(to === body.length, 'waste and elements make up the page')
     return body
@@ -207,7 +207,7 @@ export class ElementPage implements Page<undefined> {
     for (let i = this.#first; i < this.#first + this.count; i++) {
       const at = this.#slots[i]
       this.#slots[i] = used
-      used += old.copy(fresh, used, at, elementEnd(old, at))
+      used = copyBytes(old, at, elementEnd(old, at), fresh, used)
     }
     this.#bytes = fresh
     this.#used = used

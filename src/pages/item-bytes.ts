@@ -1,7 +1,7 @@
 // The bytes of one item: varint key bytes, varint value bytes, key, value. Comparing and copying them where they lie.
 // Used by: item-page, which says where items are.
 
-import { copyBytes } from '../base/copy-bytes.js'
+import { copyBytes, putLatin1 } from '../base/copy-bytes.js'
 import { LENGTH_BYTES_MAX, lengthAt, putLength, skipLength } from './length-prefix.js'
 
 /**
@@ -24,7 +24,7 @@ export function itemBytesMax(key: Buffer, value: Content): number {
 /** Writes an item at `at`; returns the offset behind it. */
 export function putItem(bytes: Buffer, at: number, key: Buffer, value: Content): number {
   const to = copyBytes(key, 0, key.length, bytes, putLength(bytes, putLength(bytes, at, key.length), value.length))
-  return typeof value === 'string' ? writeText(value, bytes, to) : copyBytes(value, 0, value.length, bytes, to)
+  return typeof value === 'string' ? putLatin1(value, bytes, to) : copyBytes(value, 0, value.length, bytes, to)
 }
 
 /** Where the item at `at` ends, or -1 when it does not end within the bytes. */
@@ -122,11 +122,4 @@ export function compareKeys(a: Buffer, b: Buffer): number {
   const compared = Math.min(shorter, BYTES_HERE_MAX)
   for (let i = 0; i < compared; i++) if (a[i] !== b[i]) return a[i] - b[i]
   return compared === shorter ? a.length - b.length : Buffer.compare(a, b)
-}
-
-function writeText(text: string, to: Buffer, at: number): number {
-  const { length } = text
-  if (length > BYTES_HERE_MAX) to.latin1Write(text, at)
-  else for (let i = 0; i < length; i++) to[at + i] = text.charCodeAt(i)
-  return at + length
 }

@@ -2,6 +2,8 @@
 // scripts does (native/src/lua_atoms.h). What was found out about one is kept with it, so that a name is not hashed and
 // compared byte by byte in each call. Used by: request.
 
+import { latin1Of } from '../base/copy-bytes.js'
+
 /** The bytes of an argument as a latin1 string, and what others have noted about it. */
 export class Atom {
   /** As the key table hashes it; 0 until then. */
@@ -13,31 +15,48 @@ export class Atom {
   constructor(public text: string) {}
 }
 
+/** Where the arguments of a request lie. */
+interface Arguments {
+  readonly buffer: Buffer
+  readonly starts: Uint32Array
+  readonly lengths: Uint32Array
+}
+
 export class Atoms {
-  readonly #numbers: Uint32Array
+  readonly #numbers: Uint16Array
   readonly #known: Uint8Array
   readonly #made: Atom[]
 
   /**
-   * @param numbers those of the first arguments of the present request; 0 for none
+   * @param numbers those of the arguments of the present request; 0 for none
    * @param known by number; the writer clears it when the number comes to stand for other bytes
    */
-  constructor(numbers: Uint32Array, known: Uint8Array) {
+  constructor(numbers: Uint16Array, known: Uint8Array) {
     this.#numbers = numbers
     this.#known = known
     const none = new Atom('')
     this.#made = Array.from(known, () => none)
   }
 
-  /** Of argument `i`, which is bytes[from, from + length); undefined when it has no number. */
-  at(i: number, bytes: Buffer, from: number, length: number): Atom | undefined {
-    const number = i < this.#numbers.length ? this.#numbers[i] : 0
+  /** Of argument `i` of the present request; undefined when it has no number. */
+  at(i: number, request: Arguments): Atom | undefined {
+    const number = this.#numbers[i]
     if (number === 0) return undefined
-    return this.#known[number] === 0 ? this.#make(number, bytes, from, length) : this.#made[number]
+    return this.#known[number] === 0 ? this.#make(number, sliced(request, i)) : this.#made[number]
   }
 
-  #make(number: number, bytes: Buffer, from: number, length: number): Atom {
-    this.#known[number] = 1
-    return (this.#made[number] = new Atom(bytes.latin1Slice(from, from + length)))
+  /** That argument as a latin1 string. */
+  text(i: number, request: Arguments): string {
+    const atom = this.at(i, request)
+    return atom === undefined ? sliced(request, i) : atom.text
   }
+
+  #make(number: number, text: string): Atom {
+    this.#known[number] = 1
+    return (this.#made[number] = new Atom(text))
+  }
+}
+
+function sliced({ buffer, starts, lengths }: Arguments, i: number): string {
+  return latin1Of(buffer, starts[i], starts[i] + lengths[i])
 }

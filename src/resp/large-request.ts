@@ -16,20 +16,24 @@ export class LargeRequest extends Request {
    * @param large arguments in pieces, by index
    */
   constructor(small: Request, large: ReadonlyMap<number, LargeArgument>) {
-    super()
+    super(small.argc)
     this.large = large
     this.buffer = Buffer.from(small.buffer.subarray(small.from, small.to))
     this.to = this.buffer.length
     this.argc = small.argc
     for (let i = 0; i < small.argc; i++) {
-      this.starts.push(small.starts[i] - small.from)
-      this.lengths.push(large.get(i)?.length ?? small.lengths[i])
+      this.starts[i] = small.starts[i] - small.from
+      this.lengths[i] = large.get(i)?.length ?? small.lengths[i]
     }
   }
 
   /** @throws ReplyError when there is no memory for one in pieces */
   override bytes(i: number): Buffer {
     return this.large.get(i)?.whole() ?? super.bytes(i)
+  }
+
+  override copy(i: number): Buffer {
+    return Buffer.from(this.bytes(i))
   }
 
   override text(i: number): string {
@@ -47,15 +51,15 @@ export class LargeRequest extends Request {
 
   /** The same command in one buffer. @throws ReplyError when there is no memory */
   whole(): Request {
-    const request = new Request()
+    const request = new Request(this.argc)
     let bytes = 3 + digitsOf(this.argc)
     for (let i = 0; i < this.argc; i++) bytes += 5 + digitsOf(this.lengths[i]) + this.lengths[i]
     const buffer = allocate(bytes)
     let at = buffer.latin1Write(`*${this.argc}\r\n`, 0)
     for (let i = 0; i < this.argc; i++) {
       at += buffer.latin1Write(`$${this.lengths[i]}\r\n`, at)
-      request.starts.push(at)
-      request.lengths.push(this.lengths[i])
+      request.starts[i] = at
+      request.lengths[i] = this.lengths[i]
       for (const piece of this.large.get(i)?.pieces ?? [super.bytes(i)]) {
         buffer.set(piece, at)
         at += piece.length

@@ -6,6 +6,7 @@
 // again; (3) an open deferred header lies whole in one piece, the one its number names.
 
 import { assert } from '../base/assert.js'
+import { copyIntoView, putLatin1, viewOf } from '../base/copy-bytes.js'
 import { digitsOf, putHeader, putLineEnd } from '../base/decimal.js'
 import { ID_BULK_BYTES_MAX, putIdBulk } from '../base/id-bulk.js'
 import type { StreamId } from '../base/stream-id.js'
@@ -20,8 +21,8 @@ const CHUNK_BYTES_MAX = 16 * 1024
 export const BY_REFERENCE_BYTES = 2048
 /** What a deferred header leaves room for: type, one digit, CR LF. A longer count becomes a piece of its own. */
 const DEFERRED_BYTES = 4
-/** Up to here a loop beats a call into the runtime. */
-const LOOP_BYTES_MAX = 32
+/** A kind, a digit and a line end, as one little-endian word without the first two. */
+const SHORT_HEADER = 0x0a0d3000
 
 export interface Taker {
   /** Returns how many of bytes[from, to) it has used; it keeps none. */
@@ -32,6 +33,7 @@ export class OutputPieces {
   #pieces: Buffer[] = []
   #pieceBytes = 0
   #chunk: Buffer = EMPTY
+  #view = viewOf(EMPTY)
   #start = 0
   #at = 0
   #chunkBytes = CHUNK_BYTES_MIN
@@ -104,6 +106,13 @@ export class OutputPieces {
 
   /** `type`, a count or length in [0, 2^53], CR LF. */
   protected header(type: number, value: number): void {
+    if (value >= 10) return this.#longHeader(type, value)
+    this.#room(4)
+    this.#view.setInt32(this.#at, SHORT_HEADER | (value << 8) | type, true)
+    this.#at += 4
+  }
+
+  #longHeader(type: number, value: number): void {
     this.#room(digitsOf(value) + 3)
     this.#at = putHeader(this.#chunk, this.#at, type, value)
   }
@@ -111,23 +120,21 @@ export class OutputPieces {
   /** `type`, latin1 text, CR LF. */
   protected line(type: number, text: string): void {
     this.#room(text.length + 3)
-    this.#chunk[this.#at++] = type
-    this.#text(text)
-    this.#lineEnd()
+    this.#chunk[this.#at] = type
+    this.#at = putLineEnd(this.#chunk, putLatin1(text, this.#chunk, this.#at + 1))
   }
 
   /** Latin1 text, CR LF. */
   protected textBody(text: string): void {
     this.#room(text.length + 2)
-    this.#text(text)
-    this.#lineEnd()
+    this.#at = putLineEnd(this.#chunk, putLatin1(text, this.#chunk, this.#at))
   }
 
   /** A copy of the bytes, CR LF. */
   protected bytesBody(bytes: Uint8Array): void {
     this.#room(bytes.length + 2)
-    this.#copy(bytes, 0, bytes.length)
-    this.#lineEnd()
+    this.#chunk.set(bytes, this.#at)
+    this.#at = putLineEnd(this.#chunk, this.#at + bytes.length)
   }
 
   /** As a bulk string. */
@@ -141,7 +148,7 @@ export class OutputPieces {
     const length = to - from
     if (length < BY_REFERENCE_BYTES) {
       this.#room(length)
-      this.#copy(bytes, from, to)
+      this.#at = copyIntoView(bytes, from, to, this.#chunk, this.#view, this.#at)
       return
     }
     this.#closePiece()
@@ -155,7 +162,7 @@ export class OutputPieces {
     this.#pieceBytes = 0
     // Setting a length costs a call into the runtime even when it changes nothing.
     if (this.#deferredPieces.length > 0) this.#deferredPieces.length = this.#deferredOffsets.length = 0
-    this.#chunk = chunk
+    if (chunk !== this.#chunk) this.#writeTo(chunk)
     this.#start = 0
     this.#at = 0
   }
@@ -206,33 +213,6 @@ export class OutputPieces {
     this.#pieceBytes += header.length - DEFERRED_BYTES
   }
 
-  #text(text: string): void {
-    const length = text.length
-    if (length > LOOP_BYTES_MAX) this.#chunk.latin1Write(text, this.#at, length)
-    else {
-      const chunk = this.#chunk
-      const at = this.#at
-      for (let i = 0; i < length; i++) chunk[at + i] = text.charCodeAt(i)
-    }
-    this.#at += length
-  }
-
-  #copy(bytes: Uint8Array, from: number, to: number): void {
-    const length = to - from
-    if (length > LOOP_BYTES_MAX) {
-      this.#chunk.set(length === bytes.length ? bytes : bytes.subarray(from, to), this.#at)
-    } else {
-      const chunk = this.#chunk
-      const at = this.#at
-      for (let i = 0; i < length; i++) chunk[at + i] = bytes[from + i]
-    }
-    this.#at += length
-  }
-
-  #lineEnd(): void {
-    this.#at = putLineEnd(this.#chunk, this.#at)
-  }
-
   #room(bytes: number): void {
     if (this.#at + bytes > this.#chunk.length) this.#newChunk(bytes)
   }
@@ -242,9 +222,14 @@ export class OutputPieces {
     const factor = this.pendingBytes > 0 ? 2 : 0.5
     this.#chunkBytes = Math.min(Math.max(this.#chunkBytes * factor, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX)
     this.#closePiece()
-    this.#chunk = Buffer.allocUnsafe(Math.max(this.#chunkBytes, bytes))
+    this.#writeTo(Buffer.allocUnsafe(Math.max(this.#chunkBytes, bytes)))
     this.#start = 0
     this.#at = 0
+  }
+
+  #writeTo(chunk: Buffer): void {
+    this.#chunk = chunk
+    this.#view = viewOf(chunk)
   }
 
   #closePiece(): void {

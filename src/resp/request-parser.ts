@@ -30,8 +30,8 @@ export const LARGE_BYTES_MIN = 1024 * 1024
 const CARRY_BYTES_MIN = 512
 /** A carry buffer above this is given up when it is mostly empty. */
 const CARRY_BYTES_KEPT = 1024 * 1024
-/** Offsets of a request with more arguments are given up afterwards, so that one huge command is not paid for ever. */
-const ARGS_KEPT = 4096
+/** Of an empty argument. */
+const BULK_BYTES_MIN = 6
 /** Lengths with more digits are left to the slow path, which knows all limits. */
 const FAST_LENGTH_MAX = 2 ** 30
 
@@ -148,8 +148,7 @@ export class RequestParser {
       this.#consume(cr + 2)
       return true
     }
-    const { starts, lengths } = this.#request
-    if (starts.length > ARGS_KEPT) starts.length = lengths.length = 0
+    this.#request.narrow()
     this.#argsAnnounced = Number(count)
     this.#argsRead = 0
     this.#at = cr + 2
@@ -158,7 +157,7 @@ export class RequestParser {
 
   /** Reads on in the command's arguments; true when all are there. */
   #readArguments(): boolean {
-    const { starts, lengths } = this.#request
+    const request = this.#request
     while (this.#argsRead < this.#argsAnnounced) {
       if (this.#bulkBytes < 0 && !this.#readBulkHeader()) return false
       if (this.#bulkBytes >= LARGE_BYTES_MIN && this.#at + this.#bulkBytes > this.#end) this.#receiveInPieces()
@@ -167,8 +166,9 @@ export class RequestParser {
       if (after + 2 > this.#end) return false
       this.#buffer[after] = CR
       this.#buffer[after + 1] = LF
-      starts[this.#argsRead] = this.#at
-      lengths[this.#argsRead] = after - this.#at
+      if (this.#argsRead === request.starts.length) request.widen(this.#argsRead + 1)
+      request.starts[this.#argsRead] = this.#at
+      request.lengths[this.#argsRead] = after - this.#at
       if (this.#coming !== undefined) this.#keepLarge(this.#coming)
       this.#argsRead++
       this.#at = after + 2
@@ -305,7 +305,6 @@ export class RequestParser {
  */
 export function parseOne(buffer: Buffer, from: number, request: Request, end = buffer.length): number {
   if (from + 4 > end || buffer[from] !== STAR) return -1
-  const { starts, lengths } = request
   let at = from + 1
   let argc = buffer[at] - ZERO
   if (argc < 1 || argc > 9) return -1
@@ -314,32 +313,50 @@ export function parseOne(buffer: Buffer, from: number, request: Request, end = b
     argc = argc * 10 + c - ZERO
     c = buffer[++at]
   }
-  if (c !== CR || at + 1 >= end || buffer[at + 1] !== LF) return -1
-  at += 2
+  if (c !== CR || at + 2 + argc * BULK_BYTES_MIN > end) return -1
+  if (argc > request.starts.length) request.widen(argc)
+  const { starts, lengths } = request
+  // All bytes around a header are read together: behind each turn of a loop V8 checks everything about a buffer anew.
   for (let i = 0; i < argc; i++) {
-    if (at + 6 > end || buffer[at] !== DOLLAR) return -1
-    let length = buffer[at + 1] - ZERO
-    if (length < 0 || length > 9) return -1
-    at += 2
-    c = buffer[at]
-    if (length > 0) {
-      while (c >= ZERO && c < ZERO + 10 && at + 1 < end && length < FAST_LENGTH_MAX) {
-        length = length * 10 + c - ZERO
-        c = buffer[++at]
-      }
-    }
-    const start = at + 2
-    at = start + length
-    if (c !== CR || at + 2 > end || buffer[start - 1] !== LF || buffer[at] !== CR || buffer[at + 1] !== LF) return -1
+    if (at + 2 + BULK_BYTES_MIN > end || buffer[at] !== CR || buffer[at + 1] !== LF || buffer[at + 2] !== DOLLAR)
+      return -1
+    let length = buffer[at + 3] - ZERO
+    const second = buffer[at + 4]
+    const third = buffer[at + 5]
+    if (length >>> 0 > 9) return -1
+    let start = at + 6
+    if (second !== CR) {
+      if (length === 0 || (second - ZERO) >>> 0 > 9) return -1
+      length = length * 10 + second - ZERO
+      if (third === CR && buffer[start] === LF) start++
+      else if ((start = behindLength(buffer, at + 3, end)) < 0) return -1
+      else length = lastLength
+    } else if (third !== LF) return -1
     starts[i] = start
     lengths[i] = length
-    at += 2
+    at = start + length
   }
+  if (at + 2 > end || buffer[at] !== CR || buffer[at + 1] !== LF) return -1
+  at += 2
   request.buffer = buffer
   request.from = from
   request.to = at
   request.argc = argc
   return at
+}
+
+/** What behindLength() has read: a pair of results without an object for each. */
+let lastLength = 0
+
+/** Where the line of digits at `from` ends, or -1. */
+function behindLength(buffer: Buffer, from: number, end: number): number {
+  let length = 0
+  let at = from
+  for (; at + 2 < end && (buffer[at] - ZERO) >>> 0 <= 9 && length < FAST_LENGTH_MAX; at++) {
+    length = length * 10 + buffer[at] - ZERO
+  }
+  lastLength = length
+  return buffer[at] === CR && buffer[at + 1] === LF ? at + 2 : -1
 }
 
 const EMPTY = Buffer.alloc(0)

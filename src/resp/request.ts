@@ -1,6 +1,7 @@
 // One command as it was received: the bytes of the connection's buffer plus where each argument lies. A view: valid
 // until the parser is fed again. Scripts and the journal's replay fill the same structure.
 
+import { copyBytes } from '../base/copy-bytes.js'
 import { digitsOf } from '../base/decimal.js'
 import type { Atom, Atoms } from './atoms.js'
 import type { LargeArgument } from './large-argument.js'
@@ -14,6 +15,10 @@ declare global {
   }
 }
 
+/** Up to so many V8 keeps in its own heap, where they are cheap to make. */
+const ARGS_ROOM = 16
+const ARGS_KEPT = 4096
+
 export class Request {
   /** Bytes that hold the command. */
   buffer: Buffer = EMPTY
@@ -23,17 +28,39 @@ export class Request {
   /** Number of arguments, the command's name included. */
   argc = 0
   /** Start offset of each argument's bytes (not of its '$' header). Entries past argc are stale. */
-  readonly starts: number[] = []
+  starts: Uint32Array
   /** Length in bytes of each argument. */
-  readonly lengths: number[] = []
+  lengths: Uint32Array
   /** Arguments that were received in pieces, by index: see LargeRequest. Undefined in nearly all requests. */
   readonly large: ReadonlyMap<number, LargeArgument> | undefined = undefined
   /** Of the requests of scripts. */
   atoms: Atoms | undefined = undefined
 
+  /** @param room for so many arguments */
+  constructor(room = ARGS_ROOM) {
+    this.starts = new Uint32Array(room)
+    this.lengths = new Uint32Array(room)
+  }
+
+  /** Makes room for `argc` arguments or more, and keeps those that are there. */
+  widen(argc: number): void {
+    const { starts, lengths } = this
+    this.starts = new Uint32Array(Math.max(argc, 2 * starts.length))
+    this.lengths = new Uint32Array(this.starts.length)
+    this.starts.set(starts)
+    this.lengths.set(lengths)
+  }
+
+  /** Before it is filled anew: gives up the room of a huge command, so that one is not paid for ever. */
+  narrow(): void {
+    if (this.starts.length <= ARGS_KEPT) return
+    this.starts = new Uint32Array(ARGS_ROOM)
+    this.lengths = new Uint32Array(ARGS_ROOM)
+  }
+
   /** Argument `i` as one that has come before; undefined when that is not known. */
   atom(i: number): Atom | undefined {
-    return this.atoms?.at(i, this.buffer, this.starts[i], this.lengths[i])
+    return this.atoms === undefined ? undefined : this.atoms.at(i, this)
   }
 
   /** A view of argument `i`. Copy it before keeping it. */
@@ -44,14 +71,15 @@ export class Request {
 
   /** Argument `i` as a latin1 string: one character per byte, lossless. */
   text(i: number): string {
-    const start = this.starts[i]
-    if (this.atoms === undefined) return shortText(this.buffer, start, this.lengths[i])
-    return this.atom(i)?.text ?? this.buffer.latin1Slice(start, start + this.lengths[i])
+    if (this.atoms === undefined) return shortText(this.buffer, this.starts[i], this.lengths[i])
+    return this.atoms.text(i, this)
   }
 
   /** A copy of argument `i` that may be kept. */
   copy(i: number): Buffer {
-    return Buffer.from(this.bytes(i))
+    const copy = Buffer.allocUnsafe(this.lengths[i])
+    copyBytes(this.buffer, this.starts[i], this.starts[i] + copy.length, copy, 0)
+    return copy
   }
 
   /** True when argument `i` is `word` in any case. `word` must be upper-case ASCII. */
@@ -74,13 +102,13 @@ export class Request {
 
   /** An independent copy of this request, for commands that wait. */
   detach(): Request {
-    const copy = new Request()
+    const copy = new Request(this.argc)
     copy.buffer = Buffer.from(this.buffer.subarray(this.from, this.to))
     copy.to = this.to - this.from
     copy.argc = this.argc
     for (let i = 0; i < this.argc; i++) {
-      copy.starts.push(this.starts[i] - this.from)
-      copy.lengths.push(this.lengths[i])
+      copy.starts[i] = this.starts[i] - this.from
+      copy.lengths[i] = this.lengths[i]
     }
     return copy
   }
@@ -90,7 +118,7 @@ const EMPTY = Buffer.alloc(0)
 
 /** Builds a request from arguments; for tests, replay tools and inline commands. Strings are latin1. */
 export function requestOf(args: readonly (Buffer | string | number | bigint)[]): Request {
-  const request = new Request()
+  const request = new Request(args.length)
   const pieces: Buffer[] = []
   let at = 0
   const push = (piece: Buffer) => {
@@ -98,11 +126,11 @@ export function requestOf(args: readonly (Buffer | string | number | bigint)[]):
     at += piece.length
   }
   push(Buffer.from(`*${args.length}\r\n`))
-  for (const arg of args) {
+  for (const [i, arg] of args.entries()) {
     const bytes = Buffer.isBuffer(arg) ? arg : Buffer.from(String(arg), 'latin1')
     push(Buffer.from(`$${bytes.length}\r\n`))
-    request.starts.push(at)
-    request.lengths.push(bytes.length)
+    request.starts[i] = at
+    request.lengths[i] = bytes.length
     push(bytes)
     push(CRLF)
   }

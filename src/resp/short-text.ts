@@ -2,7 +2,7 @@
 // string costs a call out of JavaScript: what was seen twice is kept, and found by a hash of its bytes.
 // Used by: request. A cache of fixed size that forgets by overwriting; it holds no more than TEXT_BYTES_MAX per slot.
 
-import { sameBytes } from '../base/copy-bytes.js'
+import { latin1Of, sameBytes } from '../base/copy-bytes.js'
 
 /** Longer texts are made anew: comparing them would cost what is saved. */
 const TEXT_BYTES_MAX = 40
@@ -19,7 +19,7 @@ const missed = new Int32Array(SLOTS)
 
 /** Bytes [from, from + length) as a latin1 string: one character per byte. */
 export function shortText(bytes: Buffer, from: number, length: number): string {
-  if (length > TEXT_BYTES_MAX || length === 0) return bytes.latin1Slice(from, from + length)
+  if (length > TEXT_BYTES_MAX || length === 0) return latin1Of(bytes, from, from + length)
   let hash = length
   let at = from
   const to = from + length
@@ -37,7 +37,7 @@ export function shortText(bytes: Buffer, from: number, length: number): string {
   const slot = hash >>> 18
   if (hashes[slot] === hash && lengths[slot] === length && sameBytes(bytes, from, to, contents, slot * TEXT_BYTES_MAX))
     return texts[slot]
-  const text = bytes.latin1Slice(from, from + length)
+  const text = latin1Of(bytes, from, from + length)
   if (missed[slot] !== hash) {
     missed[slot] = hash
     return text

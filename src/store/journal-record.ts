@@ -7,8 +7,9 @@
 // (2) an open record lies behind them and is forgotten by abandon(); (3) sequence numbers are gapless.
 
 import { assert } from '../base/assert.js'
-import { copyBytes } from '../base/copy-bytes.js'
-import { putHeader, putLineEnd } from '../base/decimal.js'
+import { bulkBytesMax, putBulk } from '../base/bulk.js'
+import { copyIntoView, viewOf } from '../base/copy-bytes.js'
+import { putHeader } from '../base/decimal.js'
 import { crc32c } from '../native/crc32c.js'
 import { RECORD } from '../native/journal-write.js'
 
@@ -22,7 +23,6 @@ const BUFFER_BYTES_KEPT_MAX = 16 << 20
 export const RECORD_BYTES_MAX = 0x7fff_ffff
 const TWO_32 = 4294967296
 const MULTI_BULK = 42 // '*'
-const BULK = 36 // '$'
 /** A kind, a count, a line end. */
 const HEADER_BYTES_MAX = 16
 
@@ -90,20 +90,11 @@ export class RecordBuffer {
     const lengthAt = this.#at + EFFECT.LENGTH
     this.#openEffect(database, 0)
     const from = this.#at
-    this.#header(MULTI_BULK, args.length)
+    this.#reserve(from, HEADER_BYTES_MAX)
+    this.#at = putHeader(this.bytes, from, MULTI_BULK, args.length)
     for (let i = 0; i < args.length; i++) {
-      const arg = args[i]
-      if (typeof arg === 'object') {
-        this.#header(BULK, arg.length)
-        this.#reserve(this.#at, arg.length + 2)
-        this.#copy(arg, 0, arg.length)
-      } else {
-        const text = typeof arg === 'string' ? arg : String(arg)
-        this.#header(BULK, text.length)
-        this.#reserve(this.#at, text.length + 2)
-        this.#text(text)
-      }
-      this.#at = putLineEnd(this.bytes, this.#at)
+      this.#reserve(this.#at, bulkBytesMax(args[i]))
+      this.#at = putBulk(this.bytes, this.#at, args[i])
     }
     this.#view.setUint32(lengthAt, this.#at - from, true)
   }
@@ -156,19 +147,7 @@ export class RecordBuffer {
   }
 
   #copy(source: Buffer, from: number, to: number): void {
-    this.#at = copyBytes(source, from, to, this.bytes, this.#at)
-  }
-
-  #header(kind: number, count: number): void {
-    this.#reserve(this.#at, HEADER_BYTES_MAX)
-    this.#at = putHeader(this.bytes, this.#at, kind, count)
-  }
-
-  #text(latin1: string): void {
-    const target = this.bytes
-    let at = this.#at
-    for (let i = 0; i < latin1.length; i++) target[at++] = latin1.charCodeAt(i)
-    this.#at = at
+    this.#at = copyIntoView(source, from, to, this.bytes, this.#view, this.#at)
   }
 
   #reserve(at: number, more: number): void {
@@ -182,10 +161,6 @@ export class RecordBuffer {
     this.bytes = larger
     this.#view = viewOf(larger)
   }
-}
-
-function viewOf(bytes: Buffer): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
 /**

@@ -370,7 +370,7 @@ export class Database {
   }
 
   #clearFieldDeadline(entry: KeyEntry): void {
-    const deadline = this.#slot.fieldDeadlines.get(entry)
+    const deadline = this.#slot.fieldDeadlines.size === 0 ? undefined : this.#slot.fieldDeadlines.get(entry)
     if (deadline === undefined) return
     this.#slot.fieldExpiries.remove(deadline)
     this.#slot.fieldDeadlines.delete(entry)

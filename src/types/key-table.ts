@@ -31,7 +31,8 @@ const SCAN_GROUPS_PER_KEY = 10
 /** random() accepts a place with chance keys / this: uniform for all but absurdly full groups. */
 const GROUP_SAMPLED = 24
 /** A longer name would be kept alive for nothing. */
-const HASHED_LENGTH_MAX = 1024
+const KEPT_LENGTH_MAX = 1024
+const EXPECTED_SLOTS = 128
 
 /** Differs per process, so that nobody can prepare names that share a group. */
 const SEED = randomBytes(4).readInt32LE()
@@ -87,36 +88,53 @@ export class KeyTable {
   #entries: Slots[] = [emptySlots(GROUP_SLOTS)]
   /** By group. */
   readonly #overflow = new Map<number, KeyEntry[]>()
-  /** What nameOf() found last: a command asks for the entry of the name that it was given. */
-  #named: KeyEntry | undefined
-  /** What was hashed last: a key that is made is looked for twice, and then inserted. */
-  #hashed = ''
-  #hash = hashName('')
+  /**
+   * What was looked for last, its hash and what was found: a command asks for the entry of the name that it was given,
+   * and a key that is made is looked for twice, and then inserted. Names are compared by Object.is(), which tells the
+   * very same string at a glance, where === calls a function.
+   */
+  #lastName: string | undefined = undefined
+  #lastHash = 0
+  #lastEntry: KeyEntry | undefined = undefined
+  /** What expect() has found, by the low bits of its hash. */
+  readonly #expected = emptySlots(EXPECTED_SLOTS) as (KeyEntry | undefined)[]
   #toCome: KeysToCome | undefined
 
   find(name: string): KeyEntry | undefined {
-    const named = this.#named
-    return named !== undefined && named.name === name ? named : this.#look(this.#hashOf(name), name, NOTHING, 0, 0)
+    return Object.is(name, this.#lastName) ? this.#lastEntry : this.#lookUp(name, hashName(name))
+  }
+
+  #lookUp(name: string, hash: number): KeyEntry | undefined {
+    const entry = this.#look(hash, name, NOTHING, 0, 0)
+    if (name.length <= KEPT_LENGTH_MAX) this.#remember(name, hash, entry)
+    return entry
+  }
+
+  #remember(name: string, hash: number, entry: KeyEntry | undefined): string {
+    this.#lastHash = hash
+    this.#lastEntry = entry
+    return (this.#lastName = name)
   }
 
   #hashOf(name: string): number {
-    if (name === this.#hashed) return this.#hash
-    if (name.length > HASHED_LENGTH_MAX) return hashName(name)
-    this.#hashed = name
-    return (this.#hash = hashName(name))
+    return Object.is(name, this.#lastName) ? this.#lastHash : hashName(name)
   }
 
   /** As nameOf(), of a name that is a string already; gives it whether there is such a key or not. */
   expect(name: KeptName): string {
+    const entry = this.#expected[name.keyHash & (EXPECTED_SLOTS - 1)]
+    if (entry === undefined || !Object.is(entry.name, name.text)) return this.#expectAnew(name)
+    return entry === this.#lastEntry
+      ? entry.name
+      : this.#remember(entry.name, name.keyHash || hashName(name.text), entry)
+  }
+
+  #expectAnew(name: KeptName): string {
     const hash = (name.keyHash ||= hashName(name.text))
-    const entry = this.#look(hash, name.text, NOTHING, 0, 0)
-    if (entry === undefined) {
-      this.#hash = hash
-      return (this.#hashed = name.text)
-    }
-    this.#named = entry
-    // The very same string is compared at a glance.
-    return (name.text = entry.name)
+    const entry = this.#lookUp(name.text, hash)
+    if (entry === undefined) return name.text
+    this.#expected[hash & (EXPECTED_SLOTS - 1)] = entry
+    return (name.text = this.#remember(entry.name, hash, entry))
   }
 
   /**
@@ -124,9 +142,9 @@ export class KeyTable {
    * string saves making it, and find() of it costs nothing.
    */
   nameOf(bytes: Buffer, from: number, length: number): string | undefined {
-    const entry = this.#look(hashBytes(bytes, from, length), undefined, bytes, from, length)
-    if (entry !== undefined) this.#named = entry
-    return entry?.name
+    const hash = hashBytes(bytes, from, length)
+    const entry = this.#look(hash, undefined, bytes, from, length)
+    return entry === undefined ? undefined : this.#remember(entry.name, hash, entry)
   }
 
   /**
@@ -197,12 +215,15 @@ export class KeyTable {
 
   /** The name must not be in the table; not checked, because loading a directory would pay for it. */
   insert(entry: KeyEntry): void {
-    this.#add(this.#hashOf(entry.name), entry)
+    const hash = this.#hashOf(entry.name)
+    this.#add(hash, entry)
+    this.#remember(entry.name, hash, entry)
   }
 
   /** As insert(), of a key that `keys` know by `handle`, a whole number. They are the same for all keys of a table. */
   insertToCome(keys: KeysToCome, handle: number, hash: number): void {
     this.#toCome = keys
+    this.#lastName = this.#lastEntry = undefined
     this.#add(hash, handle)
   }
 
@@ -224,15 +245,17 @@ export class KeyTable {
   }
 
   remove(entry: KeyEntry): void {
-    if (this.#named === entry) this.#named = undefined
-    const group = this.#groupOf(this.#hashOf(entry.name))
+    const hash = this.#hashOf(entry.name)
+    if (this.#lastEntry === entry) this.#lastName = this.#lastEntry = undefined
+    this.#expected[hash & (EXPECTED_SLOTS - 1)] = undefined
+    const group = this.#groupOf(hash)
     const entries = this.#entries[group >>> SEGMENT_BITS]
     const hashes = this.#hashes[group >>> SEGMENT_BITS]
     const first = (group & SEGMENT_MASK) * GROUP_SLOTS
     const end = first + GROUP_SLOTS
     let at = first
     while (at < end && entries[at] !== entry) at++
-    const moved = this.#takeOverflow(group, at < end ? undefined : entry)
+    const moved = entries[end - 1] === undefined ? undefined : this.#takeOverflow(group, at < end ? undefined : entry)
     if (at === end) {
       assert(moved === entry, 'the entry is in its group')
     } else if (moved !== undefined) {

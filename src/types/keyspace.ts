@@ -64,6 +64,9 @@ export class Keyspace {
   readonly rows: Rows
   /** The function libraries, which belong to no database. */
   readonly libraries: Libraries
+  /** The last stamp of an access and its time: making one is a division. */
+  #stamp = 0
+  #stampedMs = NaN
   readonly #map: DatabaseMap
   readonly #lazyFree: LazyFree
 
@@ -88,18 +91,23 @@ export class Keyspace {
   }
 
   noteAccess(entry: KeyEntry): void {
-    if (this.frequencies === undefined) entry.accessMs = this.nowMs
+    if (this.frequencies === undefined) entry.stamp = this.#stampOfNow()
     else this.frequencies.count(entry, this.nowMs)
   }
 
+  #stampOfNow(): number {
+    if (this.nowMs !== this.#stampedMs) this.#stamp = stampOf((this.#stampedMs = this.nowMs))
+    return this.#stamp
+  }
+
   noteCreation(entry: Stamped): void {
-    if (this.frequencies === undefined) entry.stamp = stampOf(this.nowMs)
+    if (this.frequencies === undefined) entry.stamp = this.#stampOfNow()
     else this.frequencies.begin(entry, this.nowMs)
   }
 
   /** Another value under the same key, which stays as frequent as it was. */
   noteReplacement(entry: KeyEntry): void {
-    if (this.frequencies === undefined) entry.accessMs = this.nowMs
+    if (this.frequencies === undefined) entry.stamp = this.#stampOfNow()
   }
 
   /** SWAPDB. O(1). */

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { copyBytes, sameBytes } from '../../src/base/copy-bytes.js'
+import { copyBytes, copyIntoView, latin1Of, putLatin1, sameBytes, viewOf } from '../../src/base/copy-bytes.js'
 import { seeded } from '../support/seeded.js'
 
 t.test('exactly the bytes asked for are copied, whatever their number', async t => {
@@ -44,5 +44,33 @@ t.test('a difference is seen wherever it lies, in buffers that come once and in 
       const isOutside = spoilt === 0 || spoilt > length
       t.same([same(source), same(Buffer.from(source))], [isOutside, isOutside])
     }
+  }
+})
+
+t.test('bytes that spell a NaN are copied as they are, wherever they lie and however many follow', async t => {
+  const source = Buffer.alloc(400)
+  const target = Buffer.alloc(400)
+  const view = viewOf(target)
+  // As an engine may do that knows one NaN only.
+  view.setFloat64 = (at, value) => void target.writeDoubleLE(Number.isNaN(value) ? NaN : value, at)
+  let wrong = 0
+  for (let length = 8; length <= 340; length++) {
+    for (let place = 0; place + 8 <= length; place += 1 + (place >> 4)) {
+      source.fill(length).writeBigUInt64LE(0xfff0000000000001n, 5 + place)
+      target.fill(0)
+      const end = copyIntoView(source, 5, 5 + length, target, view, 9)
+      const expected = Buffer.concat([Buffer.alloc(9), source.subarray(5, 5 + length)], target.length)
+      if (end !== 9 + length || !target.equals(expected)) wrong++
+    }
+  }
+  t.equal(wrong, 0)
+})
+
+t.test('strings of any length go into bytes and come back', async t => {
+  for (const length of [0, 1, 24, 25, 300]) {
+    const text = '\xe9\0x'.repeat(100).slice(0, length)
+    const target = Buffer.alloc(length + 4, 7)
+    t.equal(putLatin1(text, target, 2), 2 + length)
+    t.equal(latin1Of(target, 1, length + 3), `\x07${text}\x07`)
   }
 })

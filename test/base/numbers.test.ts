@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { formatDouble, hexDigit, readDouble, readInt64 } from '../../src/base/numbers.js'
+import { counterText, formatDouble, hexDigit, readDouble, readInt64 } from '../../src/base/numbers.js'
 import { findRedisServer, startRedisServer } from '../support/redis-server.js'
 import { RespClient } from '../support/resp-client.js'
 
@@ -137,5 +137,22 @@ t.test('scores are read and printed as redis-server does', { skip: findRedisServ
     if (value === undefined) continue
     const printed = formatDouble(value)
     t.equal(await client.text('ZSCORE', 'z', 'a'), `$${printed.length}\r\n${printed}\r\n`, text)
+  }
+})
+
+t.test('the text of a counter is that of its number', async t => {
+  const values = [0, 999, 1000, 1001, 1010, 999_999, 1_000_000, 999_999_999, 1e9, 2 ** 53 - 1, -1000, 2n ** 63n - 1n]
+  t.same(values.map(counterText), values.map(String))
+})
+
+t.test('whole numbers around 2^53 are read as the nearest double', async t => {
+  for (const text of [
+    '9007199254740991',
+    '9007199254740985',
+    '9007199254740993',
+    '90071992547409931',
+    '0000000000000000012',
+  ]) {
+    t.equal(readDouble(Buffer.from(text), 0, text.length), Number(text))
   }
 })

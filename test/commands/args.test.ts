@@ -66,7 +66,7 @@ t.test('the string of a key is the one that the keys have, where they have one',
   const cursor = new Args(requestOf(['GET', 'here', 'away', 'text']), 1, names)
   t.same([cursor.key(), cursor.key(), cursor.text()], ['theirs', 'away', 'text'])
   t.same(asked, ['here', 'away'])
-  const atoms = new Atoms(Uint32Array.of(0, 1), new Uint8Array(2))
+  const atoms = new Atoms(Uint16Array.of(0, 1), new Uint8Array(2))
   t.equal(new Args(Object.assign(requestOf(['GET', 'again']), { atoms }), 1, names).key(), 'expected')
   t.throws(() => cursor.key(), { message: /syntax error/ })
 })

@@ -9,8 +9,8 @@ t.test('bulk strings stand one behind the other, whatever they were made from', 
   const piece = new BulkPiece()
   piece.add('1700000000000-0')
   piece.add(-12)
-  piece.add(Buffer.from([0xff, 13, 10]))
-  piece.addId({ msHi: 0, msLo: 12, seqHi: 0xffffffff, seqLo: 0xffffffff })
+  piece.add('\xff\r\n')
+  piece.add({ msHi: 0, msLo: 12, seqHi: 0xffffffff, seqLo: 0xffffffff })
   piece.add('')
   piece.add('\xe9'.repeat(60))
   const id = '$23\r\n12-18446744073709551615\r\n'

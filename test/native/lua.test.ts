@@ -208,27 +208,45 @@ t.test('places and atoms tell the arguments that lie on the wire, however many a
   const counts = { wrong: 0, atoms: 0, unplaced: 0 }
   const state: LuaState = LuaState.open((_, used) => {
     parseOne(state.wire, 0, parsed, used)
-    if (!state.readPlaces(placed) && ++counts.unplaced) parseOne(state.wire, 0, placed, used)
+    if (state.argc !== parsed.argc) counts.wrong++
+    if (state.argc > placed.starts.length && ++counts.unplaced) return state.reply.write(':1\r\n')
     placed.buffer = state.wire
     // Backwards, and not all: an atom is made when it is asked for.
     for (let i = parsed.argc - 1; i >= 0; i -= 1 + (used % 2)) {
-      if (placed.argc !== parsed.argc || placed.text(i) !== parsed.bytes(i).latin1Slice()) counts.wrong++
+      if (placed.text(i) !== parsed.bytes(i).latin1Slice()) counts.wrong++
       if (placed.atom(i) !== undefined) counts.atoms++
     }
     return state.reply.write(':1\r\n')
   }, 64 * MIB)!
-  placed.atoms = new Atoms(state.atomNumbers, state.knownAtoms)
+  const { starts, lengths, atoms, knownAtoms } = state.places
+  Object.assign(placed, { starts, lengths, atoms: new Atoms(atoms, knownAtoms) })
   const script = `for call = 1, 3000 do
     local words = {}
     for i = 1, math.random(140) do
       local n = math.random(100)
-      words[i] = i % 5 == 0 and n / 4 or ('x'):rep(math.random(0, 62)) .. (n % 9 == 0 and '' or n)
+      words[i] = i % 5 == 0 and n / 4 or ('x'):rep(math.random(0, 80)) .. (n % 9 == 0 and '' or n)
     end
     redis.call(unpack(words))
   end`
   t.equal(run(state, script), '$-1\r\n')
   t.equal(counts.wrong, 0)
   t.ok(counts.atoms > 10_000 && counts.unplaced > 100, JSON.stringify(counts))
+})
+
+t.test('a string that takes the place of a collected one is not taken for it', async t => {
+  const sent: string[] = []
+  const state = stateOf(command => (sent.push(command), ':1\r\n'))
+  const expected: string[] = []
+  for (let round = 0; round < 4; round++) {
+    const script = `for n = 1000, 1999 do
+      for time = 1, 3 do redis.call('${round}' .. n) end
+      if n % 10 == 0 then collectgarbage() end
+    end`
+    t.equal(run(state, script), '$-1\r\n')
+    for (let n = 3000; n < 6000; n++) expected.push(`*1\r\n$5\r\n${round}${Math.floor(n / 3)}\r\n`)
+    if (round === 1) state.collect()
+  }
+  t.equal(sent.join(''), expected.join(''))
 })
 
 t.test('nothing is compiled or dropped in the middle of a script, which goes on', async t => {

@@ -3,16 +3,16 @@ import { Atoms } from '../../src/resp/atoms.js'
 import { requestOf } from '../../src/resp/request.js'
 
 t.test('an atom is made once, until its number is given to other bytes', async t => {
-  const numbers = Uint32Array.of(3, 0)
+  const numbers = Uint16Array.of(3, 0)
   const known = new Uint8Array(4)
   const atoms = new Atoms(numbers, known)
   const request = (...words: string[]) => Object.assign(requestOf(words), { atoms })
-  const first = request('caf\xe9', 'once', 'beyond')
+  const first = request('caf\xe9', 'once')
   t.same(
-    [0, 1, 2].map(i => first.text(i)),
-    ['caf\xe9', 'once', 'beyond'],
+    [0, 1].map(i => first.text(i)),
+    ['caf\xe9', 'once'],
   )
-  t.same([first.atom(1), first.atom(2)], [undefined, undefined])
+  t.equal(first.atom(1), undefined)
   t.equal(request('caf\xe9').atom(0), first.atom(0))
   first.atom(0)!.keyHash = 7
   known[3] = 0

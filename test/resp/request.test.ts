@@ -30,3 +30,13 @@ t.test('a detached request is independent of the buffer it was read from', async
   t.equal(kept.toString(), 'value')
   t.equal(copy.headerOf(1), copy.starts[1] - 4)
 })
+
+t.test('a request widens with what it has, and narrows after a huge command only', async t => {
+  const request = requestOf(['GET', 'key'])
+  request.widen(100)
+  request.narrow()
+  t.same([request.starts.length, request.lengths.length, request.text(1)], [100, 100, 'key'])
+  request.widen(100_000)
+  request.narrow()
+  t.ok(request.starts.length < 100 && request.lengths.length < 100)
+})

@@ -127,15 +127,15 @@ export class FakeContext implements CommandContext {
     this.#changed = true
     this.effects.push((database === 0 ? '' : `${database}:`) + textOf(args))
   }
-  effectSpliced(argFrom: number, argTo: number, ...args: (Buffer | string | number)[]): void {
+  effectSpliced(argFrom: number, argTo: number, ...args: (string | number | StreamId)[]): void {
     if (args.length !== argTo - argFrom) throw new Error('effectSpliced keeps the number of arguments')
     const words: FakeArgument[] = []
     for (let i = 0; i < this.request.argc; i++) words.push(this.request.text(i))
-    words.splice(argFrom, args.length, ...args)
+    words.splice(argFrom, args.length, ...args.map(arg => (typeof arg === 'object' ? formatId(arg) : arg)))
     this.effect(...words)
   }
   effectWithId(index: number, id: StreamId): void {
-    this.effectSpliced(index, index + 1, formatId(id))
+    this.effectSpliced(index, index + 1, id)
   }
   noEffect(): void {
     this.#silent = true

@@ -150,3 +150,26 @@ t.test('a kept name follows its key as that comes and goes, in any table', async
   t.equal(table.find(table.expect(name)), undefined)
   t.equal(name.keyHash, hashName('kept'))
 })
+
+t.test('what was looked for last, or expected, is never given in place of what is there now', async t => {
+  const random = seeded()
+  t.comment(`SEED=${random.seed}`)
+  const table = new KeyTable()
+  const model = new Map<string, KeyEntry>()
+  const names = Array.from({ length: 300 }, (_, i) => ({ text: `${'k'.repeat(i < 3 ? 2000 : 1)}${i}`, keyHash: 0 }))
+  let name = names[0]
+  let wrong = 0
+  for (let step = 0; step < 50_000; step++) {
+    if (random.below(3) === 0) name = random.pick(names)
+    const { text } = name
+    const known = model.get(text)
+    const action = random.below(4)
+    if (action === 0 && table.find(table.expect(name)) !== known) wrong++
+    if (action === 1 && table.nameOf(Buffer.from(text), 0, text.length) !== known?.name) wrong++
+    if (action === 2 && table.find(text) !== known) wrong++
+    if (action < 3) continue
+    if (known === undefined) table.insert(model.set(text, entryOf(text)).get(text)!)
+    else if (model.delete(text)) table.remove(known)
+  }
+  t.equal(wrong, 0)
+})

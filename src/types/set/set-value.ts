@@ -21,9 +21,13 @@ const INTEGERS_MAX_DEFAULT = 512
 export class SetValue extends FieldsValue {
   readonly type = 'set'
 
-  /** A new, empty set, for a caller who adds to it at once. */
-  static create(rows: Rows): SetValue {
-    const set = new SetValue(rows, rows.newId(), new IntegerSet())
+  /**
+   * A new, empty set, for a caller who adds to it at once.
+   * @param first what is going to be added first, if that is known: saves a change of its form
+   */
+  static create(rows: Rows, first?: string): SetValue {
+    const isText = first !== undefined && int64Of(first) === undefined
+    const set = new SetValue(rows, rows.newId(), isText ? new PackedFields(FORM.packed) : new IntegerSet())
     rows.touchNew(set)
     return set
   }

@@ -8,7 +8,7 @@
 import { allocate } from '../../base/allocation.js'
 import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessDamaged } from '../../base/errors.js'
-import { readInt64 } from '../../base/numbers.js'
+import { int64Of } from '../../base/numbers.js'
 import type { Inspection } from '../../pages/inspection.js'
 import { idKey, Row, StoreObject, Table } from '../../store/row.js'
 import type { Evictable, Rows } from '../../store/rows.js'
@@ -24,8 +24,6 @@ const EMBSTR_BYTES_MAX = 44
 const SPARE_BYTES_MAX = 32 * 1024 * 1024
 /** Objects around the content in memory, about. */
 const VALUE_BYTES = 215
-/** So many digits fit a double without loss. */
-const SAFE_DIGITS = 15
 
 /**
  * How the content came about, for OBJECT ENCODING alone: set by a client, computed as text (never 'int'), or changed in
@@ -108,7 +106,7 @@ export class StringValue extends Row implements KeyValue, Evictable {
   int64(): number | bigint | undefined {
     const content = this.content()
     if (typeof content !== 'string') return undefined
-    return shortInteger(content) ?? readInt64(Buffer.from(content, 'latin1'), 0, content.length)
+    return int64Of(content)
   }
 
   /**
@@ -300,22 +298,6 @@ export class StringValue extends Row implements KeyValue, Evictable {
 function settle(content: string | Buffer): string | Buffer {
   if (typeof content === 'string') return content.length <= TEXT_BYTES_MAX ? content : Buffer.from(content, 'latin1')
   return content.length <= TEXT_BYTES_MAX ? content.latin1Slice() : content
-}
-
-/** A canonical integer of up to SAFE_DIGITS digits; undefined for anything else. */
-function shortInteger(text: string): number | undefined {
-  const negative = text.charCodeAt(0) === 45
-  const first = negative ? 1 : 0
-  const digits = text.length - first
-  if (digits < 1 || digits > SAFE_DIGITS) return undefined
-  if (text.charCodeAt(first) === 48) return digits === 1 && !negative ? 0 : undefined
-  let value = 0
-  for (let i = first; i < text.length; i++) {
-    const digit = text.charCodeAt(i) - 48
-    if (digit < 0 || digit > 9) return undefined
-    value = value * 10 + digit
-  }
-  return negative ? -value : value
 }
 
 export const stringType: TypeSpec = {

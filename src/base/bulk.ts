@@ -1,0 +1,31 @@
+// An argument of a command as a RESP bulk string. Used by: the journal's records and what is spliced into them.
+
+import { copyBytes, putLatin1 } from './copy-bytes.js'
+import { digitsOf, putDecimal, putHeader, putLineEnd } from './decimal.js'
+
+/** Strings are latin1. */
+export type BulkValue = Buffer | string | number | bigint
+
+const DOLLAR = 36
+/** '$', the digits of a length, two line ends. */
+const FRAME_BYTES_MAX = 16
+/** Of a double, and of an integer of 64 bits. */
+const NUMBER_CHARS_MAX = 25
+
+/** The room that putBulk() needs. A bigint must fit 64 bits. */
+export function bulkBytesMax(value: BulkValue): number {
+  return FRAME_BYTES_MAX + (typeof value === 'string' || typeof value === 'object' ? value.length : NUMBER_CHARS_MAX)
+}
+
+/** Writes '$<length>', the value and their line ends at `at`; returns the offset behind them. */
+export function putBulk(target: Buffer, at: number, value: BulkValue): number {
+  if (typeof value === 'object') {
+    return putLineEnd(target, copyBytes(value, 0, value.length, target, putHeader(target, at, DOLLAR, value.length)))
+  }
+  if (typeof value === 'number' && value >= 0 && Number.isSafeInteger(value)) {
+    const digits = digitsOf(value)
+    return putLineEnd(target, putDecimal(target, putHeader(target, at, DOLLAR, digits), value, digits))
+  }
+  const text = typeof value === 'string' ? value : String(value)
+  return putLineEnd(target, putLatin1(text, target, putHeader(target, at, DOLLAR, text.length)))
+}
