@@ -8,7 +8,8 @@ import { target } from './wire-client.js'
 
 const JOBS_PER_CALL = 500
 const CONCURRENCY = 50
-const WARM_UP_JOBS = 10_000
+/** V8 compiles some 600 functions for these scripts, the last of them after 20,000 jobs. */
+const WARM_UP_JOBS = 25_000
 /** A client of many parts: there is no one round trip to time. */
 const UNTIMED: Latency = { p50: 0, p95: 0, p99: 0, max: 0 }
 

@@ -34,8 +34,11 @@ export interface Row {
   readonly curve?: { readonly name: string; readonly x: number; readonly xName: string }
   /** @param operations of all turns together */
   prepare?(port: number, operations: number): Promise<void>
-  /** What comes before the measurement, so that no row measures a server's first commands: the same ones, elsewhere. */
-  warmUp(port: number): Promise<unknown>
+  /**
+   * What comes before the measurement, so that no row measures a server's first commands: the same ones.
+   * @param share of the usual number of them; rows that no quick run has may pass over it
+   */
+  warmUp(port: number, share: number): Promise<unknown>
   /** What a turn needs that is not to be measured. */
   beforeTurn?(port: number, operations: number, done: number): Promise<void>
   /** One turn. @param done operations of the turns before it */
@@ -111,6 +114,6 @@ export function latencyOf(latencies: Histogram): Latency {
 }
 
 /** Compiling takes commands, not seconds: each must have come often enough, also where each waits for the device. */
-export function warmUpCommands(pipeline: number): number {
-  return pipeline === 1 ? WARM_UP_COMMANDS / 2 : 2 * WARM_UP_COMMANDS
+export function warmUpCommands(pipeline: number, share = 1): number {
+  return Math.ceil(share * (pipeline === 1 ? WARM_UP_COMMANDS / 2 : 2 * WARM_UP_COMMANDS))
 }

@@ -12,8 +12,8 @@ import { bulk, encode, sendAll, WireClient } from './wire-client.js'
 export const V16 = 'abcdefghijklmnop'
 export const ENTRY = ['field-a-16-bytes', V16, 'field-b-16-bytes', V16] as const
 const LOAD_BATCH = 500
-/** Each reads all of a stream: with fewer the first third of the measurement would be that of code half compiled. */
-const WARM_UP_GROUPS = 8
+/** With fewer the first third of the measurement would be that of code half compiled. */
+const WARM_UP_ENTRIES = 8 * WARM_UP_COMMANDS
 
 /** Fills `streams` streams with `entries` entries each; IDs 1-0 … entries-0, of which they have `had` already. */
 export async function fill(port: number, streams: number, entries: number, name = 'stream', had = 0): Promise<void> {
@@ -41,7 +41,8 @@ function xadd(name: string, clients: number, pipeline: number, fsync: Fsync, ope
     unit: 'XADD',
     fsync,
     operations,
-    warmUp: port => benchmark(port, warmUpCommands(pipeline), clients, pipeline, ['XADD', 'warm', '*', ...ENTRY]),
+    warmUp: (port, share) =>
+      benchmark(port, warmUpCommands(pipeline, share), clients, pipeline, ['XADD', 'warm', '*', ...ENTRY]),
     measure: (port, n) => benchmark(port, n, clients, pipeline, ['XADD', key, '*', ...ENTRY], keys),
   }
 }
@@ -57,13 +58,16 @@ function plain(name: string, pipeline: number, command: string[], operations: nu
       command[0] === 'GET'
         ? async (port, n) => void (await benchmark(port, n, 50, 16, ['SET', 'key:__rand_int__', V16], 100_000))
         : undefined,
-    warmUp: port => benchmark(port, warmUpCommands(pipeline), 50, pipeline, command, 100_000),
+    warmUp: (port, share) => benchmark(port, warmUpCommands(pipeline, share), 50, pipeline, command, 100_000),
     measure: (port, n) => benchmark(port, n, 50, pipeline, command, 100_000),
   }
 }
 
-function readGroup(count: number, operations: number): Row {
-  const measure = async (port: number, entries: number, stream: string, group: string, done = 0) => {
+/** @param behind entries that were added after those that are read, and have taken their place in the page cache */
+function readGroup(count: number, operations: number, behind = 0): Row {
+  const stream = 'stream'
+  let warmEntries = 0
+  const measure = async (port: number, entries: number, group: string, done = 0) => {
     const read = encode('XREADGROUP', 'GROUP', group, 'worker', 'COUNT', count, 'STREAMS', stream, '>')
     // Made before the clock runs: what the client needs to write IDs says nothing about the server.
     const acks: Buffer[] = []
@@ -78,18 +82,21 @@ function readGroup(count: number, operations: number): Row {
       }
     })
   }
+  const lag = behind === 0 ? '' : `, ${behind.toLocaleString('en')} entries behind the end of the stream`
   return {
-    name: `xreadgroup-${count}-xack`,
-    what: `XREADGROUP COUNT ${count}, then one XACK of those IDs; one client, everysec`,
+    name: `xreadgroup-${count}-xack${behind === 0 ? '' : '-cold'}`,
+    what: `XREADGROUP COUNT ${count}, then one XACK of those IDs${lag}; one client, everysec`,
     unit: 'entry',
     fsync: 'everysec',
     operations,
-    prepare: (port, n) => fill(port, 1, n),
-    async warmUp(port) {
-      await fill(port, 1, WARM_UP_COMMANDS, 'warm')
-      for (let i = 0; i < WARM_UP_GROUPS; i++) await measure(port, WARM_UP_COMMANDS, 'warm', `group:${i}`)
+    prepare(port, n) {
+      warmEntries = Math.min(n, WARM_UP_COMMANDS)
+      return fill(port, 1, n + behind)
     },
-    measure: (port, n, done) => measure(port, n, 'stream', 'group', done),
+    async warmUp(port, share) {
+      for (let i = 0; i * warmEntries < WARM_UP_ENTRIES * share; i++) await measure(port, warmEntries, `warm:${i}`)
+    },
+    measure: (port, n, done) => measure(port, n, 'group', done),
   }
 }
 
@@ -109,7 +116,7 @@ function xrange(count: number, calls: number): Row {
     fsync: 'everysec',
     operations: calls,
     prepare: port => fill(port, 1, entries),
-    warmUp: port => measure(port, calls),
+    warmUp: (port, share) => measure(port, Math.ceil(calls * share)),
     measure,
   }
 }
@@ -139,9 +146,9 @@ function script(name: string, what: string, source: string, operations: number, 
     unit: 'EVALSHA',
     fsync: 'everysec',
     operations,
-    async warmUp(port) {
+    async warmUp(port, share) {
       await sendAll(port, [encode('SCRIPT', 'LOAD', source)])
-      await benchmark(port, warmUpCommands(16), 50, 16, ['EVALSHA', digest, ...args.map(String)])
+      await benchmark(port, warmUpCommands(16, share), 50, 16, ['EVALSHA', digest, ...args.map(String)])
     },
     measure: (port, n) => benchmark(port, n, 50, 16, ['EVALSHA', digest, ...args.map(String)]),
   }
@@ -202,6 +209,7 @@ export const rows: readonly Row[] = [
   xadd('xadd-always-p1', 50, 1, 'always', 200_000),
   xadd('xadd-always-p16', 50, 16, 'always', 1_000_000),
   readGroup(100, 500_000),
+  readGroup(100, 500_000, 1_000_000),
   readGroup(1000, 1_000_000),
   xrange(100, 20_000),
   xrange(1000, 5_000),

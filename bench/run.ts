@@ -15,29 +15,24 @@ import { measureDirectoryStart, measureRestart, restartTable } from './restart.j
 import type { Restart } from './restart.js'
 import { pendingRows } from './pending-rows.js'
 import { rows } from './rows.js'
-import { measure } from './sampling.js'
+import { FULL, measure, QUICK } from './sampling.js'
 import type { Result } from './sampling.js'
 
 const ROUNDS = 5
-const TURNS_PER_ROUND = 4
-/** What is done in about two minutes: the rows that the speed budget is about. */
-const QUICK = {
-  rounds: 3,
-  turns: 2,
-  restartEntries: 500_000,
-  rows: new Set([
-    'xadd-p1',
-    'xadd-p16',
-    'xadd-always-p16',
-    'get-p16',
-    'set-p16',
-    'xreadgroup-100-xack',
-    'xreadgroup-1000-xack',
-    'xrange-1000',
-    'script-watermark',
-    'script-text',
-  ]),
-} as const
+const QUICK_ROUNDS = 3
+/** What is done within two minutes: the rows that the speed budget is about. */
+const QUICK_ROWS = new Set([
+  'xadd-p1',
+  'xadd-p16',
+  'xadd-always-p16',
+  'get-p16',
+  'set-p16',
+  'xreadgroup-100-xack',
+  'xreadgroup-1000-xack',
+  'xrange-1000',
+  'script-watermark',
+  'script-text',
+])
 const RESTART_ENTRIES = 10_000_000
 
 function whole(text: string): number {
@@ -52,7 +47,7 @@ function place(text: string): PeerName {
 
 const program = new Command('npm run bench --')
   .option('--row <part...>', 'only rows whose name contains one of these')
-  .option('--rounds <n>', `rounds per row (${ROUNDS}; quick ${QUICK.rounds})`, whole)
+  .option('--rounds <n>', `rounds per row (${ROUNDS}; quick ${QUICK_ROUNDS})`, whole)
   .option('--quick', 'fewer and shorter rounds, and of the rows those of the speed budget', false)
   .option('--compare <host:port>', 'against this RESP server, which must be empty, instead of redis-server', place)
   .option('--growth', 'how cost grows with entries, streams, clients and bytes, instead of the rows', false)
@@ -62,7 +57,11 @@ const program = new Command('npm run bench --')
   .option('--check', 'name what costs more than in bench/baseline.json, and exit with 1 if anything does', false)
   .option('--keep', 'write the ratios measured to bench/baseline.json, for this machine', false)
   .option('--no-restart', 'leave out the restart and memory measurement')
-  .option('--entries <n>', `entries of that measurement (${RESTART_ENTRIES.toLocaleString('en')})`, whole)
+  .option(
+    '--entries <n>',
+    `entries of that measurement (${RESTART_ENTRIES.toLocaleString('en')}); adds it to any run`,
+    whole,
+  )
 
 interface Options {
   readonly row?: string[]
@@ -84,7 +83,7 @@ function chosenRows(options: Options): readonly Row[] {
     ? growthRows.filter(({ curve }) => curve!.x <= options.growthMax)
     : [...rows, ...pendingRows]
   const asked = (name: string) => options.row?.some(part => name.includes(part))
-  const byDefault = (name: string) => options.growth || !options.quick || QUICK.rows.has(name)
+  const byDefault = (name: string) => options.growth || !options.quick || QUICK_ROWS.has(name)
   const chosen = all.filter(({ name }) => asked(name) ?? byDefault(name))
   if (chosen.length === 0) program.error(`no row's name contains ${options.row?.join(' or ')}`)
   return chosen
@@ -97,10 +96,9 @@ function progress(text: string): void {
 async function measureAll(options: Options, peer: PeerName, rounds: number): Promise<Result[]> {
   const chosen = chosenRows(options)
   const results: Result[] = []
-  const turns = options.quick ? QUICK.turns : TURNS_PER_ROUND
   for (const [i, row] of chosen.entries()) {
     progress(`[${i + 1}/${chosen.length}] ${row.name}`)
-    results.push(await measure(row, peer, rounds, turns))
+    results.push(await measure(row, peer, rounds, options.quick ? QUICK : FULL))
     // A run of half an hour that is cut short keeps what it has.
     report(options, conditions(peer, rounds), results)
   }
@@ -157,16 +155,19 @@ function check(baseline: Baseline, results: readonly Result[]): void {
   else process.exitCode = 1
 }
 
+/** A run of some rows has the start only when it is asked for by its size. */
+function hasStart({ compare, entries, growth, quick, row }: Options): boolean {
+  return compare === undefined && (entries !== undefined || !(growth || quick || row !== undefined))
+}
+
 async function main(): Promise<void> {
   const options = program.parse().opts<Options>()
-  const rounds = options.rounds ?? (options.quick ? QUICK.rounds : ROUNDS)
+  const rounds = options.rounds ?? (options.quick ? QUICK_ROUNDS : ROUNDS)
   const peer = options.compare ?? 'redis'
   const baseline = options.check ? ownBaseline() : undefined
   const results = await measureAll(options, peer, rounds)
   const restarts =
-    options.restart && options.row === undefined && !options.growth && peer === 'redis'
-      ? await measureRestart(options.entries ?? (options.quick ? QUICK.restartEntries : RESTART_ENTRIES), progress)
-      : []
+    options.restart && hasStart(options) ? await measureRestart(options.entries ?? RESTART_ENTRIES, progress) : []
   progress('')
   const starts =
     restarts.length === 0

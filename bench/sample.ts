@@ -20,6 +20,8 @@ export interface SampleRequest {
   /** Of each server in a round, and the operations in each. */
   readonly turns: number
   readonly operations: number
+  /** Shares of the usual warm-up: of the peer, of Millrace. */
+  readonly warmUp: readonly [number, number]
 }
 
 export interface Sample extends Measured {
@@ -38,11 +40,11 @@ export interface Sampled {
   readonly millrace: Sample[]
 }
 
-async function makeReady(row: Row, server: Peer, operations: number): Promise<void> {
+async function makeReady(row: Row, server: Peer, operations: number, warmUpShare: number): Promise<void> {
   target.host = server.host
   await server.start()
   await row.prepare?.(server.port, operations)
-  await row.warmUp(server.port)
+  await row.warmUp(server.port, warmUpShare)
   await server.settle()
   server.signal('SIGSTOP')
 }
@@ -60,13 +62,14 @@ async function takeTurn(row: Row, server: Peer, operations: number, done: number
   return { ...measured, cpuSeconds, loadCpuSeconds, rssAnonBytes: server.rssAnonBytes(), diskBytes: server.diskBytes() }
 }
 
-async function takeSamples(row: Row, { peer: name, rounds, turns, operations }: SampleRequest): Promise<Sampled> {
+async function takeSamples(row: Row, request: SampleRequest): Promise<Sampled> {
+  const { peer: name, rounds, turns, operations, warmUp } = request
   const servers = [new Peer(name, row.fsync), new Peer('millrace', row.fsync)]
   const taken: Sample[][] = [[], []]
   try {
-    const ready = (server: Peer) => makeReady(row, server, rounds * turns * operations)
+    const ready = (server: Peer, side: number) => makeReady(row, server, rounds * turns * operations, warmUp[side])
     // Clients know one host at a time.
-    if (servers[0].foreign) for (const server of servers) await ready(server)
+    if (servers[0].foreign) for (const [side, server] of servers.entries()) await ready(server, side)
     else await Promise.all(servers.map(ready))
     for (let turn = 0; turn < rounds * turns; turn++) {
       for (const side of [turn % 2, 1 - (turn % 2)]) {

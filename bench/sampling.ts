@@ -14,16 +14,30 @@ export interface Result extends Sampled {
   readonly operations: number
 }
 
+/** How much is done of a row. */
+export interface Effort {
+  /** Of each server in a round; one, where a row has few operations since each takes seconds. */
+  readonly turns: number
+  /** Of the usual operations of a turn. */
+  readonly share: number
+  /** Of the usual warm-up: for a redis-server, which compiles nothing, and for any other server. */
+  readonly redisWarmUp: number
+  readonly warmUp: number
+}
+
+export const FULL: Effort = { turns: 4, share: 1, redisWarmUp: 1, warmUp: 1 }
+export const QUICK: Effort = { turns: 2, share: 0.4, redisWarmUp: 0.05, warmUp: 0.6 }
+
 /** Into so many a row's operations are divided. */
 const TURNS = 20
 const SAMPLE_PROGRAM = fileURLToPath(new URL('sample.ts', import.meta.url))
 const run = promisify(execFile)
 
-/** @param turnsMax of each server in a round; one, where a row has few operations since each takes seconds */
-export async function measure(row: Row, peer: PeerName, rounds: number, turnsMax: number): Promise<Result> {
-  const turns = row.operations < TURNS ? 1 : turnsMax
-  const operations = Math.ceil(row.operations / TURNS)
-  const request: SampleRequest = { row: row.name, peer, rounds, turns, operations }
+export async function measure(row: Row, peer: PeerName, rounds: number, effort: Effort): Promise<Result> {
+  const turns = row.operations < TURNS ? 1 : effort.turns
+  const operations = Math.ceil((row.operations * effort.share) / TURNS)
+  const warmUp = [peer === 'redis' ? effort.redisWarmUp : effort.warmUp, effort.warmUp] as const
+  const request: SampleRequest = { row: row.name, peer, rounds, turns, operations, warmUp }
   const { stdout } = await run(process.execPath, ['--import', 'tsx', SAMPLE_PROGRAM, JSON.stringify(request)])
   return { row, operations: turns * operations, ...(JSON.parse(stdout) as Sampled) }
 }

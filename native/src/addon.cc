@@ -334,6 +334,28 @@ napi_value AcceptNow(napi_env env, napi_callback_info info) {
   return Number(env, millrace::AcceptNow(static_cast<int>(fd)));
 }
 
+// tuneSocket(fd, keepAliveS)
+napi_value TuneSocket(napi_env env, napi_callback_info info) {
+  const Arguments args(env, info);
+  int64_t fd = 0;
+  int64_t seconds = 0;
+  if (!args.Integer(0, &fd) || !args.Integer(1, &seconds)) return nullptr;
+  millrace::TuneSocket(static_cast<int>(fd), static_cast<int>(seconds));
+  return nullptr;
+}
+
+// socketAddress(fd, ofPeer: 0 or 1)
+napi_value SocketAddress(napi_env env, napi_callback_info info) {
+  const Arguments args(env, info);
+  int64_t fd = 0;
+  int64_t of_peer = 0;
+  if (!args.Integer(0, &fd) || !args.Integer(1, &of_peer)) fd = -1;
+  const std::string address = millrace::SocketAddress(static_cast<int>(fd), of_peer != 0);
+  napi_value result = nullptr;
+  napi_create_string_latin1(env, address.data(), address.size(), &result);
+  return result;
+}
+
 // exchange(host, port, timeoutMs, request, lines): where it ended (ExchangeStage) in the first byte, then what was read
 napi_value Exchange(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
@@ -369,6 +391,8 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "shutDown", ShutDown) &&
                         Export(env, exports, "receiveNow", ReceiveNow) &&
                         Export(env, exports, "acceptNow", AcceptNow) &&
+                        Export(env, exports, "tuneSocket", TuneSocket) &&
+                        Export(env, exports, "socketAddress", SocketAddress) &&
                         Export(env, exports, "adjustExternalMemory", AdjustExternalMemory) &&
                         Export(env, exports, "canMap", CanMap) &&
                         Export(env, exports, "gatherItems", GatherItems) &&

@@ -2,8 +2,8 @@
 // its number TypeScript finds the string that it made of one, and its hash, without going through the bytes
 // (src/resp/atoms.ts). A cache of fixed size that forgets by overwriting.
 //
-// Lua has each string once, so it is known by its address for as long as it is kept from being collected. What was seen
-// once has no number yet: most such never come again.
+// Lua has each string once, so it is known by its address while it is kept from being collected. What was seen once
+// has no number yet: most such never come again.
 #pragma once
 
 #include <cstddef>

@@ -1,8 +1,9 @@
-// What arrived at sockets, without waiting and without the event loop: for the time a script runs on and on.
+// New connections and what arrived at sockets, without waiting and without the event loop or Node's streams.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
 namespace millrace {
 
@@ -11,5 +12,12 @@ int64_t ReceiveNow(int fd, uint8_t* bytes, size_t length);
 
 // The descriptor of a new connection, closed on exec and not blocking, or -errno (-EAGAIN: nobody waits).
 int64_t AcceptNow(int fd);
+
+// Of a TCP connection: replies leave without delay, and a peer that was silent for `keep_alive_s` seconds (0: never) is
+// probed.
+void TuneSocket(int fd, int keep_alive_s);
+
+// '1.2.3.4:5' or '[::1]:5', of the peer's end of a TCP connection or our own; '?:0' when it cannot be had.
+std::string SocketAddress(int fd, bool of_peer);
 
 }  // namespace millrace

@@ -37,6 +37,8 @@ export interface Addon
   shutDown(fd: number): number
   receiveNow(fd: number, bytes: Uint8Array): number
   acceptNow(fd: number): number
+  tuneSocket(fd: number, keepAliveS: number): void
+  socketAddress(fd: number, ofPeer: 0 | 1): string
   standBack(threadId: number): number
   lockFile(fd: number): number
   exchange(host: Buffer, port: number, timeoutMs: number, request: Buffer, lines: number): Buffer

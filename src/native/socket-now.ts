@@ -1,4 +1,5 @@
-// What arrived at sockets, without waiting and without the event loop. Used by: net/, while a script runs on and on.
+// New connections and what arrived at sockets, without waiting and without the event loop or Node's streams.
+// Used by: net/.
 
 import { addon } from './addon.js'
 
@@ -15,3 +16,13 @@ export const twinAcceptNow: AcceptNow = () => -EAGAIN
 
 export const receiveNow: ReceiveNow = addon?.receiveNow ?? twinReceiveNow
 export const acceptNow: AcceptNow = addon?.acceptNow ?? twinAcceptNow
+
+/** Of a TCP connection: replies leave without delay; a peer silent for so many seconds (0: never) is probed. */
+export function tuneSocket(fd: number, keepAliveS: number): void {
+  addon?.tuneSocket(fd, keepAliveS)
+}
+
+/** '1.2.3.4:5' or '[::1]:5', of one end of a TCP connection; '?:0' when it cannot be had, as after a reset. */
+export function socketAddress(fd: number, end: 'peer' | 'own'): string {
+  return addon?.socketAddress(fd, end === 'peer' ? 1 : 0) ?? '?:0'
+}

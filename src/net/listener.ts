@@ -4,14 +4,16 @@
 // Invariants: (1) rebind() either listens where it was told to, or where it did before; connections survive it;
 // (2) after close() nothing listens and no connection lives.
 
-import { chmodSync, lstatSync, unlinkSync } from 'node:fs'
-import { createServer, Socket, type AddressInfo, type ListenOptions, type Server } from 'node:net'
+import { once } from 'node:events'
+import { chmodSync, closeSync, lstatSync, unlinkSync } from 'node:fs'
+import { createServer, type AddressInfo, type ListenOptions, type Server } from 'node:net'
 import { UsageError } from '../base/errors.js'
 import type { ClientHandler, ParserLimits, Transport } from '../exec/transport.js'
 import { Reactor, type TurnListener } from '../native/reactor.js'
-import { acceptNow } from '../native/socket-now.js'
+import { acceptNow, socketAddress, tuneSocket } from '../native/socket-now.js'
+import { sendPieces, shutDown } from '../native/socket-send.js'
 import { isLoopback, isMissingAddress, parseBindAddress } from './bind-address.js'
-import { Connection, type AcceptedSocket, type ConnectionHost, type NetCounters } from './connection.js'
+import { Connection, type ConnectionHost, type NetCounters } from './connection.js'
 
 export interface TcpPlace {
   /** 0 for any free port, the same on every address. Undefined for no TCP at all. */
@@ -46,6 +48,8 @@ const DENIED =
   'only. To be let in from elsewhere, set a password for the default user (CONFIG SET requirepass, or the option ' +
   'requirepass at start), or, if nobody else can reach this port, turn protected mode off (CONFIG SET protected-mode ' +
   'no, or the option --protected-mode no at start).\r\n'
+/** So that a crowd at the door makes no turn long. */
+const ACCEPTS_PER_TURN = 16
 const SECOND_MS = 1000
 /** What one connection is heard of at a time by lookNow(). */
 const LOOK_BYTES = 64 * 1024
@@ -177,13 +181,11 @@ export class Listener implements ConnectionHost {
     for (const connection of this.#connections) connection.receiveNow(this.#lookBuffer)
   }
 
-  #acceptNow(server: Server, unixPath: string | undefined): void {
-    const handle = (server as unknown as { _handle?: { fd?: number } })._handle
-    if (handle?.fd === undefined) return
-    for (;;) {
-      const fd = acceptNow(handle.fd)
+  #acceptNow(server: Server, unixPath: string | undefined, max = Infinity): void {
+    for (let count = 0; count < max; count++) {
+      const fd = acceptNow(handleOf(server)?.fd ?? -1)
       if (fd < 0) return
-      this.#admit(new Socket({ fd, allowHalfOpen: true }).setNoDelay(true), unixPath)
+      this.#admit(fd, unixPath)
     }
   }
 
@@ -192,14 +194,14 @@ export class Listener implements ConnectionHost {
     let port = place.port
     for (const word of place.bind) {
       const { host, optional } = parseBindAddress(word)
-      const server = this.#newServer(undefined)
+      const options = { host, port, backlog: this.#options.backlog, ipv6Only: true, exclusive: true }
       try {
-        await listenOn(server, { host, port, backlog: this.#options.backlog, ipv6Only: true, exclusive: true })
+        const server = await this.#listenOn(options)
+        this.#tcp.push(server)
       } catch (error) {
         if (optional && isMissingAddress(error as NodeJS.ErrnoException)) continue
         throw listenFailure(`${host} port ${port}`, error)
       }
-      this.#tcp.push(server)
       port = this.port
     }
     if (this.#tcp.length === 0) throw new UsageError(`none of the bind addresses can be used: ${place.bind.join(' ')}`)
@@ -209,75 +211,64 @@ export class Listener implements ConnectionHost {
     const { unixPath, unixMode, backlog } = this.#options
     // A server that was killed leaves its socket behind. Anything else at that path is not ours to remove.
     if (lstatSync(unixPath, { throwIfNoEntry: false })?.isSocket()) unlinkSync(unixPath)
-    const server = this.#newServer(unixPath)
     try {
-      await listenOn(server, { path: unixPath, backlog })
+      this.#unix = await this.#listenOn({ path: unixPath, backlog })
       if (unixMode !== 0) chmodSync(unixPath, unixMode)
     } catch (error) {
-      server.close()
       throw listenFailure(unixPath, error)
     }
-    this.#unix = server
   }
 
-  #newServer(unixPath: string | undefined): Server {
-    // allowHalfOpen: a client may send its last commands, shut its side down and still read the replies.
-    const options = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true }
-    const server = createServer(options, socket => this.#admit(socket, unixPath))
-    // Failing to accept (too many open files) must not end the process; the next client is tried again.
-    server.on('error', ignore)
+  /** Node binds and listens. Its stream around a new connection would cost five times all else, so it makes none. */
+  async #listenOn(options: ListenOptions): Promise<Server> {
+    const server = createServer().listen(options)
+    await once(server, 'listening')
+    handleOf(server)!.onconnection = (_status, first) => {
+      // Failing to accept (too many open files) must not end the process; the next client is tried again.
+      if (first === undefined) return
+      const fd = Reactor.duplicate(first.fd)
+      first.close()
+      if (fd >= 0) this.#admit(fd, options.path)
+      // Node takes one in each turn of its loop.
+      this.#acceptNow(server, options.path, ACCEPTS_PER_TURN)
+    }
     return server
   }
 
-  #admit(socket: Socket, unixPath: string | undefined): void {
-    if (this.#connections.size >= this.#policy.clientsMax) return this.#refuse(socket, FULL)
-    if (unixPath === undefined && this.#policy.localOnly && !isLoopback(socket.remoteAddress)) {
-      return this.#refuse(socket, DENIED)
-    }
+  #admit(fd: number, unixPath: string | undefined): void {
+    if (this.#connections.size >= this.#policy.clientsMax) return this.#refuse(fd, FULL)
+    const unix = unixPath !== undefined
+    // Asked for once: each question is a system call, and after a reset there is no answer.
+    const address = unix ? `${unixPath}:0` : socketAddress(fd, 'peer')
+    if (!unix && this.#policy.localOnly && !isLoopback(ipOf(address))) return this.#refuse(fd, DENIED)
     this.counters.connectionsReceived++
-    if (unixPath === undefined && this.#policy.keepAliveS > 0) {
-      socket.setKeepAlive(true, this.#policy.keepAliveS * 1000)
-    }
-    const accepted = takeOver(socket, unixPath)
-    if (accepted === undefined) return
+    if (!unix) tuneSocket(fd, this.#policy.keepAliveS)
+    const accepted = { fd, address, localAddress: unix ? address : socketAddress(fd, 'own'), unix }
     const connection = new Connection(accepted, this, this.#policy.parserLimits)
     this.#connections.add(connection)
     connection.start(this.#accept(connection))
   }
 
-  #refuse(socket: Socket, text: string): void {
+  #refuse(fd: number, text: string): void {
     this.counters.rejectedConnections++
-    socket.on('error', ignore)
-    socket.end(text, () => socket.destroy())
+    sendPieces(fd, [Buffer.from(text)])
+    shutDown(fd)
+    closeSync(fd)
   }
 }
 
-/** Takes the connection out of Node's hands; undefined when it is gone already. */
-function takeOver(socket: Socket, unixPath: string | undefined): AcceptedSocket | undefined {
-  const { _handle: handle } = socket as unknown as { _handle?: { fd?: number } }
-  const fd = handle?.fd === undefined ? -1 : Reactor.duplicate(handle.fd)
-  // Asked for once: each question is a system call, and after a reset there is no answer.
-  const unix = unixPath !== undefined
-  const address = unix ? `${unixPath}:0` : addressOf(socket.remoteAddress, socket.remotePort)
-  const localAddress = unix ? `${unixPath}:0` : addressOf(socket.localAddress, socket.localPort)
-  socket.on('error', ignore)
-  socket.destroy()
-  return fd < 0 ? undefined : { fd, address, localAddress, unix }
+/** What Node keeps behind a server that listens. */
+interface ListeningHandle {
+  readonly fd: number
+  onconnection(status: number, accepted: { readonly fd: number; close(): void } | undefined): void
 }
 
-function addressOf(ip: string | undefined, port: number | undefined): string {
-  if (ip === undefined || port === undefined) return '?:0'
-  return ip.includes(':') ? `[${ip}]:${port}` : `${ip}:${port}`
+function handleOf(server: Server): ListeningHandle | null {
+  return (server as unknown as { _handle: ListeningHandle | null })._handle
 }
 
-function listenOn(server: Server, options: ListenOptions): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject)
-    server.listen(options, () => {
-      server.removeListener('error', reject)
-      resolve()
-    })
-  })
+function ipOf(address: string): string {
+  return address.startsWith('[') ? address.slice(1, address.indexOf(']')) : address.slice(0, address.indexOf(':'))
 }
 
 function stopListening(servers: readonly Server[]): void {
@@ -287,5 +278,3 @@ function stopListening(servers: readonly Server[]): void {
 function listenFailure(where: string, error: unknown): UsageError {
   return new UsageError(`cannot listen on ${where}: ${error instanceof Error ? error.message : String(error)}`)
 }
-
-function ignore(): void {}

@@ -140,7 +140,7 @@ export class OutputPieces {
   /** As a bulk string. */
   streamId(id: StreamId): void {
     this.#room(ID_BULK_BYTES_MAX)
-    this.#at = putIdBulk(this.#chunk, this.#at, id)
+    this.#at = putIdBulk(this.#chunk, this.#at, id, this.#view)
   }
 
   /** bytes[from, to) as they are; by reference when long: then they must never change. */

@@ -3,10 +3,11 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { createServer, Socket } from 'node:net'
+import { readFileSync } from 'node:fs'
+import { connect, createServer, Socket } from 'node:net'
 import type { AddressInfo, Server } from 'node:net'
 import t from 'tap'
-import { acceptNow, receiveNow } from '../../src/native/socket-now.js'
+import { acceptNow, receiveNow, socketAddress, tuneSocket } from '../../src/native/socket-now.js'
 
 const EAGAIN = -11
 const WAITS_MAX = 15_000
@@ -64,4 +65,25 @@ t.test('a connection is accepted and heard in one turn of the event loop', async
 t.test('what is no socket is an error', async t => {
   t.ok(receiveNow(-1, Buffer.alloc(1)) < 0)
   t.ok(acceptNow(-1) < 0)
+})
+
+t.test('a connection tells its addresses, and is probed once it was told to', async t => {
+  const server = createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  const peer = connect(port, '127.0.0.1')
+  const [[accepted]] = (await Promise.all([once(server, 'connection'), once(peer, 'connect')])) as [Socket][]
+  const fd = descriptorOf(accepted)
+  t.same([socketAddress(fd, 'own'), socketAddress(fd, 'peer')], [`127.0.0.1:${port}`, `127.0.0.1:${peer.localPort}`])
+  t.equal(socketAddress(-1, 'peer'), '?:0')
+  const hex = (number: number) => number.toString(16).toUpperCase().padStart(4, '0')
+  const line = new RegExp(`0100007F:${hex(port)} 0100007F:${hex(peer.localPort!)} 01 \\S+ (\\d\\d):`)
+  const timer = () => line.exec(readFileSync('/proc/net/tcp', 'latin1'))?.[1]
+  tuneSocket(fd, 0)
+  t.equal(timer(), '00')
+  tuneSocket(fd, 2 ** 31 - 1)
+  t.equal(timer(), '02', 'the kernel has a keep-alive timer for it')
+  peer.destroy()
+  accepted.destroy()
+  server.close()
 })
