@@ -18,6 +18,9 @@ constexpr int kArgvName = lua_upvalueindex(2);
 constexpr int kHandler = lua_upvalueindex(3);
 constexpr int kPlainGlobals = lua_upvalueindex(4);
 
+// When a collection gives back less, no other follows.
+constexpr size_t kShrunkBytesMin = 512;
+
 // Pushes a table with `count` of the arguments that follow.
 void PushArguments(lua_State* L, ArgumentReader* reader, int64_t count) {
   lua_createtable(L, static_cast<int>(count), 0);
@@ -186,7 +189,12 @@ int Perform(lua_State* L) {
 
 int Collect(lua_State* L) {
   HostOf(L)->atoms.Reset(L);
-  lua_gc(L, LUA_GCCOLLECT, 0);
+  // A collection only halves the table of strings, the stack and the buffer that a large script has left.
+  const LuaMemory& memory = HostOf(L)->memory;
+  for (size_t before = SIZE_MAX; memory.UsedBytes() + kShrunkBytesMin < before;) {
+    before = memory.UsedBytes();
+    lua_gc(L, LUA_GCCOLLECT, 0);
+  }
   HostOf(L)->memory.Trim();
   return 0;
 }

@@ -265,3 +265,16 @@ t.test('a long result makes the wire wide until it has been taken', async t => {
   t.ok(state.wire.length < MIB)
   t.equal(run(state, 'return 1'), ':1\r\n')
 })
+
+t.test('what a large script has made large is as small as before after one collect()', async t => {
+  const state = stateOf(() => '')
+  state.collect()
+  const before = state.bytes
+  const script = `local all = {}
+    for i = 1, 100000 do all[i] = 'x' .. i end
+    local function deep(n) return n > 0 and 1 + deep(n - 1) or 0 end
+    return deep(5000) + #table.concat(all)`
+  t.equal(run(state, script), ':593895\r\n')
+  state.collect()
+  t.ok(state.bytes < before + 4096, `${before} bytes, then ${state.bytes}`)
+})
