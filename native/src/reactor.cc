@@ -70,7 +70,7 @@ int Reactor::Add(int fd) {
   const size_t slot = free_slots_.back();
   free_slots_.pop_back();
   sockets_[slot].fd = fd;
-  sockets_[slot].ending = false;
+  sockets_[slot].stops_short = false;
   return static_cast<int>(slot);
 }
 
@@ -90,7 +90,7 @@ void Reactor::Register(size_t slot, int operation) {
   epoll_event event = {};
   if ((socket.watched & kWatchRead) != 0) event.events |= EPOLLIN | EPOLLRDHUP;
   // Named once for each arrival: else the kernel would look at all that wait in queue_ again in each turn.
-  event.events |= (socket.watched & kWatchWrite) != 0 ? uint32_t{EPOLLOUT} : uint32_t{EPOLLET};
+  event.events |= (socket.watched & kWatchWrite) != 0 ? uint32_t{EPOLLOUT} : uint32_t{EPOLLET | EPOLLPRI};
   event.data.u64 = slot;
   if (epoll_ctl(epoll_fd_, operation, socket.fd, &event) != 0) {
     perror("millrace: the kernel refuses to watch a socket");
@@ -132,7 +132,7 @@ void Reactor::Poll() {
       continue;
     }
     if ((events & (EPOLLOUT | EPOLLHUP)) != 0 && (socket.watched & kWatchWrite) != 0) Report(slot, kWritable, 0);
-    if ((events & (EPOLLRDHUP | EPOLLHUP)) != 0) socket.ending = true;
+    if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLPRI)) != 0) socket.stops_short = true;
     // Whoever found no room in the turn before keeps its place.
     if ((events & (EPOLLIN | EPOLLHUP)) == 0 || socket.queued) continue;
     socket.queued = true;
@@ -160,7 +160,7 @@ void Reactor::Receive(size_t slot) {
     Report(slot, static_cast<int32_t>(received), used_);
     used_ += static_cast<size_t>(received);
     // What has arrived already would not be named again.
-    if (static_cast<size_t>(received) == room || sockets_[slot].ending) Register(slot, EPOLL_CTL_MOD);
+    if (static_cast<size_t>(received) == room || sockets_[slot].stops_short) Register(slot, EPOLL_CTL_MOD);
     return;
   }
   if (received < 0 && errno == EAGAIN) return;

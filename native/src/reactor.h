@@ -60,8 +60,8 @@ class Reactor {
     int watched = 0;
     // Readable, and not heard yet: it is in queue_.
     bool queued = false;
-    // Behind what it has brought lies its end.
-    bool ending = false;
+    // A receive may leave something although it had room: the stream's end, or what follows an urgent byte.
+    bool stops_short = false;
   };
 
   static void OnCheck(uv_check_t* check);
