@@ -219,7 +219,7 @@ export class Listener implements ConnectionHost {
     }
   }
 
-  /** Node binds and listens. Its stream around a new connection would cost five times all else, so it makes none. */
+  /** Node binds and listens. Its stream around a new connection would cost more than all else, so it makes none. */
   async #listenOn(options: ListenOptions): Promise<Server> {
     const server = createServer().listen(options)
     await once(server, 'listening')
