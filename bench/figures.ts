@@ -8,6 +8,8 @@ export interface Figures {
   readonly cpuUs: number
   /** Of a core, by whoever made the load: near 1 the throughput is that of the client. */
   readonly loadShare: number
+  /** Of the cores' time, what the host gave to others. */
+  readonly stolenShare: number
   readonly p50Ms: number
   readonly p99Ms: number
   readonly rssAnonBytes: number
@@ -44,7 +46,7 @@ const cpuUs = (s: Sample) => (s.cpuSeconds * 1e6) / s.operations
 
 /** Samples that followed each other, as one; its percentiles are the medians of theirs. */
 export function joined(samples: readonly Sample[]): Sample {
-  const sum = (name: 'operations' | 'seconds' | 'cpuSeconds' | 'loadCpuSeconds') =>
+  const sum = (name: 'operations' | 'seconds' | 'cpuSeconds' | 'loadCpuSeconds' | 'stolenSeconds') =>
     samples.reduce((all, s) => all + s[name], 0)
   const ms = (name: keyof Sample['latency']) => samples.map(s => s.latency[name])
   return {
@@ -53,6 +55,7 @@ export function joined(samples: readonly Sample[]): Sample {
     seconds: sum('seconds'),
     cpuSeconds: sum('cpuSeconds'),
     loadCpuSeconds: sum('loadCpuSeconds'),
+    stolenSeconds: sum('stolenSeconds'),
     latency: { p50: median(ms('p50')), p95: median(ms('p95')), p99: median(ms('p99')), max: Math.max(...ms('max')) },
   }
 }
@@ -63,6 +66,7 @@ function figures(samples: readonly Sample[]): Figures {
     perSecond: of(rate),
     cpuUs: of(cpuUs),
     loadShare: of(s => s.loadCpuSeconds / s.seconds),
+    stolenShare: of(s => s.stolenSeconds / s.seconds),
     p50Ms: of(s => s.latency.p50),
     p99Ms: of(s => s.latency.p99),
     rssAnonBytes: of(s => s.rssAnonBytes),

@@ -6,7 +6,7 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync } from 'node:fs'
 import net from 'node:net'
-import { tmpdir } from 'node:os'
+import { availableParallelism, tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -170,6 +170,12 @@ export function cpuSecondsOf(pid: number): number {
 export function ownCpuSeconds(): number {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1e6 + endedChildrenSeconds(process.pid)
+}
+
+/** For how long, since the machine was started, a core of it was ready to run and its host ran something else. */
+export function stolenSeconds(): number {
+  const ticks = Number(readFileSync('/proc/stat', 'latin1').split(/ +/, 9)[8])
+  return ticks / CLOCK_TICKS_PER_S / availableParallelism()
 }
 
 function endedChildrenSeconds(pid: number): number {

@@ -30,6 +30,7 @@ export function conditions(peer: PeerName, rounds: number): string {
     'CPU is the time of all threads and children of the server per operation. Spread is that of the two ratios;',
     '"all rounds" has them of the sums, with what a median leaves out, such as a checkpoint or a rewrite.',
     '"load" is the share of a core that making the load took: near 100 % the client sets the pace.',
+    '"stolen" is the share of the time in which the host ran other guests on a core that had work.',
   ].join('\n')
 }
 
@@ -57,9 +58,9 @@ export function speedTable(results: readonly Result[], peerName: string): string
   ].join('\n')
 }
 
-/** Latencies, memory, disk, and how busy the client was. */
+/** Latencies, memory, disk, how busy the client was, and the host. */
 export function costTable(results: readonly Result[], peerName: string): string {
-  const names = ['p50 ms', 'p99 ms', 'RssAnon', 'disk', 'load']
+  const names = ['p50 ms', 'p99 ms', 'RssAnon', 'disk', 'load', 'stolen']
   const head = ['row', ...names.flatMap(name => [`${peerName} ${name}`, `Millrace ${name}`])]
   const lines = results.map(result => {
     const { peer, millrace } = compare(result)
@@ -75,6 +76,8 @@ export function costTable(results: readonly Result[], peerName: string): string 
       megabytes(millrace.diskBytes),
       percent(peer.loadShare),
       percent(millrace.loadShare),
+      percent(peer.stolenShare),
+      percent(millrace.stolenShare),
     ])
   })
   return [row(head), row(head.map(() => '---')), ...lines].join('\n')

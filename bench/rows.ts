@@ -155,15 +155,18 @@ function script(name: string, what: string, source: string, operations: number, 
 }
 
 const IDLE = 100
+/** Of a turn: Redis may need all of its time for one loop, and one of ours would be lost among the costs of a turn. */
+const CLAIMING_MS_MIN = 300
+
 export function xautoclaim(busy: number): Row {
-  const measure = (port: number, n: number) =>
-    timed(port, n, async client => {
-      for (let i = 0; i < n; i++) {
-        const ids = Array.from({ length: IDLE }, (_, k) => `${busy + 1 + k}-0`)
-        await client.send(
-          encode('XCLAIM', 'stream', 'group', 'dead', 0, ...ids, 'IDLE', 10_000_000, 'RETRYCOUNT', 1, 'JUSTID'),
-          1,
-        )
+  const ids = Array.from({ length: IDLE }, (_, k) => `${busy + 1 + k}-0`)
+  const makeIdle = encode('XCLAIM', 'stream', 'group', 'dead', 0, ...ids, 'IDLE', 10_000_000, 'RETRYCOUNT', 1, 'JUSTID')
+  const measure = async (port: number, loopsMin: number) => {
+    let loops = 0
+    const measured = await timed(port, loopsMin, async client => {
+      const untilMs = performance.now() + CLAIMING_MS_MIN
+      for (; loops < loopsMin || performance.now() < untilMs; loops++) {
+        await client.send(makeIdle, 1)
         let cursor = '0-0'
         do {
           await client.send(
@@ -174,6 +177,8 @@ export function xautoclaim(busy: number): Row {
         } while (cursor !== '0-0')
       }
     })
+    return { ...measured, operations: loops }
+  }
   return {
     name: `xautoclaim-${busy}`,
     what: `XAUTOCLAIM loops from 0-0 until ${IDLE} idle rows behind ${busy.toLocaleString('en')} busy ones are claimed`,
@@ -191,7 +196,7 @@ export function xautoclaim(busy: number): Row {
     },
     // Enough for the compiler, where they do not take seconds each.
     async warmUp(port) {
-      for (const untilMs = performance.now() + 1500; performance.now() < untilMs;) await measure(port, 1)
+      for (const untilMs = performance.now() + 5000; performance.now() < untilMs;) await measure(port, 1)
     },
     measure,
   }

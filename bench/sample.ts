@@ -7,7 +7,7 @@
 import { joined } from './figures.js'
 import { growthRows } from './growth-rows.js'
 import type { Measured, Row } from './load.js'
-import { ownCpuSeconds, Peer } from './peer.js'
+import { ownCpuSeconds, Peer, stolenSeconds } from './peer.js'
 import type { PeerName } from './peer.js'
 import { pendingRows } from './pending-rows.js'
 import { rows } from './rows.js'
@@ -29,6 +29,8 @@ export interface Sample extends Measured {
   readonly cpuSeconds: number
   /** That of whoever made the load. */
   readonly loadCpuSeconds: number
+  /** What the host of a virtual machine withheld of each core meanwhile. */
+  readonly stolenSeconds: number
   /** After the measurement. */
   readonly rssAnonBytes: number
   readonly diskBytes: number
@@ -55,11 +57,17 @@ async function takeTurn(row: Row, server: Peer, operations: number, done: number
   await row.beforeTurn?.(server.port, operations, done)
   const before = server.cpuSeconds()
   const loadBefore = ownCpuSeconds()
+  const stolenBefore = stolenSeconds()
   const measured = await row.measure(server.port, operations, done)
   server.signal('SIGSTOP')
-  const cpuSeconds = server.cpuSeconds() - before
-  const loadCpuSeconds = ownCpuSeconds() - loadBefore
-  return { ...measured, cpuSeconds, loadCpuSeconds, rssAnonBytes: server.rssAnonBytes(), diskBytes: server.diskBytes() }
+  return {
+    ...measured,
+    cpuSeconds: server.cpuSeconds() - before,
+    loadCpuSeconds: ownCpuSeconds() - loadBefore,
+    stolenSeconds: stolenSeconds() - stolenBefore,
+    rssAnonBytes: server.rssAnonBytes(),
+    diskBytes: server.diskBytes(),
+  }
 }
 
 async function takeSamples(row: Row, request: SampleRequest): Promise<Sampled> {

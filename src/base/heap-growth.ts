@@ -8,17 +8,20 @@
 
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 
-/** What may gather while the heap is small: memory that is spent for fewer collections. */
-const GARBAGE_BYTES = 16 * 1024 * 1024
-/** V8 itself goes down to 10 for a large heap that does not grow, and marks all of it for each 30 MB of pages. */
-const PERCENT_MIN = 100
+/** What may gather while the heap is small, and marking it takes little. */
+const GARBAGE_BYTES_MIN = 12 * 1024 * 1024
+/**
+ * Of a larger heap may gather what it has beyond this, nearly as much again. V8 itself goes down to a tenth for a large
+ * heap that does not grow, and marks all of it for each 30 MB of pages.
+ */
+const SMALL_HEAP_BYTES = 32 * 1024 * 1024
 const HEAP_BYTES_MIN = 8 * 1024 * 1024
 const LOOK_MS = 1000
 
 /** Value of V8's heap-growing-percent for a heap of that size. */
 export function growingPercent(heapBytes: number, expectedBytes = 0): number {
-  const roomBytes = Math.max(GARBAGE_BYTES, expectedBytes - heapBytes)
-  return Math.max(Math.round((100 * roomBytes) / Math.max(heapBytes, HEAP_BYTES_MIN)), PERCENT_MIN)
+  const roomBytes = Math.max(GARBAGE_BYTES_MIN, heapBytes - SMALL_HEAP_BYTES, expectedBytes - heapBytes)
+  return Math.round((100 * roomBytes) / Math.max(heapBytes, HEAP_BYTES_MIN))
 }
 
 export class HeapGrowth {

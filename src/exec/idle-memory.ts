@@ -13,8 +13,8 @@ import { trimHeap, trimHeapSome } from '../native/heap-trim.js'
 const LOOK_MS = 1000
 /** Commands in a second that a server may have and be quiet: INFO and PING of whoever watches it. */
 const QUIET_COMMANDS_MAX = 20
-const STEP_BYTES = 64 * 1024 * 1024
-const BUSY_STEP_BYTES = 2 * STEP_BYTES
+const STEP_BYTES = 12 * 1024 * 1024
+const BUSY_STEP_BYTES = 128 * 1024 * 1024
 /**
  * After a pass that was in vain what is resident counts as used, and from look to look so much less of it: it may have
  * been in use just then only, such as what a checkpoint writes.

@@ -6,6 +6,7 @@
 // not know: the mark is the top bit of the field summed up, which no value needs, and lives as long as the page does.
 
 import { assert } from '../base/assert.js'
+import { viewOf } from '../base/copy-bytes.js'
 import { CorruptionError } from '../base/errors.js'
 import { compareIdAt, getId, putId, STREAM_ID_BYTES, type StreamId } from '../base/stream-id.js'
 import { IdSearch } from './id-search.js'
@@ -214,7 +215,7 @@ export class RecordPage extends IdSearch implements Page<StreamId> {
   refreshSummary(): void {
     if (this.summaryAt === 0) return
     const { recordBytes } = this
-    const view = this.#view()
+    const view = viewOf(this.bytes)
     const end = this.bodyBytes
     let lowest: number = SUMMARY_NONE
     let others: number = SUMMARY_NONE
@@ -242,7 +243,7 @@ export class RecordPage extends IdSearch implements Page<StreamId> {
   firstAtMost(from: number, max: number): number {
     const { recordBytes, count } = this
     if (this.#othersMin > max && this.#lowestAt >= 0) return this.#lowestOr(count, from, max)
-    const view = this.#view()
+    const view = viewOf(this.bytes)
     let at = from * recordBytes + this.summaryAt
     for (let i = from; i < count; i++, at += recordBytes) {
       if ((view.getUint32(at) & VALUE_MASK) * TWO_32 + view.getUint32(at + 4) <= max) return i
@@ -254,7 +255,7 @@ export class RecordPage extends IdSearch implements Page<StreamId> {
   firstVisible(from: number, max: number): number {
     const { recordBytes, count } = this
     if (this.#othersMin > max && this.#lowestAt >= 0) return this.#lowestOr(count, from, max)
-    const view = this.#view()
+    const view = viewOf(this.bytes)
     let at = from * recordBytes + this.summaryAt
     for (let i = from; i < count; i++, at += recordBytes) {
       if (view.getUint32(at) * TWO_32 + view.getUint32(at + 4) <= max) return i
@@ -284,21 +285,22 @@ export class RecordPage extends IdSearch implements Page<StreamId> {
   }
 
   encodeBody(): Buffer {
-    const body = Buffer.from(this.bytes.subarray(0, this.bodyBytes))
-    if (this.#hides) clearMarks(body, this.recordBytes, this.summaryAt)
+    const body = Buffer.allocUnsafe(this.bodyBytes)
+    this.putBody(body, 0)
     return body
   }
 
-  /** Reads numbers several times faster than a Buffer does. */
-  #view(): DataView {
-    return new DataView(this.bytes.buffer, this.bytes.byteOffset, this.bytes.length)
+  putBody(target: Buffer, at: number): void {
+    const end = at + this.bytes.copy(target, at, 0, this.bodyBytes)
+    if (this.#hides) clearMarks(target.subarray(at, end), this.recordBytes, this.summaryAt)
   }
 
   #grow(records: number): void {
     const { recordBytes } = this
     const needed = (this.count + records) * recordBytes
     const wanted = Math.max(needed * 2, RECORDS_MIN * recordBytes)
-    const grown = wanted > FULL_BYTES / 2 ? fullBuffer(needed) : Buffer.allocUnsafe(wanted)
+    // Not of Node's pool: among short-lived neighbours each would keep a slab of 8 KiB.
+    const grown = wanted > FULL_BYTES / 2 ? fullBuffer(needed) : Buffer.allocUnsafeSlow(wanted)
     this.bytes.copy(grown, 0, 0, this.count * recordBytes)
     this.bytes = grown
   }

@@ -8,7 +8,7 @@ import type { PackMessage, WriterCommand, WriterData, WriterReply } from './chec
 import type { Pack } from './row-pack.js'
 
 /** Packs on their way before the sender is asked to wait. */
-const PACKS_IN_FLIGHT_MAX = 4
+const PACKS_IN_FLIGHT_MAX = 2
 /** Nothing that the writer makes stays, and V8 would let its space for new objects grow to 32 MiB. */
 const HEAP_LIMITS = { maxYoungGenerationSizeMb: 3 }
 

@@ -14,6 +14,15 @@ const RECORDS_PER_ROW = 30
 /** Large rows start a checkpoint at this share of what others do: until it is committed they are in memory twice. */
 const LARGE_ROWS_SHARE = 1 / 4
 const LARGE_ROW_BYTES = 8 * 1024
+/**
+ * Changed pages cannot leave the cache, and LMDB holds a copy of them until the commit: so a cache that is half full
+ * gets a checkpoint for each quarter of its size that is recorded. Not for less than is worth a commit, and not while
+ * the rows have so little each that the next checkpoint would write the same ones.
+ */
+const CACHE_SHARE = 1 / 4
+const CACHE_FULL_SHARE = 1 / 2
+const CACHE_TRIGGER_BYTES_MIN = 16 << 20
+const CACHE_TRIGGER_ROW_BYTES = 2 * 1024
 /** Between two checkpoints that only shorten the replay. */
 const REPLAY_PAUSE_MS = 1000
 
@@ -24,6 +33,7 @@ export function isTriggered(
   records: number,
   recordBytes: number,
   last: { readonly ageMs: number },
+  cache: { readonly bytesUsed: number; readonly bytesMax: number },
 ): boolean {
   if (journalBytes > 0 && recordBytes >= journalBytes) return true
   // Rows are counted when they are first touched; what they grow by is about as much as was recorded.
@@ -31,6 +41,12 @@ export function isTriggered(
   // A row that so much was recorded for is full, or new: what is written now will not have to be written again.
   const areLarge = recordBytes >= LARGE_ROW_BYTES * dirty.count
   if (areLarge && dirtyBytes > 0 && recordBytes >= dirtyBytes * LARGE_ROWS_SHARE) return true
+  const dueBytes = Math.max(
+    cache.bytesMax * CACHE_SHARE,
+    CACHE_TRIGGER_BYTES_MIN,
+    CACHE_TRIGGER_ROW_BYTES * dirty.count,
+  )
+  if (dirtyBytes > 0 && recordBytes >= dueBytes && cache.bytesUsed >= cache.bytesMax * CACHE_FULL_SHARE) return true
   if (replayRecords === 0 || records < replayRecords || records < dirty.count * RECORDS_PER_ROW) return false
   return last.ageMs >= REPLAY_PAUSE_MS
 }

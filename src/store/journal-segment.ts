@@ -6,6 +6,7 @@ import {
   closeSync,
   constants,
   fdatasync,
+  fdatasyncSync,
   fsync,
   mkdirSync,
   open,
@@ -86,6 +87,8 @@ export interface JournalFiles {
   reserve(fd: number, offset: number, bytes: number): number
   /** Brings a file's bytes, and what is needed to find them, to the device. */
   sync(fd: number, done: (error: NodeJS.ErrnoException | null) => void): void
+  /** As sync(), on this thread; returns what that hands to `done`. */
+  syncNow(fd: number): Error | null
   /** Brings a folder's names to the device. */
   syncFolder(path: string, done: (error: NodeJS.ErrnoException | null) => void): void
   /** Puts the file SYNCED (sync-mark.ts) in place, without a sync. */
@@ -108,6 +111,14 @@ export const systemFiles: JournalFiles = {
   },
   reserve: reserveRoom,
   sync: fdatasync,
+  syncNow(fd) {
+    try {
+      fdatasyncSync(fd)
+      return null
+    } catch (error) {
+      return error as Error
+    }
+  },
   syncFolder(path, done) {
     open(path, 'r', (openError, fd) => {
       if (openError) return done(openError)

@@ -84,7 +84,7 @@ export class Journal implements EffectSink {
     this.#log = options.log
     this.#onRecordsLost = options.onRecordsLost
     this.#segments = new SegmentChain(options.folder, options.files, options.log, options.segments)
-    this.#group = new SyncGroup(options.clock, () => this.#startSync())
+    this.#group = new SyncGroup(options.clock, () => this.#syncForWaiting())
     this.policy = options.policy
     this.nextSequence = options.nextSequence
     this.#sequenceAtCommit = options.nextSequence
@@ -138,17 +138,28 @@ export class Journal implements EffectSink {
    */
   commit(done: Done, clients = 1): void {
     const recorded = this.nextSequence !== this.#sequenceAtCommit
+    const bytes = this.#records.used - this.#written
     this.#sequenceAtCommit = this.nextSequence
     // A tick that only read may have read what is not durable yet, and its replies may follow others: it queues as
     // well.
     if (!recorded) this.#waiting.behind(done)
     else if (this.writeFault !== undefined || !this.#write()) this.#waiting.hold(done)
     else if (this.policy !== 'always') this.#waiting.behind(done)
-    else {
-      this.#waiting.needsSync(done)
-      this.#group.add(clients)
-      if (!this.#syncRunning && this.#group.complete) this.#startSync()
-    }
+    else this.#awaitSync(done, clients, bytes)
+  }
+
+  #awaitSync(done: Done, clients: number, bytes: number): void {
+    const isAlone = !this.#waiting.pending
+    this.#waiting.needsSync(done)
+    this.#group.add(clients, bytes)
+    if (this.#syncRunning || !this.#group.complete) return
+    if (isAlone || !this.#group.light) return this.#startSync(isAlone)
+    // Earlier ticks must not be released from inside this one: their clients might add to replies that it then sends.
+    queueMicrotask(() => this.#syncForWaiting())
+  }
+
+  #syncForWaiting(): void {
+    if (!this.#syncRunning && this.#waiting.pending) this.#startSync(true)
   }
 
   /** Resolves when all that was committed is on the device. Rejects when the journal is closed before that. */
@@ -196,8 +207,11 @@ export class Journal implements EffectSink {
     }, EVERYSEC_MS)
   }
 
-  /** Starts a sync of all that is written, or sees to it that one follows the running one. */
-  #startSync(): void {
+  /**
+   * Starts a sync of all that is written, or sees to it that one follows the running one.
+   * @param mayEnd whether it may be over, and those who waited be told, before this returns
+   */
+  #startSync(mayEnd = false): void {
     if (this.#syncRunning) {
       this.#syncAgain = true
       return
@@ -205,12 +219,13 @@ export class Journal implements EffectSink {
     this.#syncRunning = true
     this.#syncAgain = false
     const covered = this.#firstUnwritten()
+    const blocks = mayEnd && this.policy === 'always' && this.#group.light
     this.#waiting.syncStarted()
     this.#group.syncStarted()
     if (this.#written > 0) this.#swapBuffers()
     const unretained = this.#unretained
     this.#unretained = false
-    this.#segments.sync(error => {
+    this.#segments.sync(blocks, error => {
       this.#syncRunning = false
       if (error === null) {
         // Of what was lost a later sync has brought nothing to the device.
@@ -250,7 +265,7 @@ export class Journal implements EffectSink {
     this.#waiting.syncSucceeded()
     if (this.writeFault !== undefined) this.#endFault()
     if (this.writeFault !== undefined) return
-    if (this.#syncAgain || (this.#waiting.pending && this.#group.complete)) this.#startSync()
+    if (this.#syncAgain || (this.#waiting.pending && this.#group.complete)) this.#startSync(true)
     else if (this.policy === 'everysec' && this.#segments.dirty) this.#scheduleSync()
   }
 

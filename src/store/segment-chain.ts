@@ -144,8 +144,11 @@ export class SegmentChain {
     this.#current = undefined
   }
 
-  /** Brings all that is written by now to the device. One at a time. */
-  sync(done: (error: Error | null) => void): void {
+  /**
+   * Brings all that is written by now to the device. One at a time.
+   * @param mayBlock where that takes one sync of one file, to make it on this thread and call `done` before returning
+   */
+  sync(mayBlock: boolean, done: (error: Error | null) => void): void {
     const targets = this.#old.filter(segment => segment.dirty)
     if (this.#current?.dirty) targets.push(this.#current)
     for (const target of targets) {
@@ -154,7 +157,7 @@ export class SegmentChain {
     }
     const folder = this.#folderDirty
     this.#folderDirty = false
-    this.#syncFrom(targets, 0, folder, error => {
+    const ended = (error: Error | null): void => {
       this.#folderDirty ||= folder && error !== null
       for (const target of targets) {
         target.syncing = false
@@ -163,7 +166,9 @@ export class SegmentChain {
         if (over) this.#close(target)
       }
       done(error)
-    })
+    }
+    if (mayBlock && targets.length === 1 && !folder) ended(this.#files.syncNow(targets[0].fd))
+    else this.#syncFrom(targets, 0, folder, ended)
   }
 
   #syncFrom(targets: readonly Segment[], index: number, folder: boolean, done: (error: Error | null) => void): void {

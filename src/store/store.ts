@@ -332,7 +332,7 @@ export class Store implements Rows, EffectSink {
   #isDue(journal: Journal): boolean {
     if (this.#checkpoints.running || !this.#checkpoints.lastOk) return false
     const records = journal.nextSequence - this.#quietSequence
-    return isTriggered(this.triggers, this.#dirty, records, journal.bytes, this.#checkpoints)
+    return isTriggered(this.triggers, this.#dirty, records, journal.bytes, this.#checkpoints, this.cache)
   }
 
   get fsync(): FsyncPolicy {

@@ -35,10 +35,8 @@ t.test('a round is compared with its own twin, and turns add up', async t => {
   t.equal(Math.round((cpuSeconds * 1e6) / operations), 20)
 })
 
-t.test("the load's share of a core is that of the time measured", async t => {
+t.test("the load's share of a core, and the host's, are those of the time measured", async t => {
   const measured = result('xadd', { peer: [10, 20], millrace: [30, 10] })
-  t.equal(
-    compare({ ...measured, peer: [joined(measured.peer)], millrace: [joined(measured.millrace)] }).peer.loadShare,
-    0.5,
-  )
+  const { peer } = compare({ ...measured, peer: [joined(measured.peer)], millrace: [joined(measured.millrace)] })
+  t.same([peer.loadShare, peer.stolenShare], [0.5, 0.25])
 })

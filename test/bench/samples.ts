@@ -13,6 +13,7 @@ function sample(cpuUs: number): Sample {
     seconds,
     cpuSeconds: (OPERATIONS * cpuUs) / 1e6,
     loadCpuSeconds: seconds / 2,
+    stolenSeconds: seconds / 4,
     latency: { p50: 1, p95: 2, p99: 3, max: 4 },
     rssAnonBytes: 5_000_000,
     diskBytes: 6_000_000,

@@ -78,7 +78,7 @@ t.test('what is in use stays, and is not tried again and again', async t => {
   Object.assign(state, { unused: 900 * MIB, keeps: 700 * MIB })
   for (let second = 0; second < 5; second++) idle.look()
   t.equal(state.trims, 1)
-  state.unused += 63 * MIB
+  state.unused += 11 * MIB
   idle.look()
   t.equal(state.trims, 1, 'a little is not worth it')
   state.unused += MIB

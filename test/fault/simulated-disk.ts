@@ -99,13 +99,23 @@ export class SimulatedDisk implements JournalFiles {
   }
 
   sync(fd: number, done: Done): void {
+    const end = this.#beginSync(fd)
+    setImmediate(() => done(end()))
+  }
+
+  syncNow(fd: number): Error | null {
+    return this.#beginSync(fd)()
+  }
+
+  /** Returns what ends it. */
+  #beginSync(fd: number): () => Error | null {
     const name = this.#name(fd)
     const since = this.operations.length
     const failed = this.fails('sync')
-    setImmediate(() => {
+    return () => {
       this.#note({ kind: failed ? 'lost' : 'sync', name, since })
-      done(failed ? systemError('EIO', 'i/o error') : null)
-    })
+      return failed ? systemError('EIO', 'i/o error') : null
+    }
   }
 
   syncFolder(_path: string, done: Done): void {

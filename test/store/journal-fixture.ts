@@ -33,6 +33,9 @@ export class FaultyFiles implements JournalFiles {
   /** While true, syncs wait for releaseSyncs(). */
   holdSyncs = false
   syncsStarted = 0
+  /** Of those, the ones on the caller's thread, which cannot be kept waiting; and what is called in each. */
+  syncsBlocking = 0
+  whileBlocked: () => void = () => undefined
   writes = 0
   #heldSyncs: (() => void)[] = []
 
@@ -80,6 +83,13 @@ export class FaultyFiles implements JournalFiles {
     }
     if (this.holdSyncs) this.#heldSyncs.push(go)
     else setImmediate(go)
+  }
+
+  syncNow(fd: number): Error | null {
+    this.syncsStarted++
+    this.syncsBlocking++
+    this.whileBlocked()
+    return this.syncError ?? systemFiles.syncNow(fd)
   }
 
   syncFolder(path: string, done: (error: NodeJS.ErrnoException | null) => void): void {

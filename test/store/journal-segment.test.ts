@@ -45,6 +45,8 @@ t.test('the system’s files: made, headed, synced with their folder, removed; f
   systemFiles.writeHeader(fd, encodeSegmentHeader(1))
   t.same(readFileSync(path), encodeSegmentHeader(1))
   t.equal(await new Promise(resolve => systemFiles.sync(fd, resolve)), null)
+  t.equal(systemFiles.syncNow(fd), null)
+  t.match(systemFiles.syncNow(2 ** 30), { code: 'EBADF' })
   t.notOk(await new Promise(resolve => systemFiles.syncFolder(folder, resolve)))
   systemFiles.close(fd)
   systemFiles.remove(path)

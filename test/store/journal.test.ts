@@ -1,4 +1,6 @@
 import t from 'tap'
+import { FakeClock } from '../../src/base/clock.js'
+import { LIGHT_BYTES_MAX, QUICK_US_MAX } from '../../src/store/sync-group.js'
 import { readSyncMark } from '../../src/store/sync-mark.js'
 import {
   FaultyFiles,
@@ -10,6 +12,9 @@ import {
   temporaryFolder,
   until,
 } from './journal-fixture.js'
+
+/** With it a record makes the load one whose syncs are left to a thread. */
+const HEAVY = ' '.repeat(2 * LIGHT_BYTES_MAX)
 
 t.test('what was committed is read back, in order and with its clock', async t => {
   const folder = temporaryFolder(t)
@@ -86,6 +91,66 @@ t.test('always: nothing is acknowledged before the sync, and one sync covers wha
   await journal.close()
 })
 
+t.test(
+  'always: a light tick is synced before its commit returns; a heavy one, and a new name, by a thread',
+  async t => {
+    const files = new FaultyFiles()
+    const folder = temporaryFolder(t)
+    const journal = openJournal(folder, { files })
+    const events: string[] = []
+    files.whileBlocked = () => void events.push(`sync of ${recover(folder).texts.length}`)
+    const write = async (name: string, more = '') => {
+      record(journal, name + more)
+      journal.commit(() => void events.push(name))
+      events.push('returned')
+      await journal.synced()
+      return events.splice(0)
+    }
+    t.same(await write('first'), ['returned', 'first'])
+    t.same(await write('light'), ['sync of 2', 'light', 'returned'])
+    t.same(await write('heavy', HEAVY), ['returned', 'heavy'])
+    t.same([files.syncsStarted, files.syncsBlocking], [3, 1])
+    await journal.close()
+  },
+)
+
+t.test('always: ticks that have gathered are released after the commit of the last one, not inside it', async t => {
+  const files = new FaultyFiles()
+  const clock = new FakeClock(0)
+  const journal = openJournal(temporaryFolder(t), { files, clock })
+  files.whileBlocked = () => clock.advance((2 * QUICK_US_MAX) / 1000)
+  const order: string[] = []
+  const write = (text: string, clients: number): void => {
+    record(journal, text)
+    journal.commit(() => void order.push(text), clients)
+  }
+  for (let i = 0; i < 10; i++) {
+    write('all', 50)
+    await journal.synced()
+  }
+  const { syncsBlocking } = files
+  order.length = 0
+  write('a', 10)
+  write('b', 40)
+  t.same(order, [])
+  await Promise.resolve()
+  t.same(order, ['a', 'b'])
+  t.equal(files.syncsBlocking, syncsBlocking + 1, 'they share one')
+  await journal.close()
+})
+
+t.test('everysec never holds the caller for a sync', async t => {
+  const files = new FaultyFiles()
+  const journal = openJournal(temporaryFolder(t), { files, policy: 'everysec' })
+  for (const text of ['a', 'b', 'c']) {
+    record(journal, text)
+    await committed(journal)
+    await Promise.all([journal.synced(), journal.synced()])
+  }
+  t.equal(files.syncsBlocking, 0)
+  await journal.close()
+})
+
 t.test('a sync in the middle of a tick leaves the tick for later', async t => {
   const folder = temporaryFolder(t)
   const journal = openJournal(folder)
@@ -106,7 +171,7 @@ t.test('a sync waits for the clients that the one before it answered', async t =
   const files = new FaultyFiles()
   const journal = openJournal(temporaryFolder(t), { files })
   const commit = (text: string, clients: number) => {
-    record(journal, text)
+    record(journal, text + HEAVY)
     return new Promise<string | undefined>(resolve => journal.commit(resolve, clients))
   }
   files.holdSyncs = true
@@ -220,39 +285,45 @@ for (const policy of ['always', 'everysec', 'no'] as const) {
   })
 }
 
-t.test('always: after a failed sync everything unsynced is written again, to a new segment', async t => {
-  const files = new FaultyFiles()
-  const folder = temporaryFolder(t)
-  const lost: number[] = []
-  const journal = openJournal(folder, { files, onRecordsLost: () => void lost.push(1) })
-  record(journal, 'a')
-  await committed(journal)
-  const order: string[] = []
-  files.holdSyncs = true
-  files.syncError = new Error('I/O error')
-  for (const text of ['b', 'c']) {
-    record(journal, text)
-    journal.commit(() => void order.push(text))
-  }
-  files.releaseSyncs()
-  await until(() => journal.writeFault !== undefined)
-  t.match(journal.writeFault, /^MISCONF Errors syncing the journal: I\/O error$/)
-  record(journal, 'd')
-  journal.commit(() => void order.push('d'))
-  const started = files.syncsStarted
-  await until(() => files.syncsStarted > started + 1)
-  t.same(order, [])
-  files.syncError = null
-  await until(() => journal.writeFault === undefined)
-  await journal.synced()
-  t.same(order, ['b', 'c', 'd'])
-  t.same(lost, [])
-  t.same(segmentsIn(folder), ['00000000000000000001.seg', '00000000000000000002.seg'])
-  record(journal, 'e')
-  await committed(journal)
-  await journal.close()
-  t.same(recover(folder).texts, ['a', 'b', 'c', 'd', 'e'])
-})
+for (const [who, more] of [
+  ['the caller', ''],
+  ['a thread', HEAVY],
+]) {
+  t.test(`always: after a failed sync of ${who} everything unsynced is written again, to a new segment`, async t => {
+    const files = new FaultyFiles()
+    const folder = temporaryFolder(t)
+    const lost: number[] = []
+    const journal = openJournal(folder, { files, onRecordsLost: () => void lost.push(1) })
+    record(journal, 'a' + more)
+    await committed(journal)
+    const order: string[] = []
+    files.holdSyncs = true
+    files.syncError = new Error('I/O error')
+    for (const text of ['b', 'c']) {
+      record(journal, text)
+      journal.commit(() => void order.push(text))
+    }
+    t.equal(files.syncsBlocking, more === '' ? 1 : 0)
+    files.releaseSyncs()
+    await until(() => journal.writeFault !== undefined)
+    t.match(journal.writeFault, /^MISCONF Errors syncing the journal: I\/O error$/)
+    record(journal, 'd')
+    journal.commit(() => void order.push('d'))
+    const started = files.syncsStarted
+    await until(() => files.syncsStarted > started + 1)
+    t.same(order, [])
+    files.syncError = null
+    await until(() => journal.writeFault === undefined)
+    await journal.synced()
+    t.same(order, ['b', 'c', 'd'])
+    t.same(lost, [])
+    t.same(segmentsIn(folder), ['00000000000000000001.seg', '00000000000000000002.seg'])
+    record(journal, 'e')
+    await committed(journal)
+    await journal.close()
+    t.same(recover(folder).texts, ['a' + more, 'b', 'c', 'd', 'e'])
+  })
+}
 
 t.test('everysec: after a failed sync writes are refused until a checkpoint contains what may be lost', async t => {
   const files = new FaultyFiles()

@@ -13,7 +13,7 @@ function setUp(t: Test) {
   const files = new FaultyFiles()
   const chain = new SegmentChain(folder, files, silentLog(), [])
   const names = () => readdirSync(folder).map(name => Number(name.slice(0, 20)))
-  const sync = () => new Promise<Error | null>(resolve => chain.sync(resolve))
+  const sync = () => new Promise<Error | null>(resolve => chain.sync(false, resolve))
   return { folder, files, chain, names, sync }
 }
 

@@ -10,7 +10,16 @@
 // and had other names.
 
 import { assert } from '../../base/assert.js'
-import { compareIdAt, compareIds, formatId, getId, ID_MAX, previousId, putId } from '../../base/stream-id.js'
+import {
+  compareIdAt,
+  compareIds,
+  formatId,
+  getId,
+  ID_MAX,
+  previousId,
+  putId,
+  STREAM_ID_BYTES,
+} from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Inspection } from '../../pages/inspection.js'
 import { OrderedPages } from '../../pages/ordered-pages.js'
@@ -55,7 +64,12 @@ export interface MacroNode {
 
 /** Payload of a closed node's record; its key is the ID of the node's first entry. */
 export const CLOSED_NODE = { LAST_ID: 0, LIVE: 16, DELETED: 20, BYTES: 24, PAYLOAD_BYTES: 28 } as const
-const codec = recordCodec({ kind: PAGE_KIND.macroNodes, payloadBytes: CLOSED_NODE.PAYLOAD_BYTES })
+/** Small pages: each checkpoint copies and writes the last one of each stream anew, for the few records that came. */
+const PAGE_RECORDS = 42
+const codec = {
+  ...recordCodec({ kind: PAGE_KIND.macroNodes, payloadBytes: CLOSED_NODE.PAYLOAD_BYTES }),
+  bodyBytesMax: PAGE_RECORDS * (STREAM_ID_BYTES + CLOSED_NODE.PAYLOAD_BYTES),
+}
 
 const measure = new EntryMeasure()
 /** An entry's flags are one small integer. */
