@@ -100,7 +100,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
 
   evict(): boolean {
     if (this.dirtyEpoch !== 0) return false
-    this.releasePage()
+    this.releasePage(true)
     this.resident = undefined
     return true
   }
@@ -110,8 +110,8 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   }
 
   /** Its tree needs the page no more. Where replies have pinned it, the last of them releases it. */
-  releasePage(): void {
-    if (this.pin === undefined) this.resident?.release?.()
+  releasePage(isClean = false): void {
+    if (this.pin === undefined) this.resident?.release?.(isClean)
     this.pin = undefined
   }
 }

@@ -55,7 +55,7 @@ export interface Page<K> {
   readonly arena?: PageArena | undefined
   own?(): void
   /** Gives the arena back what it has of it: then only a command that has looked at its items may still use it. */
-  release?(): void
+  release?(isClean?: boolean): void
 }
 
 export interface PageCodec<K, P extends Page<K>> {

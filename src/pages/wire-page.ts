@@ -208,12 +208,12 @@ export class WirePage implements Page<StreamId> {
     this.#moveTo(Buffer.allocUnsafe(this.#limit - this.start))
   }
 
-  /** Its bytes stay as they are for a checkpoint that is being encoded. */
-  release(): void {
+  /** Unless it is clean, its bytes stay as they are for a checkpoint that is being encoded. */
+  release(isClean = false): void {
     const slab = this.#slab
     if (slab === undefined) return
     assert(this.#limit !== RELEASED, 'a page is released once')
-    slab.arena.free(slab, this.start)
+    slab.arena.free(slab, this.start, isClean)
     this.#limit = RELEASED
   }
 

@@ -2,9 +2,10 @@
 // its own for each size that a page grows through is two objects and three allocations, which the collector frees late
 // and in pauses that grow with their number (docs/decisions/0022). Used by: pages/wire-page; one for each store.
 //
-// Invariants: (1) no reply refers to a slab: a page moves out before it is read; (2) a block that is freed while a
-// checkpoint is encoded keeps its bytes until that is over, since the cut borrows them; (3) a page that becomes clean
-// stays only while all slabs fit their share of the cache: else a few pages would keep all the slabs of a burst.
+// Invariants: (1) no reply refers to a slab: a page moves out before it is read; (2) a changed block that is freed
+// while a checkpoint is encoded keeps its bytes until that is over, since the cut borrows them; (3) a page that
+// becomes clean stays only while all slabs fit their share of the cache: else a few pages would keep all the slabs of a
+// burst.
 
 import { assert } from '../base/assert.js'
 import { viewOf } from '../base/copy-bytes.js'
@@ -72,9 +73,9 @@ export class PageArena {
     return at
   }
 
-  /** Gives back what take() gave. */
-  free(slab: Slab, at: number): void {
-    if (this.#lent !== undefined) {
+  /** Gives back what take() gave. @param isClean its page is in a committed checkpoint, so no cut has borrowed it */
+  free(slab: Slab, at: number, isClean = false): void {
+    if (this.#lent !== undefined && !isClean) {
       if (slab.borrowed.push(at) === 1) this.#lent.push(slab)
       return
     }
@@ -86,7 +87,7 @@ export class PageArena {
     this.#spares.push(new WeakRef(slab.bytes))
   }
 
-  /** A cut was made: no block is used again until returned(). */
+  /** A cut was made: no block that it may hold is used again until returned(). */
   lend(): void {
     this.#lent ??= []
   }

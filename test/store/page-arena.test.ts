@@ -103,7 +103,7 @@ t.test(
   },
 )
 
-t.test('after a burst the slabs are within the budget of the cache, though some pages would stay', async t => {
+t.test('after a burst the slabs leave a quarter of the cache, though some pages would stay', async t => {
   const cacheBytesMax = 16 * SLAB_BYTES
   const store = openStore(tempDir(t), { cacheBytesMax })
   t.teardown(() => store.close())
@@ -111,6 +111,22 @@ t.test('after a burst the slabs are within the budget of the cache, though some 
   t.ok(store.arena.bytes > 7 * cacheBytesMax)
   await store.checkpoint()
   while (store.checkpointRunning) await new Promise(setImmediate)
-  t.ok(store.arena.bytes <= cacheBytesMax, `${store.arena.bytes} bytes`)
+  t.ok(store.arena.bytes <= cacheBytesMax * 0.75, `${store.arena.bytes} bytes`)
   t.ok(streams.every((stream, name) => textOf(stream.range(ID_MIN, ID_MAX, Infinity)) === wiresOf(name, 100)))
+})
+
+t.test('clean pages make room for new ones also while a checkpoint is encoded', async t => {
+  const store = openStore(tempDir(t), { cacheBytesMax: 1 << 30 })
+  t.teardown(() => store.close())
+  const fill = (first: number) => Array.from({ length: 100 }, (_, i) => grow(Stream.create(store), first + i, 100))
+  const old = fill(0)
+  await store.checkpoint()
+  while (store.checkpointRunning) await new Promise(setImmediate)
+  const { bytes } = store.arena
+  store.arena.lend()
+  store.cache.evictAll()
+  t.ok(store.arena.bytes <= bytes - 5 * SLAB_BYTES, `${store.arena.bytes} of ${bytes} bytes`)
+  fill(old.length)
+  store.arena.returned()
+  t.ok(old.every((stream, name) => textOf(stream.range(ID_MIN, ID_MAX, Infinity)) === wiresOf(name, 100)))
 })
