@@ -18,6 +18,8 @@ export interface Result extends Sampled {
 export interface Effort {
   /** Of each server in a round; one, where a row has few operations since each takes seconds. */
   readonly turns: number
+  /** The same where each write waits for the device, whose speed changes more than the processor's. */
+  readonly syncedTurns: number
   /** Of the usual operations of a turn. */
   readonly share: number
   /** Of the usual warm-up: for a redis-server, which compiles nothing, and for any other server. */
@@ -25,8 +27,8 @@ export interface Effort {
   readonly warmUp: number
 }
 
-export const FULL: Effort = { turns: 4, share: 1, redisWarmUp: 1, warmUp: 1 }
-export const QUICK: Effort = { turns: 2, share: 0.4, redisWarmUp: 0.05, warmUp: 0.6 }
+export const FULL: Effort = { turns: 4, syncedTurns: 12, share: 1, redisWarmUp: 1, warmUp: 1 }
+export const QUICK: Effort = { turns: 2, syncedTurns: 2, share: 0.4, redisWarmUp: 0.05, warmUp: 0.6 }
 
 /** Into so many a row's operations are divided. */
 const TURNS = 20
@@ -34,7 +36,7 @@ const SAMPLE_PROGRAM = fileURLToPath(new URL('sample.ts', import.meta.url))
 const run = promisify(execFile)
 
 export async function measure(row: Row, peer: PeerName, rounds: number, effort: Effort): Promise<Result> {
-  const turns = row.operations < TURNS ? 1 : effort.turns
+  const turns = row.operations < TURNS ? 1 : row.fsync === 'always' ? effort.syncedTurns : effort.turns
   const operations = Math.ceil((row.operations * effort.share) / TURNS)
   const warmUp = [peer === 'redis' ? effort.redisWarmUp : effort.warmUp, effort.warmUp] as const
   const request: SampleRequest = { row: row.name, peer, rounds, turns, operations, warmUp }
