@@ -6,6 +6,7 @@
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { BLOCKING_US_MAX } from '../../src/store/sync-group.js'
 import { startInProcess } from '../support/in-process.js'
 import { seeded } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -17,14 +18,22 @@ t.setTimeout(7_200_000)
 const CUTS = process.env.POWER_CUTS ?? '10'
 const OPERATIONS = CUTS === 'all' ? 600 : 120
 const CLIENTS = 2
+/** The syncs of so slow a device are soon left to a thread, and ticks are written while they run. */
+const SLOW_MS = (2 * BLOCKING_US_MAX) / 1000
+const BLOCKING_SYNCS_SLOW_MAX = 10
 
-for (const appendfsync of ['always', 'everysec'] as const) {
-  t.test(`a power cut at any moment, appendfsync ${appendfsync}`, async t => {
+for (const [appendfsync, syncMs] of [
+  ['always', 0],
+  ['always', SLOW_MS],
+  ['everysec', 0],
+] as const) {
+  t.test(`a power cut at any moment, appendfsync ${appendfsync}, syncs of ${syncMs} ms`, async t => {
     const rng = seeded()
     t.comment(`SEED=${rng.seed}`)
     const [folder, copies] = [tempDir(t), tempDir(t)]
     const recorded = new RecordedJourneys(rng, CLIENTS)
     const { disk, journeys, marks } = recorded
+    disk.syncMs = syncMs
     disk.onRemove = () => disk.committed(folder, copies)
     const { server, connect } = await startInProcess(t, folder, { appendfsync }, undefined, { journalFiles: disk })
     const clients = await Promise.all(journeys.map(connect))
@@ -41,6 +50,8 @@ for (const appendfsync of ['always', 'everysec'] as const) {
     await Promise.all(travels)
     await server.close({ save: false })
     marks.push(recorded.now())
+    if (syncMs > 0) t.ok(disk.blockingSyncs <= BLOCKING_SYNCS_SLOW_MAX, 'later syncs were made by a thread')
+    else t.equal(disk.blockingSyncs > 0, appendfsync === 'always', 'only in always the main thread syncs')
 
     const total = disk.operations.length
     const cuts = CUTS === 'all' ? total + 1 : Number(CUTS)

@@ -53,6 +53,9 @@ export class SimulatedDisk implements JournalFiles {
   onRemove: () => void = () => undefined
   /** Says whether the next operation fails; never unless set. */
   fails: (kind: FailingKind) => boolean = () => false
+  /** What a sync of a file takes at least, and how many have held their caller. */
+  syncMs = 0
+  blockingSyncs = 0
   readonly #names = new Map<number, string>()
 
   makeFolder = systemFiles.makeFolder
@@ -100,11 +103,15 @@ export class SimulatedDisk implements JournalFiles {
 
   sync(fd: number, done: Done): void {
     const end = this.#beginSync(fd)
-    setImmediate(() => done(end()))
+    if (this.syncMs === 0) setImmediate(() => done(end()))
+    else setTimeout(() => done(end()), this.syncMs)
   }
 
   syncNow(fd: number): Error | null {
-    return this.#beginSync(fd)()
+    const end = this.#beginSync(fd)
+    this.blockingSyncs++
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, this.syncMs)
+    return end()
   }
 
   /** Returns what ends it. */

@@ -1,9 +1,13 @@
 import t, { type Test } from 'tap'
 import { compareIds, formatId, idOf, ID_MIN, nextId, parseId } from '../../../src/base/stream-id.js'
 import type { StreamId } from '../../../src/base/stream-id.js'
+import { OrderedPages } from '../../../src/pages/ordered-pages.js'
+import { PAGE_KIND } from '../../../src/pages/page.js'
+import { recordCodec } from '../../../src/pages/record-page.js'
 import { MemoryRows } from '../../../src/store/memory-rows.js'
+import { CLOSED_NODE, MacroNodes } from '../../../src/types/stream/macro-nodes.js'
 import type { NodeLimits } from '../../../src/types/stream/macro-nodes.js'
-import { Table } from '../../../src/store/row.js'
+import { StoreObject, Table } from '../../../src/store/row.js'
 import { decodeHead } from '../../../src/types/stream/stream-head.js'
 import { Stream } from '../../../src/types/stream/stream.js'
 import type { Trim } from '../../../src/types/stream/trim.js'
@@ -173,3 +177,47 @@ t.test('the longest IDs fit a node', async t => {
   t.equal(stream.nodeCount, 1)
   t.equal(reopened(rows, stream).nodeCount, 1)
 })
+
+t.test(
+  'pages of closed nodes are small, and one as large as the format allows is split at its next change',
+  async t => {
+    const count = 180
+    const node = (ms: number) => ({
+      firstId: idOf(ms),
+      lastId: idOf(ms),
+      live: 1,
+      deleted: 0,
+      bytes: 0,
+      masterFields: '',
+    })
+    const changes: [(nodes: MacroNodes) => void, (ms: number) => boolean][] = [
+      [nodes => nodes.adopt(node(count + 2)), () => true],
+      [nodes => nodes.remove(idOf(90)), ms => ms !== 90 && ms <= count + 1],
+      [nodes => nodes.apply({ closedNodes: 7, openNode: false, entries: 7 }, 0), ms => ms > 7 && ms <= count + 1],
+    ]
+    for (const [change, stays] of changes) {
+      const rows = new MemoryRows()
+      const object = new StoreObject(rows.newId())
+      const codec = recordCodec({ kind: PAGE_KIND.macroNodes, payloadBytes: CLOSED_NODE.PAYLOAD_BYTES })
+      const large = new OrderedPages(rows, object, codec, () => undefined)
+      for (let ms = 1; ms <= count; ms++) {
+        const place = large.nodeForInsert(idOf(ms))
+        const page = large.page(place)
+        const at = page.payloadAt(page.insert(idOf(ms)))
+        page.bytes.writeUInt32BE(1, at + CLOSED_NODE.LIVE)
+        large.changed(place)
+      }
+      rows.flushAndEvict()
+      t.equal(rows.rowCount(Table.Pages), 1)
+      const nodes = new MacroNodes(rows, object, () => undefined, large.encodeRoot(), node(count + 1))
+      change(nodes)
+      rows.flushAndEvict()
+      t.equal(rows.rowCount(Table.Pages), 5)
+      const expected = Array.from({ length: count + 2 }, (_, i) => i + 1).filter(stays)
+      t.same(
+        Array.from(nodes.all(), ({ firstId }) => firstId.msLo),
+        expected,
+      )
+    }
+  },
+)
