@@ -53,6 +53,8 @@ export class RecordPage extends IdSearch implements Page<StreamId> {
     readonly recordBytes: number,
     /** Offset in the record of the field that is summed up; 0 for none (the ID lies there). */
     readonly summaryAt: number,
+    /** See RecordCodecOptions. */
+    readonly lasts = false,
   ) {
     super()
     this.bytes = bytes
@@ -191,7 +193,7 @@ export class RecordPage extends IdSearch implements Page<StreamId> {
   }
 
   splitOff(at: number): RecordPage {
-    const right = new RecordPage(NO_BYTES, 0, this.recordBytes, this.summaryAt)
+    const right = new RecordPage(NO_BYTES, 0, this.recordBytes, this.summaryAt, this.lasts)
     right.#hides = this.#hides
     right.insertRun(this.bytes, at * this.recordBytes, this.count - at)
     this.count = at
@@ -299,8 +301,7 @@ export class RecordPage extends IdSearch implements Page<StreamId> {
     const { recordBytes } = this
     const needed = (this.count + records) * recordBytes
     const wanted = Math.max(needed * 2, RECORDS_MIN * recordBytes)
-    // Not of Node's pool: among short-lived neighbours each would keep a slab of 8 KiB.
-    const grown = wanted > FULL_BYTES / 2 ? fullBuffer(needed) : Buffer.allocUnsafeSlow(wanted)
+    const grown = wanted > FULL_BYTES / 2 ? fullBuffer(needed) : shortBuffer(wanted, this.lasts)
     this.bytes.copy(grown, 0, 0, this.count * recordBytes)
     this.bytes = grown
   }
@@ -315,6 +316,10 @@ function clearMarks(records: Buffer, recordBytes: number, fieldAt: number): void
   for (let at = fieldAt; at < records.length; at += recordBytes) records[at] &= ~HIDDEN
 }
 
+function shortBuffer(bytes: number, lasts: boolean): Buffer {
+  return lasts ? Buffer.allocUnsafeSlow(bytes) : Buffer.allocUnsafe(bytes)
+}
+
 function fullBuffer(bytesMin: number): Buffer {
   if (bytesMin > FULL_BYTES) return Buffer.allocUnsafe(bytesMin)
   return spares.pop() ?? Buffer.allocUnsafeSlow(FULL_BYTES)
@@ -327,9 +332,12 @@ export interface RecordCodecOptions {
   payloadBytes: number
   /** Offset in the payload of a big-endian 64-bit number, below 2^53, whose lower bound is the summary. */
   summaryAt?: number
+  /** Short pages stay for long: each gets memory of its own, since a piece of Node's pool keeps a slab of 8 KiB. */
+  lasts?: boolean
 }
 
-export function recordCodec({ kind, payloadBytes, summaryAt }: RecordCodecOptions): PageCodec<StreamId, RecordPage> {
+export function recordCodec(options: RecordCodecOptions): PageCodec<StreamId, RecordPage> {
+  const { kind, payloadBytes, summaryAt, lasts } = options
   const recordBytes = STREAM_ID_BYTES + payloadBytes
   assert(summaryAt === undefined || summaryAt + 8 <= payloadBytes, 'the summed field lies in the payload')
   const fieldAt = summaryAt === undefined ? 0 : STREAM_ID_BYTES + summaryAt
@@ -337,12 +345,12 @@ export function recordCodec({ kind, payloadBytes, summaryAt }: RecordCodecOption
     kind,
     bodyBytesMax: RECORD_BODY_BYTES_MAX,
     ...streamIdKey,
-    empty: () => new RecordPage(NO_BYTES, 0, recordBytes, fieldAt),
+    empty: () => new RecordPage(NO_BYTES, 0, recordBytes, fieldAt, lasts),
     decode(body, count) {
       if (body.length !== count * recordBytes) {
         throw new CorruptionError(`${body.length} bytes where ${count} records of ${recordBytes} are expected`)
       }
-      const page = new RecordPage(body, count, recordBytes, fieldAt)
+      const page = new RecordPage(body, count, recordBytes, fieldAt, lasts)
       for (let i = 1; i < count; i++) {
         if (page.compareAt(i, page.keyAt(i - 1)) <= 0) throw new CorruptionError('records out of order')
       }

@@ -67,7 +67,7 @@ export const CLOSED_NODE = { LAST_ID: 0, LIVE: 16, DELETED: 20, BYTES: 24, PAYLO
 /** Small pages: each checkpoint copies and writes the last one of each stream anew, for the few records that came. */
 const PAGE_RECORDS = 42
 const codec = {
-  ...recordCodec({ kind: PAGE_KIND.macroNodes, payloadBytes: CLOSED_NODE.PAYLOAD_BYTES }),
+  ...recordCodec({ kind: PAGE_KIND.macroNodes, payloadBytes: CLOSED_NODE.PAYLOAD_BYTES, lasts: true }),
   bodyBytesMax: PAGE_RECORDS * (STREAM_ID_BYTES + CLOSED_NODE.PAYLOAD_BYTES),
 }
 
