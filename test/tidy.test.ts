@@ -216,7 +216,6 @@ const UNTESTED: Readonly<Record<string, readonly string[]>> = {
     'worker/dead-letters.ts',
     'worker/group-figures.ts',
     'worker/index.ts',
-    'worker/job-runner.ts',
     'worker/memory-authority.ts',
     'worker/redis-authority.ts',
     'worker/stream-group.ts',

@@ -253,6 +253,8 @@ export class JobRunner {
   }
 
   async #tryAgain(held: HeldJob): Promise<void> {
+    // It stays held, so that the stop finds it and hands it back.
+    if (this.#stopping) return
     const { entryId: id, words, deliveries } = held.job
     this.#held.forget(held)
     try {

@@ -273,10 +273,11 @@ export class Worker extends Events<WorkerEvents> {
       left = await this.#runner.drained(LAST_GRACE_MS)
     }
     await reading
-    await this.#handBack([...this.#runner.stop(), ...left])
-    await this.#runner.close(LAST_GRACE_MS)
+    // Before the last jobs go back: a heartbeat behind that would make them look busy again.
     this.#closing.abort()
     await this.#loops
+    await this.#handBack([...this.#runner.stop(), ...left])
+    await this.#runner.close(LAST_GRACE_MS)
     try {
       await this.#group.leave()
     } catch (error) {
