@@ -120,7 +120,7 @@ for (const appendfsync of ['always', 'everysec'] as const) {
       const place = join(copies, 'cut')
       mkdirSync(place)
       disk.afterCut(cut, rng, place)
-      const floor = appendfsync === 'always' ? marks[cut] : safeMark(recorded, cut)
+      const floor = recorded.floor(appendfsync, cut)
       await verifyFolder(place, floor, marks[cut], `cut after operation ${cut} of ${total}`)
     }
 
@@ -155,31 +155,4 @@ function noteCommits(disk: SimulatedDisk, store: Store, folder: string, copies: 
     cleaned()
   }
   disk.onRemove = note
-}
-
-/**
- * How far the journeys were when the last sync began that had something to cover what was lost before, or the last
- * checkpoint: everything acknowledged then is on the device at the cut.
- */
-function safeMark(recorded: RecordedJourneys, cut: number): Mark {
-  const { disk, marks } = recorded
-  let safe = recorded.start()
-  let lost = false
-  const named = new Set<string>()
-  const made = new Map<string, number>()
-  for (let at = 0; at < cut; at++) {
-    const operation = disk.operations[at]
-    if (operation.kind === 'create') {
-      made.set(operation.name, at)
-      named.delete(operation.name)
-    } else if (operation.kind === 'syncFolder') {
-      for (const [name, since] of made) if (since < operation.since) named.add(name)
-    } else if (operation.kind === 'lost') lost = true
-    else if (operation.kind === 'sync' && !lost && named.has(operation.name)) safe = marks[operation.since]
-    else if (operation.kind === 'store') {
-      // It holds what was executed before its cut: more than what the last sync covered, and all that was lost.
-      lost = false
-    }
-  }
-  return safe
 }

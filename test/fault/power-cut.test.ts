@@ -11,8 +11,6 @@ import { startInProcess } from '../support/in-process.js'
 import { seeded } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'
 import { RecordedJourneys } from './recorded-journeys.js'
-import type { Mark } from './recorded-journeys.js'
-import type { SimulatedDisk } from './simulated-disk.js'
 
 t.setTimeout(7_200_000)
 const CUTS = process.env.POWER_CUTS ?? '10'
@@ -60,30 +58,9 @@ for (const [appendfsync, syncMs] of [
       const place = join(copies, 'cut')
       mkdirSync(place)
       disk.afterCut(cut, rng, place)
-      const floor = appendfsync === 'always' ? marks[cut] : markOfSync(recorded, cut)
+      const floor = recorded.floor(appendfsync, cut)
       await recorded.verify(t, place, floor, marks[cut], `cut after operation ${cut} of ${total}`)
       rmSync(place, { recursive: true })
     }
   })
-}
-
-/** How far the journeys were when the last sync or checkpoint before the cut began. */
-function markOfSync(recorded: RecordedJourneys, cut: number): Mark {
-  const { disk, marks } = recorded
-  for (let at = cut - 1; at >= 0; at--) {
-    const operation = disk.operations[at]
-    // The records are on the device when the folder's sync or the file's is over and the name is known to it.
-    if (operation.kind === 'sync' && nameWasDurable(disk, operation.name, at)) return marks[operation.since]
-  }
-  return recorded.start()
-}
-
-function nameWasDurable(disk: SimulatedDisk, name: string, before: number): boolean {
-  let made = -1
-  for (let at = 0; at < before; at++) {
-    const operation = disk.operations[at]
-    if (operation.kind === 'create' && operation.name === name) made = at
-    if (operation.kind === 'syncFolder' && made >= 0 && operation.since > made) return true
-  }
-  return false
 }

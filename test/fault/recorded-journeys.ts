@@ -27,9 +27,9 @@ export class RecordedJourneys {
     return this.journeys.map(({ acknowledged, sent }) => ({ acknowledged, sent }))
   }
 
-  /** What is known when nothing is. */
-  start(): Mark {
-    return this.journeys.map(() => ({ acknowledged: 0, sent: 0 }))
+  /** What must survive a power cut after `cut` operations: all that was acknowledged, or all of it that was synced. */
+  floor(policy: 'always' | 'everysec', cut: number): Mark {
+    return this.marks[policy === 'always' ? cut : this.disk.safeOperations(cut)]
   }
 
   /** Starts a server on `folder`, which must hold at least `floor` and no more than what was sent at `now`. */

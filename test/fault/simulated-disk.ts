@@ -169,21 +169,37 @@ export class SimulatedDisk implements JournalFiles {
     return name
   }
 
+  /**
+   * How many of the first `count` operations come before the first write that a power cut then may undo. A write is
+   * safe when its file and the file's name were synced, or when the file was removed: a checkpoint must hold it then.
+   */
+  safeOperations(count: number): number {
+    let safe = count
+    for (const file of this.#filesAfter(count).values()) {
+      const open = file.writes.find(write => write.state !== 'durable' || !file.nameDurable)
+      if (open !== undefined && file.removedAt < 0) safe = Math.min(safe, open.at)
+    }
+    return safe
+  }
+
+  #filesAfter(count: number): Map<string, SimulatedFile> {
+    const files = new Map<string, SimulatedFile>()
+    for (let at = 0; at < count; at++) apply(this.operations[at], at, files)
+    return files
+  }
+
   /** Makes the data folder that a power cut after `count` operations may leave. */
   afterCut(count: number, rng: Seeded, folder: string): void {
     mkdirSync(join(folder, 'journal'), { recursive: true })
     mkdirSync(join(folder, 'store'), { recursive: true })
     writeFileSync(join(folder, 'FORMAT'), 'millrace data folder, version 1\n')
-    const files = new Map<string, SimulatedFile>()
     let store: string | undefined
     const marks = [encodeSyncMark(1)]
-    for (let at = 0; at < count; at++) {
-      const operation = this.operations[at]
+    for (const operation of this.operations.slice(0, count)) {
       if (operation.kind === 'store') store = operation.copy
       else if (operation.kind === 'mark') marks.push(operation.bytes)
-      else apply(operation, at, files)
     }
-    for (const [name, file] of files) {
+    for (const [name, file] of this.#filesAfter(count)) {
       const removed = file.removedAt >= 0 && (file.removalDurable || rng.below(2) === 0)
       const there = !removed && (file.nameDurable || rng.below(2) === 0)
       if (there) writeFileSync(join(folder, 'journal', name), contentOf(file, rng))
