@@ -2,7 +2,7 @@
 // curve. Run with --growth.
 
 import { createHash } from 'node:crypto'
-import { benchmark, timed, warmUpCommands } from './load.js'
+import { benchmark, timed, warmUpWith } from './load.js'
 import type { Row } from './load.js'
 import { ENTRY, fill, V16, xautoclaim } from './rows.js'
 import { encode, sendAll } from './wire-client.js'
@@ -33,7 +33,7 @@ function curve(name: string, xName: string, x: number, what: string, point: Poin
   }
 }
 
-const warmXadd = (port: number) => benchmark(port, warmUpCommands(16), 50, 16, ['XADD', 'warm', '*', ...ENTRY])
+const warmXadd = (port: number) => warmUpWith(port, 1, 50, 16, ['XADD', 'warm', '*', ...ENTRY])
 
 function xaddOnto(entries: number): Row {
   return curve('xadd-by-entries', 'entries in the stream before', entries, 'XADD, 50 clients, pipeline 16', {
@@ -115,17 +115,16 @@ function groupOn(entries: number, step: 'XREADGROUP' | 'XACK'): Row {
 }
 
 function scriptOn(entries: number): Row {
-  const run = (port: number, n: number, key: string) =>
-    benchmark(port, n, 50, 16, ['EVALSHA', APPEND_SHA, '1', key, V16])
+  const command = (key: string) => ['EVALSHA', APPEND_SHA, '1', key, V16]
   return curve('evalsha-by-entries', 'entries in the stream before', entries, 'EVALSHA of XADD and XLEN', {
     unit: 'EVALSHA',
     operations: OPERATIONS / 2,
     prepare: port => fill(port, 1, entries),
     async warmUp(port) {
       await sendAll(port, [encode('SCRIPT', 'LOAD', APPEND)])
-      await run(port, warmUpCommands(16), 'warm')
+      await warmUpWith(port, 1, 50, 16, command('warm'))
     },
-    measure: (port, n) => run(port, n, 'stream'),
+    measure: (port, n) => benchmark(port, n, 50, 16, command('stream')),
   })
 }
 

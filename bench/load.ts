@@ -46,6 +46,8 @@ export interface Row {
 }
 
 export const WARM_UP_COMMANDS = 200_000
+/** Shares of those. */
+const WARM_UP_RUNS = [0.15, 0.15, 0.7]
 /** The system takes no argument of 128 KiB: a last word beyond this goes through standard input. */
 const WORD_BYTES_MAX = 100_000
 const LATENCY_US_MAX = 3_600_000_000
@@ -113,7 +115,19 @@ export function latencyOf(latencies: Histogram): Latency {
   return { p50: ms(50), p95: ms(95), p99: ms(99), max: latencies.maxValue / 1000 }
 }
 
-/** Compiling takes commands, not seconds: each must have come often enough, also where each waits for the device. */
-export function warmUpCommands(pipeline: number, share = 1): number {
-  return Math.ceil(share * (pipeline === 1 ? WARM_UP_COMMANDS / 2 : 2 * WARM_UP_COMMANDS))
+/**
+ * As benchmark(), for the compiler: it takes commands, not seconds, also where each waits for the device. In several
+ * runs, since each begins with CONFIG GET and new connections, and V8 compiles all anew when it first meets those.
+ * @param share of the usual number of commands
+ */
+export async function warmUpWith(
+  port: number,
+  share: number,
+  clients: number,
+  pipeline: number,
+  command: string[],
+  keys?: number,
+): Promise<void> {
+  const commands = share * (pipeline === 1 ? WARM_UP_COMMANDS / 2 : 2 * WARM_UP_COMMANDS)
+  for (const part of WARM_UP_RUNS) await benchmark(port, Math.ceil(part * commands), clients, pipeline, command, keys)
 }

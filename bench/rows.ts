@@ -1,7 +1,7 @@
 // The rows of the benchmark: what is loaded first, what is measured, how many operations that is.
 
 import { createHash } from 'node:crypto'
-import { benchmark, timed, WARM_UP_COMMANDS, warmUpCommands } from './load.js'
+import { benchmark, timed, WARM_UP_COMMANDS, warmUpWith } from './load.js'
 import type { Row } from './load.js'
 import { mailboxRows } from './mailbox-rows.js'
 import type { Fsync } from './peer.js'
@@ -41,8 +41,7 @@ function xadd(name: string, clients: number, pipeline: number, fsync: Fsync, ope
     unit: 'XADD',
     fsync,
     operations,
-    warmUp: (port, share) =>
-      benchmark(port, warmUpCommands(pipeline, share), clients, pipeline, ['XADD', 'warm', '*', ...ENTRY]),
+    warmUp: (port, share) => warmUpWith(port, share, clients, pipeline, ['XADD', 'warm', '*', ...ENTRY]),
     measure: (port, n) => benchmark(port, n, clients, pipeline, ['XADD', key, '*', ...ENTRY], keys),
   }
 }
@@ -58,7 +57,7 @@ function plain(name: string, pipeline: number, command: string[], operations: nu
       command[0] === 'GET'
         ? async (port, n) => void (await benchmark(port, n, 50, 16, ['SET', 'key:__rand_int__', V16], 100_000))
         : undefined,
-    warmUp: (port, share) => benchmark(port, warmUpCommands(pipeline, share), 50, pipeline, command, 100_000),
+    warmUp: (port, share) => warmUpWith(port, share, 50, pipeline, command, 100_000),
     measure: (port, n) => benchmark(port, n, 50, pipeline, command, 100_000),
   }
 }
@@ -148,7 +147,7 @@ function script(name: string, what: string, source: string, operations: number, 
     operations,
     async warmUp(port, share) {
       await sendAll(port, [encode('SCRIPT', 'LOAD', source)])
-      await benchmark(port, warmUpCommands(16, share), 50, 16, ['EVALSHA', digest, ...args.map(String)])
+      await warmUpWith(port, share, 50, 16, ['EVALSHA', digest, ...args.map(String)])
     },
     measure: (port, n) => benchmark(port, n, 50, 16, ['EVALSHA', digest, ...args.map(String)]),
   }
@@ -221,7 +220,7 @@ export const rows: readonly Row[] = [
   xautoclaim(1_000),
   xautoclaim(1_000_000),
   script('script-noop', 'return 1', 'return 1', 1_000_000, 0),
-  script('script-watermark', 'a watermark in six calls', WATERMARK, 300_000, 2, 'mailbox', 'shards', '42', 'shard'),
+  script('script-watermark', 'a watermark in six calls', WATERMARK, 1_000_000, 2, 'mailbox', 'shards', '42', 'shard'),
   script('script-text', 'string work on 1,216 bytes', TEXT, 300_000, 0, 'x'.repeat(1216)),
   ...bullmqRows,
   ...typeRows,

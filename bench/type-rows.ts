@@ -1,7 +1,7 @@
 // The rows of the types beside streams: hashes, sorted sets and lists, small and large, and transactions. Each name
 // ends in the number of elements that lie there before the measurement.
 
-import { benchmark, timed, WARM_UP_COMMANDS, warmUpCommands } from './load.js'
+import { benchmark, timed, WARM_UP_COMMANDS, warmUpWith } from './load.js'
 import type { Row } from './load.js'
 import { encode, WireClient } from './wire-client.js'
 
@@ -55,7 +55,7 @@ function onCollection(
     prepare: port => fill(port, size, 'key'),
     async warmUp(port) {
       await fill(port, 1_000, 'warm')
-      await benchmark(port, warmUpCommands(16), 50, 16, command('warm'), 1_000)
+      await warmUpWith(port, 1, 50, 16, command('warm'), 1_000)
     },
     measure: (port, n) => run(port, n, 'key'),
   }

@@ -8,11 +8,13 @@ import { askedFor, USAGE } from './base/command-line.js'
 import { Config } from './base/config.js'
 import { CorruptionError, UsageError } from './base/errors.js'
 import { HeapGrowth } from './base/heap-growth.js'
+import { inlineWidely } from './base/inlining.js'
 import { createLog } from './base/log.js'
 import type { Log } from './base/log.js'
 import { MILLRACE_VERSION } from './base/version.js'
 import { YoungHeap } from './base/young-heap.js'
 import { sayAtBusError } from './native/bus-error.js'
+import { trimHeapEnds } from './native/heap-trim.js'
 import { lowerV8Threads } from './native/thread-priority.js'
 import { MillraceServer } from './server.js'
 import { TOOLS, toolsUsage } from './tools.js'
@@ -68,6 +70,8 @@ async function main(): Promise<void> {
   })
   heapGrowth.expect(0)
   lowerV8Threads()
+  inlineWidely()
+  trimHeapEnds()
   const keys = server.keyspace.databases.reduce((sum, db) => sum + db.size, 0)
   const tookMs = Math.round((systemClock.monotonicUs() - startedUs) / 1000)
   log.notice(`Ready to accept connections on ${server.place}`)

@@ -151,6 +151,7 @@ const UNTESTED: Readonly<Record<string, readonly string[]>> = {
     'types/stream/stream-capacity.ts',
     'types/stream/stream-api.ts',
     'types/stream/group-stream.ts',
+    'types/stream/head-row.ts',
     'types/stream/trim.ts',
     'types/zset/scored-members.ts',
   ],

@@ -24,6 +24,24 @@ napi_value TrimHeap(napi_env env, napi_callback_info) {
 #endif
 }
 
+// trimHeapEnds(freeBytesMax, mappedBytesMin): 1 when the allocator has taken both
+napi_value TrimHeapEnds(napi_env env, [[maybe_unused]] napi_callback_info info) {
+#ifdef __GLIBC__
+  napi_value values[2] = {};
+  size_t count = 2;
+  int32_t free_bytes = 0;
+  int32_t mapped_bytes = 0;
+  napi_get_cb_info(env, info, &count, values, nullptr, nullptr);
+  if (napi_get_value_int32(env, values[0], &free_bytes) != napi_ok ||
+      napi_get_value_int32(env, values[1], &mapped_bytes) != napi_ok) {
+    return Number(env, -EINVAL);
+  }
+  return Number(env, mallopt(M_MMAP_THRESHOLD, mapped_bytes) == 1 && mallopt(M_TRIM_THRESHOLD, free_bytes) == 1);
+#else
+  return Number(env, 0);
+#endif
+}
+
 // trimHeapSome(bytesMax, usMax): 1 while there is more to do, 0 when the pass is over
 napi_value TrimHeapSome(napi_env env, napi_callback_info info) {
   napi_value values[2] = {};
@@ -41,7 +59,8 @@ napi_value TrimHeapSome(napi_env env, napi_callback_info info) {
 }  // namespace
 
 bool ExportHeapTrim(napi_env env, napi_value exports) {
-  return Export(env, exports, "trimHeap", TrimHeap) && Export(env, exports, "trimHeapSome", TrimHeapSome);
+  return Export(env, exports, "trimHeap", TrimHeap) && Export(env, exports, "trimHeapSome", TrimHeapSome) &&
+         Export(env, exports, "trimHeapEnds", TrimHeapEnds);
 }
 
 }  // namespace millrace

@@ -6,9 +6,9 @@
 
 import { assert } from '../base/assert.js'
 import type { Request } from '../resp/request.js'
-import type { Args } from './args.js'
-import type { CommandContext } from './context.js'
 import { NameIndex } from './name-index.js'
+import { performerOf } from './performer.js'
+import type { Perform } from './performer.js'
 import { Flag } from './spec.js'
 import type { CommandSpec, KeySpec } from './spec.js'
 
@@ -18,9 +18,8 @@ export class TableRow {
   readonly name: string
   readonly arity: number
   readonly flags: number
-  /** Those of the specification: specifications have many shapes, and each look at one costs a search for its form. */
-  readonly parse: (args: Args) => unknown
-  readonly run: (ctx: CommandContext, options: unknown) => void
+  /** Made at its first call: a start would pay for hundreds. */
+  perform: Perform = (ctx, request) => (this.perform = performerOf(this.spec, this.argsAt))(ctx, request)
   /** Index of the first argument behind the name: 1, or 2 for a subcommand. */
   readonly argsAt: number
   /** Runs inside MULTI at once instead of being queued. */
@@ -39,8 +38,6 @@ export class TableRow {
     this.name = spec.name
     this.arity = spec.arity
     this.flags = spec.flags
-    this.parse = spec.parse
-    this.run = spec.run
     this.argsAt = parent === undefined ? 1 : 2
     this.unqueued = UNQUEUED.has(spec.name)
     this.whileSubscribed = WHILE_SUBSCRIBED.has(spec.name)

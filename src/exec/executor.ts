@@ -3,7 +3,6 @@
 // (tick.ts).
 
 import { assert } from '../base/assert.js'
-import { Args } from '../commands/args.js'
 import type { Wait } from '../commands/context.js'
 import type { Server } from '../commands/server.js'
 import { Flag } from '../commands/spec.js'
@@ -312,7 +311,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
     if (this.monitors.size > 0 && session.cold === undefined) this.monitors.before(session, row, request)
     try {
       if (this.keyspace.hasQuarantined) refuseQuarantined(this.keyspace, row, request, context.db.index)
-      row.run(context, row.parse(new Args(request, row.argsAt, context.db)))
+      row.perform(context, request)
     } catch (error) {
       if (error instanceof PageMiss) {
         this.cold.missed(session, request, error, position)

@@ -4,7 +4,6 @@
 // damaged data goes to the quarantine.
 
 import { CorruptionError, ReplyError } from '../base/errors.js'
-import { Args } from '../commands/args.js'
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/staged.js'
 import type { CommandTable } from '../commands/table.js'
 import { parseOne } from '../resp/request-parser.js'
@@ -101,7 +100,7 @@ export class Replay {
     this.#reply.clear()
     context.begin()
     try {
-      row.run(context, row.parse(new Args(request, row.argsAt, context.db)))
+      row.perform(context, request)
     } catch (error) {
       if (error instanceof CorruptionError && row.spec.keys.length > 0) {
         const why = `Journal record ${sequence} (${row.name}) needs damaged data: ${error.message}`

@@ -10,7 +10,6 @@
 // was merged); indexes are void after every change.
 
 import { assert } from '../base/assert.js'
-import type { PageArena } from '../store/page-arena.js'
 import { StoreObject } from '../store/row.js'
 import type { Rows } from '../store/rows.js'
 import {
@@ -24,6 +23,7 @@ import {
 import { ascends, type Page, type PageCodec } from './page.js'
 import { PAGE_NO_MAX, PageNode } from './page-node.js'
 import { PageTree } from './page-tree.js'
+import { FIRST_NO, type Root } from './tree-root.js'
 
 export type { PageNode } from './page-node.js'
 export type { Position } from './page-tree.js'
@@ -46,19 +46,20 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   #spares: PageNode<K, P>[] = NO_SPARES
 
   /**
-   * @param root what encodeRoot() gave, or undefined for an empty new tree
+   * @param root what encodeRoot() gave, or YoungTree.grownUp(); undefined for an empty new tree
    * @param onRootChange called before every change of what encodeRoot() gives: the owner touches its head row there
    * @throws CorruptionError when `root` is damaged
    */
-  constructor(rows: Rows, owner: StoreObject, codec: PageCodec<K, P>, onRootChange: () => void, root?: Buffer) {
+  constructor(
+    rows: Rows,
+    owner: StoreObject,
+    codec: PageCodec<K, P>,
+    onRootChange: () => void,
+    root?: Buffer | Root<K, P>,
+  ) {
     super(rows, owner, codec, root)
     this.#owner = owner
     this.#onRootChange = onRootChange
-  }
-
-  /** For pages that grow: the tree releases each page that leaves it. */
-  get arena(): PageArena {
-    return this.rows.arena
   }
 
   /** Loads the page, marks the rows dirty, and returns the page ready to be changed. */
@@ -67,7 +68,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     this.#touch(this.homeOf(node))
     this.rows.touch(node)
     if (node.pin !== undefined) this.#unpin(node)
-    if (node.resident === undefined) this.#admit(node, page) // a full cache took it back before it was dirty
+    if (node.resident === undefined) node.admit(page, this.rows.cache) // a full cache took it back before it was dirty
     return page
   }
 
@@ -149,8 +150,8 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     this.itemCount = 0
     this.itemBytes = 0
     this.nodeCount = 0
-    this.nextPageNo = 1
-    this.nextBlockNo = 1
+    this.nextPageNo = FIRST_NO
+    this.nextBlockNo = FIRST_NO
   }
 
   /**
@@ -186,12 +187,6 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     node.pin = undefined
   }
 
-  #admit(node: PageNode<K, P>, page: P): void {
-    node.resident = page
-    node.cachedBytes = page.memoryBytes
-    this.rows.cache.admit(node)
-  }
-
   #admitBlock(block: DescriptorBlock<K, P>, body: BlockBody<K, P>): void {
     block.body = body
     block.cachedBytes = block.memoryBytes
@@ -201,7 +196,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   #account(node: PageNode<K, P>, page: P): void {
     const body = this.homeOf(node)
     const { block } = body
-    const { count, bodyBytes, summary, visibleSummary, memoryBytes } = page
+    const { count, bodyBytes, summary, visibleSummary } = page
     const countDelta = count - node.count
     if (countDelta !== 0) {
       block.count += countDelta
@@ -216,11 +211,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     if (summary < block.summaryMin) block.summaryMin = summary
     node.visibleSummary = visibleSummary
     if (visibleSummary < block.visibleMin) block.visibleMin = visibleSummary
-    const memoryDelta = memoryBytes - node.cachedBytes
-    if (memoryDelta !== 0) {
-      node.cachedBytes = memoryBytes
-      this.rows.cache.resized(node, memoryDelta)
-    }
+    node.resized(this.rows.cache)
   }
 
   /**
@@ -259,7 +250,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     if (at === 0) body.block.firstKey = firstKey
     this.nodeCount++
     this.#nodesChanged(body.block, 1)
-    this.#admit(node, page)
+    node.admit(page, this.rows.cache)
     this.#account(node, page)
     if (body.block.inline && body.nodes.length > NODES_INLINE_MAX) this.#giveRow(body)
     return node

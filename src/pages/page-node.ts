@@ -1,12 +1,12 @@
 // A node: the descriptor of one page, the Row of that page, and its place in the page cache. Part of a DescriptorBlock.
-// Its fields are changed by OrderedPages only.
+// Its fields are changed by its tree only.
 // Invariants: (1) dirty implies resident, unless removed; (2) resident implies known to the page cache and that the
 // block holds its body; (3) count, bodyBytes and the sums above them agree except between willChange() and changed().
 
 import { assert } from '../base/assert.js'
 import { CorruptionError } from '../base/errors.js'
 import { numberedKey, Row, Table, type StoreObject } from '../store/row.js'
-import type { Evictable } from '../store/rows.js'
+import type { Evictable, PageCache } from '../store/rows.js'
 import type { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
 import type { BlockBody } from './descriptor-block.js'
@@ -67,6 +67,21 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
     this.bodyBytes = 0
     this.summary = 0
     this.visibleSummary = 0
+  }
+
+  /** `page` is its page from now on, and in the cache. */
+  admit(page: P, cache: PageCache): void {
+    this.resident = page
+    this.cachedBytes = page.memoryBytes
+    cache.admit(this)
+  }
+
+  /** Tells the cache what its page, which is resident, takes after a change. */
+  resized(cache: PageCache): void {
+    const delta = this.resident!.memoryBytes - this.cachedBytes
+    if (delta === 0) return
+    this.cachedBytes += delta
+    cache.resized(this, delta)
   }
 
   /** For errors. */

@@ -10,14 +10,13 @@
 //     12     .  body
 
 import { CorruptionError } from '../base/errors.js'
-import { LentImage } from '../store/row.js'
+import { LentImage, LMDB_PAGE_BYTES } from '../store/row.js'
 
 export const PAGE_HEADER = { MAGIC: 0, KIND: 2, VERSION: 3, COUNT: 4, BODY_BYTES: 8, BODY: 12 } as const
 const MAGIC = 0x4d50
 const VERSION = 1
 const CHECKSUM_BYTES = 4
 const LMDB_OVERFLOW_HEADER_BYTES = 16
-const LMDB_PAGE_BYTES = 4096
 
 /**
  * The largest body whose row fills `lmdbPages` whole pages of LMDB: values above half an LMDB page occupy whole ones,

@@ -10,7 +10,8 @@ import type { BlockBody, DescriptorBlock } from './descriptor-block.js'
 import type { Page, PageCodec } from './page.js'
 import type { PageNode, TreeIdentity } from './page-node.js'
 import { decodePageOf } from './page-read.js'
-import { decodeRoot, encodeRoot } from './tree-root.js'
+import { decodeRoot, encodeRoot, FIRST_NO } from './tree-root.js'
+import type { Root } from './tree-root.js'
 import { TreeSnapshot } from './tree-snapshot.js'
 import type { PageFilter } from './tree-snapshot.js'
 
@@ -28,17 +29,17 @@ export abstract class PageTree<K, P extends Page<K>> {
   protected itemBytes = 0
   protected nodeCount = 0
   /** A number belongs to one node for ever, so that a removed page's row is never taken for another's. */
-  protected nextPageNo = 1
-  protected nextBlockNo = 1
+  protected nextPageNo: number = FIRST_NO
+  protected nextBlockNo: number = FIRST_NO
 
-  protected constructor(rows: Rows, owner: StoreObject, codec: PageCodec<K, P>, root: Buffer | undefined) {
+  protected constructor(rows: Rows, owner: StoreObject, codec: PageCodec<K, P>, root: Buffer | Root<K, P> | undefined) {
     this.rows = rows
     this.codec = codec
     if (root === undefined) {
       this.tree = { id: rows.newId(), codec, owner }
       return
     }
-    const decoded = decodeRoot(root, codec, owner)
+    const decoded = 'tree' in root ? root : decodeRoot(root, codec, owner)
     this.tree = decoded.tree
     this.nextPageNo = decoded.nextPageNo
     this.nextBlockNo = decoded.nextBlockNo

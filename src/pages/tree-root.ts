@@ -15,11 +15,19 @@ import {
   readNodes,
 } from './descriptor-block.js'
 import { ascends, type Page, type PageCodec } from './page.js'
-import { DESCRIPTOR_BYTES_EXPECTED, PAGE_NO_MAX, writeDescriptor, type TreeIdentity } from './page-node.js'
+import {
+  DESCRIPTOR_BYTES_EXPECTED,
+  PAGE_NO_MAX,
+  writeDescriptor,
+  type PageNode,
+  type TreeIdentity,
+} from './page-node.js'
 
 const VERSION = 1
 const FORM_INLINE = 0
 const FORM_BLOCKS = 1
+/** Of pages, and of blocks. */
+export const FIRST_NO = 1
 
 export interface Root<K, P extends Page<K>> {
   readonly tree: TreeIdentity<K, P>
@@ -35,20 +43,42 @@ export function encodeRoot<K, P extends Page<K>>(
   list: BlockList<K, P>,
 ): Buffer {
   const { blocks } = list
-  const inlineBody = blocks.length === 1 && blocks[0].inline ? blocks[0].body : undefined
-  const inline = blocks.length === 0 || inlineBody !== undefined
-  const nodes = inlineBody?.nodes ?? []
-  const writer = new ByteWriter(20 + DESCRIPTOR_BYTES_EXPECTED * (inline ? nodes.length : blocks.length))
+  const nodes = blocks.length === 0 ? [] : blocks.length === 1 && blocks[0].inline ? blocks[0].body?.nodes : undefined
+  if (nodes !== undefined) return encodeInlineRoot(tree, nextPageNo, nextBlockNo, nodes)
+  const writer = rootWriter(tree, FORM_BLOCKS, nextPageNo, nextBlockNo, blocks.length)
+  for (const block of blocks) writeBlock(writer, block)
+  return writer.done()
+}
+
+/** As encodeRoot(), of a tree whose descriptors are part of its root. */
+export function encodeInlineRoot<K, P extends Page<K>>(
+  tree: TreeIdentity<K, P>,
+  nextPageNo: number,
+  nextBlockNo: number,
+  nodes: readonly PageNode<K, P>[],
+): Buffer {
+  const writer = rootWriter(tree, FORM_INLINE, nextPageNo, nextBlockNo, nodes.length)
+  for (const node of nodes) writeDescriptor(writer, node)
+  return writer.done()
+}
+
+/** Has written what comes before the entries, which are descriptors or blocks. */
+function rootWriter<K, P extends Page<K>>(
+  tree: TreeIdentity<K, P>,
+  form: number,
+  nextPageNo: number,
+  nextBlockNo: number,
+  entries: number,
+): ByteWriter {
+  const writer = new ByteWriter(20 + DESCRIPTOR_BYTES_EXPECTED * entries)
   writer.u8(VERSION)
   writer.u8(tree.codec.kind)
-  writer.u8(inline ? FORM_INLINE : FORM_BLOCKS)
+  writer.u8(form)
   writer.u48(tree.id)
   writer.varint(nextPageNo)
   writer.varint(nextBlockNo)
-  writer.varint(inline ? nodes.length : blocks.length)
-  if (inline) for (const node of nodes) writeDescriptor(writer, node)
-  else for (const block of blocks) writeBlock(writer, block)
-  return writer.done()
+  writer.varint(entries)
+  return writer
 }
 
 /** @throws CorruptionError */
@@ -134,12 +164,19 @@ function readInline<K, P extends Page<K>>(
   entries: number,
 ): DescriptorBlock<K, P>[] {
   if (entries > NODES_INLINE_MAX) throw new CorruptionError(`${reader.what} describes ${entries} pages inline`)
-  if (entries === 0) return []
-  const nodes = readNodes(reader, tree, entries)
+  return inlineBlocks(tree, readNodes(reader, tree, entries))
+}
+
+/** The blocks of a tree with these nodes, which are few: one, or none. */
+export function inlineBlocks<K, P extends Page<K>>(
+  tree: TreeIdentity<K, P>,
+  nodes: readonly PageNode<K, P>[],
+): DescriptorBlock<K, P>[] {
+  if (nodes.length === 0) return []
   const block = new DescriptorBlock(tree, INLINE_BLOCK_NO, nodes[0].firstKey)
   const body = bodyOf(block, nodes)
   block.body = body
-  block.nodeCount = entries
+  block.nodeCount = nodes.length
   for (const node of body.nodes) {
     block.count += node.count
     block.bodyBytes += node.bodyBytes

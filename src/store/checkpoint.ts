@@ -13,7 +13,7 @@ import type { WriterReply } from './checkpoint-writer.js'
 import type { Cut, DirtyRows } from './dirty-rows.js'
 import type { Reclaimed } from './retirement.js'
 import { PackBuilder } from './row-pack.js'
-import { Table } from './row.js'
+import { LMDB_PAGE_BYTES, Table } from './row.js'
 import type { Row, RowImage } from './row.js'
 
 /** What one slice between two ticks may take, well below what a tick may, so that clients keep most of the time, */
@@ -52,8 +52,8 @@ export interface CheckpointHost {
   retiredIds(): number
   /** Makes the cut of everything else: rows to write with it. Called once per run. */
   onCut(): readonly ExtraRow[]
-  /** Every row of the cut is copied. */
-  onEncoded(): void
+  /** Every row of the cut is copied. @param copyBytes what LMDB holds of them in memory until the commit, about */
+  onEncoded(copyBytes: number): void
   /** The cut is durable. */
   onCommitted(): void
   /** Rows of the cut have become clean. */
@@ -92,6 +92,8 @@ export class Checkpoints {
   #cut: Cut | undefined
   /** What onCut() gave and is not sent yet: the rows of a FLUSHALL are many. */
   #extras: ExtraRow[] = []
+  /** Of the running one's keys and values. */
+  #packedBytes = 0
   #wanted = false
   /** A cut was made and its fate is not known yet. */
   #joinable = false
@@ -186,6 +188,7 @@ export class Checkpoints {
     this.#joinable = true
     this.#startedUs = this.#clock.monotonicUs()
     this.#cut = this.#dirty.cut()
+    this.#packedBytes = 0
     void this.#thread.begin().then(reply => this.#over(reply))
     this.#extras = [...this.#host.onCut()]
     this.#sliceOverUs = this.#clock.monotonicUs()
@@ -217,7 +220,7 @@ export class Checkpoints {
       return
     }
     this.#dirty.encoded()
-    this.#host.onEncoded()
+    this.#host.onEncoded(Math.min(this.#packedBytes, cut.rows.length * LMDB_PAGE_BYTES))
     this.#thread.send(this.#pack.take(), 'commit', RECLAIM_ROWS_PER_RUN)
   }
 
@@ -240,6 +243,7 @@ export class Checkpoints {
   #put(table: Table, key: Buffer, value: RowImage | undefined): void {
     if (this.#pack.isFullFor(key.length, value?.length ?? 0)) this.#thread.send(this.#pack.take(), 'more')
     this.#pack.add(table, key, value)
+    this.#packedBytes += key.length + (value?.length ?? 0)
   }
 
   #over(reply: WriterReply): void {

@@ -4,8 +4,7 @@
 //
 // Invariants: (1) no reply refers to a slab: a page moves out before it is read; (2) a changed block that is freed
 // while a checkpoint is encoded keeps its bytes until that is over, since the cut borrows them; (3) a page that
-// becomes clean stays only while all slabs fit their share of the cache: else a few pages would keep all the slabs of a
-// burst.
+// becomes clean stays only while all slabs fit the cache: else a few pages would keep all the slabs of a burst.
 
 import { assert } from '../base/assert.js'
 import { viewOf } from '../base/copy-bytes.js'
@@ -16,8 +15,6 @@ const BLOCK_BITS_MIN = 8
 const BLOCK_BITS_MAX = 14
 export const BLOCK_BYTES_MAX = 1 << BLOCK_BITS_MAX
 export const SLAB_BYTES = 16 * BLOCK_BYTES_MAX
-/** Of the cache's budget. Pages come here by being written, so a checkpoint needs the rest for its copy of them. */
-const CACHE_SHARE = 3 / 4
 
 /** Blocks of one size. */
 export class Slab {
@@ -101,7 +98,7 @@ export class PageArena {
 
   /** The page of `item`, which lies here, is in a checkpoint now. Between commands only. */
   cleaned(item: Evictable): void {
-    if (this.bytes > this.#cache.bytesMax * CACHE_SHARE && item.evict()) this.#cache.forget(item)
+    if (this.bytes > this.#cache.roomBytes && item.evict()) this.#cache.forget(item)
   }
 
   #memory(): Buffer {

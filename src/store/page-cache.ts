@@ -18,18 +18,23 @@ import type { Evictable, PageCache } from './rows.js'
 /** Within one tick at least so many items may be admitted before the first of them can go. */
 const ITEMS_PER_TICK_MIN = 64
 const STEPS_PER_ADMISSION = 64
+/** While the steps of whole ticks are in vain; each is a miss of the processor's cache. */
+const STEPS_AT_REST = 4
 const STEPS_PER_TICK = 1024
 /** When all is dirty a tick's steps are in vain: the next tries wait up to so many ticks. */
 const TICKS_OF_REST_MAX = 256
 /** What is on probation: what several readers have asked for ahead, or this share of a small cache. */
 const PROBATION_BYTES_MAX = 4 << 20
 const PROBATION_SHARE_MAX = 1 / 4
+const RESERVED_SHARE_MAX = 1 / 3
 
 export class ClockCache implements PageCache {
   tick = 1
   bytesUsed = 0
   heldBytes = 0
   #bytesMax: number
+  #reservedBytes = 0
+  #roomBytes: number
   // Not a Set: one that sees the same items come and go fills up with the traces of those that went.
   readonly #items = new LongList<Evictable>()
   #hand = 0
@@ -49,7 +54,7 @@ export class ClockCache implements PageCache {
   readonly #reads = { soonTick: 1, nextTick: 1, bytes: 0 }
 
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax
+    this.#bytesMax = this.#roomBytes = bytesMax
   }
 
   get count(): number {
@@ -62,7 +67,18 @@ export class ClockCache implements PageCache {
 
   set bytesMax(bytes: number) {
     this.#bytesMax = bytes
+    this.reserve(this.#reservedBytes)
     this.#evict(2 * this.#items.length + 2)
+  }
+
+  get roomBytes(): number {
+    return this.#roomBytes
+  }
+
+  /** From now on so many bytes of the budget are for copies of pages that somebody else holds: a third at most. */
+  reserve(bytes: number): void {
+    this.#reservedBytes = bytes
+    this.#roomBytes = this.#bytesMax - Math.min(bytes, Math.floor(this.#bytesMax * RESERVED_SHARE_MAX))
   }
 
   admit(item: Evictable): void {
@@ -73,16 +89,16 @@ export class ClockCache implements PageCache {
     this.bytesUsed += item.cachedBytes
     this.#admittedItems++
     this.#admittedBytes += item.cachedBytes
-    if (this.#admittedItems >= ITEMS_PER_TICK_MIN && this.#admittedBytes * 4 >= this.#bytesMax) this.advance()
-    else if (this.bytesUsed > this.#bytesMax) this.#evict(STEPS_PER_ADMISSION)
+    if (this.#admittedItems >= ITEMS_PER_TICK_MIN && this.#admittedBytes * 4 >= this.#roomBytes) this.advance()
+    else if (this.bytesUsed > this.#roomBytes) this.#evict(this.#rest > 0 ? STEPS_AT_REST : STEPS_PER_ADMISSION)
   }
 
   admitRead(item: Evictable): void {
     const bytes = item.cachedBytes
-    const roomBytes = Math.min(PROBATION_BYTES_MAX, this.#bytesMax * PROBATION_SHARE_MAX)
-    if (this.bytesUsed + bytes + roomBytes > this.#bytesMax && item.usedTick < this.#reads.soonTick) {
+    const probationMax = Math.min(PROBATION_BYTES_MAX, this.#roomBytes * PROBATION_SHARE_MAX)
+    if (this.bytesUsed + bytes + probationMax > this.#roomBytes && item.usedTick < this.#reads.soonTick) {
       this.#probationBytes += bytes
-      while (this.#probationBytes > roomBytes && this.#probation.length > 0) this.#endProbation()
+      while (this.#probationBytes > probationMax && this.#probation.length > 0) this.#endProbation()
       this.#probation.push({ item, bytes })
     }
     this.#countRead(bytes)
@@ -100,7 +116,7 @@ export class ClockCache implements PageCache {
     const reads = this.#reads
     reads.bytes -= bytes
     if (reads.bytes > 0) return
-    reads.bytes = this.#bytesMax / 2
+    reads.bytes = this.#roomBytes / 2
     reads.soonTick = reads.nextTick
     reads.nextTick = this.tick
   }
@@ -131,9 +147,9 @@ export class ClockCache implements PageCache {
     this.#admittedBytes = 0
     this.#admittedItems = 0
     // After a DEL or a flush the list would keep pages of what has gone, and no read may come to push them out.
-    if (this.#probationBytes > 0 && this.bytesUsed < this.#bytesMax / 2)
+    if (this.#probationBytes > 0 && this.bytesUsed < this.#roomBytes / 2)
       this.#probation.length = this.#probationBytes = 0
-    if (this.bytesUsed <= this.#bytesMax || this.#rest-- > 0) return
+    if (this.bytesUsed <= this.#roomBytes || this.#rest-- > 0) return
     const before = this.bytesUsed
     this.#evict(STEPS_PER_TICK)
     if (this.bytesUsed < before) return this.cleaned()
@@ -174,7 +190,7 @@ export class ClockCache implements PageCache {
   /**
    * At most `stepsMax` steps of the hand: when all is dirty or in use, trying again must not cost O(items) each time.
    */
-  #evict(stepsMax: number, tooMuch = () => this.bytesUsed > this.#bytesMax): void {
+  #evict(stepsMax: number, tooMuch = () => this.bytesUsed > this.#roomBytes): void {
     let stepsLeft = stepsMax
     while (tooMuch() && stepsLeft-- > 0) {
       const item = this.#items.at(this.#hand)

@@ -24,6 +24,8 @@ export const enum Table {
   Retired = 6,
 }
 export const TABLE_COUNT = 7
+/** Of LMDB's file; a transaction copies each one that it changes. */
+export const LMDB_PAGE_BYTES = 4096
 
 /** In place of an epoch: the row was made in this process and has not been encoded yet. */
 export const NEVER_STORED = -1

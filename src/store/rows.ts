@@ -104,4 +104,6 @@ export interface PageCache {
    */
   shed(bytes: number): number
   bytesMax: number
+  /** What of that is for its items. */
+  readonly roomBytes: number
 }

@@ -85,7 +85,10 @@ export class Store implements Rows, EffectSink {
     hasNews: () => this.#hasNews(),
     retiredIds: () => this.#retiredIds,
     onCut: () => this.#onCut(),
-    onEncoded: () => this.arena.returned(),
+    onEncoded: copyBytes => {
+      this.arena.returned()
+      this.cache.reserve(copyBytes)
+    },
     onCommitted: () => this.#onCommitted(),
     onCleaned: () => this.cache.cleaned(),
     onReclaimed: reclaimed => void (this.#retiredIds -= reclaimed.ids),

@@ -89,3 +89,28 @@ t.test('a pass of another thread is its own', async t => {
   t.ok(slices > 0)
   t.ok(whole)
 })
+
+t.test('a heap gives back its free end, also after the allocator has seen large pieces', async t => {
+  if (addon?.trimHeapEnds === undefined) return t.pass('the addon was not built')
+  const keptBytes = (before: string): number => {
+    // zlib works on a thread of the pool, in whose heap Brotli's tables come and go as a compilation's zones do.
+    const program = `
+      const { trimHeapEnds } = await import(${JSON.stringify(DOOR)})
+      const { brotliCompress } = await import('node:zlib')
+      const compress = bytes => new Promise(resolve => brotliCompress(Buffer.alloc(bytes, 'some text '), resolve))
+      const collect = async () => { for (let i = 0; i < 5; i++) { gc(); await new Promise(r => setTimeout(r, 20)) } }
+      Buffer.allocUnsafeSlow(30e6)
+      await compress(10)
+      await collect()
+      ${before}
+      const rss = process.memoryUsage.rss()
+      await compress(200_000)
+      await collect()
+      console.log(process.memoryUsage.rss() - rss)`
+    const args = ['--expose-gc', '--import', 'tsx', '--input-type=module', '-e', program]
+    const env = { ...process.env, UV_THREADPOOL_SIZE: '1' }
+    return Number(execFileSync(process.execPath, args, { encoding: 'utf8', env }))
+  }
+  const [usually, trimmed] = [keptBytes(''), keptBytes('trimHeapEnds()')]
+  return t.ok(trimmed < usually - 2e6, `${usually} bytes were kept, now ${trimmed}`)
+})

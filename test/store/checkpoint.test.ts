@@ -42,6 +42,7 @@ class FakeThread {
 class FakeHost implements CheckpointHost {
   readonly events: string[] = []
   readonly works = new Set<string>()
+  readonly copies: number[] = []
   mayCut = true
   retired = 0
   cleanings = 0
@@ -59,7 +60,9 @@ class FakeHost implements CheckpointHost {
     this.events.push('cut')
     return [{ table: Table.Meta, key: Buffer.from('store'), value: Buffer.alloc(4) }]
   }
-  onEncoded(): void {}
+  onEncoded(copyBytes: number): void {
+    this.copies.push(copyBytes)
+  }
   onCommitted(): void {
     this.events.push('committed')
   }
@@ -283,4 +286,17 @@ t.test('after the end requests are refused and no run begins', async t => {
   checkpoints.want()
   checkpoints.startIfWanted()
   t.same(thread.ends, [])
+})
+
+t.test('the copy of a run is taken to be its bytes, and a page of LMDB for each row at most', async t => {
+  const { thread, host, checkpoints, change, sent } = setUp(t)
+  for (const [run, valueBytes] of [100_000, 1000].entries()) {
+    change().encodeRow = () => Buffer.alloc(valueBytes)
+    const requested = checkpoints.request()
+    await sent(run + 1)
+    thread.over()
+    await requested
+  }
+  const [keyBytes, positionBytes] = [6, 9]
+  t.same(host.copies, [4096, keyBytes + 1000 + positionBytes])
 })

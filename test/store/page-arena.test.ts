@@ -103,17 +103,20 @@ t.test(
   },
 )
 
-t.test('after a burst the slabs leave a quarter of the cache, though some pages would stay', async t => {
-  const cacheBytesMax = 16 * SLAB_BYTES
-  const store = openStore(tempDir(t), { cacheBytesMax })
-  t.teardown(() => store.close())
-  const streams = Array.from({ length: 2000 }, (_, name) => grow(Stream.create(store), name, 100))
-  t.ok(store.arena.bytes > 7 * cacheBytesMax)
-  await store.checkpoint()
-  while (store.checkpointRunning) await new Promise(setImmediate)
-  t.ok(store.arena.bytes <= cacheBytesMax * 0.75, `${store.arena.bytes} bytes`)
-  t.ok(streams.every((stream, name) => textOf(stream.range(ID_MIN, ID_MAX, Infinity)) === wiresOf(name, 100)))
-})
+t.test(
+  'after a burst the slabs leave a third of the cache to the checkpoint, though some pages would stay',
+  async t => {
+    const cacheBytesMax = 16 * SLAB_BYTES
+    const store = openStore(tempDir(t), { cacheBytesMax })
+    t.teardown(() => store.close())
+    const streams = Array.from({ length: 2000 }, (_, name) => grow(Stream.create(store), name, 100))
+    t.ok(store.arena.bytes > 7 * cacheBytesMax)
+    await store.checkpoint()
+    while (store.checkpointRunning) await new Promise(setImmediate)
+    t.ok(store.arena.bytes <= (cacheBytesMax * 2) / 3, `${store.arena.bytes} bytes`)
+    t.ok(streams.every((stream, name) => textOf(stream.range(ID_MIN, ID_MAX, Infinity)) === wiresOf(name, 100)))
+  },
+)
 
 t.test('clean pages make room for new ones also while a checkpoint is encoded', async t => {
   const store = openStore(tempDir(t), { cacheBytesMax: 1 << 30 })

@@ -1,6 +1,6 @@
 // The entries of a stream: an ordered tree of wire pages, and the slices of them that answer reads. Used by: stream.
 //
-// Appends go straight to the last page while it has room, and the tree is told when somebody next looks at it: among
+// Appends go straight to the last page while they fit, and the tree is told when somebody next looks at it: among
 // many streams each of the ten objects on the way through the tree would be a miss of the processor's cache. This rests
 // on the head being touched before an append: a checkpoint then encodes the root, and so looks at the tree, before the
 // page can be clean or change in a later epoch.
@@ -12,11 +12,12 @@ import type { Inspection } from '../../pages/inspection.js'
 import { OrderedPages } from '../../pages/ordered-pages.js'
 import type { PageNode } from '../../pages/ordered-pages.js'
 import { checkTree } from '../../pages/tree-check.js'
+import type { Root } from '../../pages/tree-root.js'
 import { wholePages } from '../../pages/whole-pages.js'
 import { wireCodec } from '../../pages/wire-page.js'
 import type { WirePage } from '../../pages/wire-page.js'
-import type { StoreObject } from '../../store/row.js'
-import type { Rows } from '../../store/rows.js'
+import { YoungTree } from '../../pages/young-tree.js'
+import type { HeadRow } from './head-row.js'
 import { fieldNamesOfEntry } from './listpack-size.js'
 import { TreeRead } from '../long-read.js'
 import type { LongRead } from '../long-read.js'
@@ -36,22 +37,39 @@ export type { WireSlice } from './entry-run.js'
  */
 const COLD_TAIL_BYTES_MAX = 1024
 
-export class Entries {
-  readonly #pages: OrderedPages<StreamId, WirePage>
-  /** The last page, dirty and not pinned, and how many of its entries the tree does not know of. */
-  #tail: WirePage | undefined = undefined
-  #untold = 0
+type Tree = OrderedPages<StreamId, WirePage>
+type Node = PageNode<StreamId, WirePage>
 
-  /** @param onChange called before the root changes */
-  constructor(rows: Rows, object: StoreObject, onChange: () => void, root?: Buffer) {
-    this.#pages = new OrderedPages(rows, object, wireCodec, onChange, root)
+export class Entries {
+  /** The last page, dirty and not pinned, with its node; how many of its entries the tree does not know of. */
+  #tail: WirePage | undefined = undefined
+  #tailNode: Node | undefined = undefined
+  #untold = 0
+  #pages: Tree | YoungTree<StreamId, WirePage>
+  readonly #head: HeadRow
+
+  /** @param root what encodeRoot() gave */
+  constructor(head: HeadRow, root?: Buffer) {
+    this.#head = head
+    this.#pages = root === undefined ? new YoungTree(head.rows, head.object, wireCodec) : this.#treeOf(root)
   }
 
-  get #tree(): OrderedPages<StreamId, WirePage> {
-    if (this.#untold > 0) this.#pages.changed(this.#pages.last()!)
-    this.#tail = undefined
+  #treeOf(root: Buffer | Root<StreamId, WirePage>): Tree {
+    const head = this.#head
+    return new OrderedPages(head.rows, head.object, wireCodec, () => head.touch(), root)
+  }
+
+  /** The pages as they are kept, which know of all entries then. */
+  get #told(): Tree | YoungTree<StreamId, WirePage> {
+    if (this.#untold > 0) this.#pages.changed(this.#tailNode!)
+    this.#tail = this.#tailNode = undefined
     this.#untold = 0
     return this.#pages
+  }
+
+  get #tree(): Tree {
+    const pages = this.#told
+    return pages instanceof YoungTree ? (this.#pages = this.#treeOf(pages.grownUp())) : pages
   }
 
   get count(): number {
@@ -71,7 +89,7 @@ export class Entries {
   }
 
   encodeRoot(): Buffer {
-    return this.#tree.encodeRoot()
+    return this.#told.encodeRoot()
   }
 
   /** Lets go of all pages in memory: the stream is being dropped. */
@@ -121,34 +139,41 @@ export class Entries {
   }
 
   /** The last node, with its page in memory; undefined when a new page is to begin whatever comes. */
-  #nodeToExtend(): PageNode<StreamId, WirePage> | undefined {
-    const node = this.#tree.last()
+  #nodeToExtend(): Node | undefined {
+    const node = this.#told.last()
     if (node === undefined || (node.resident === undefined && node.bodyBytes >= COLD_TAIL_BYTES_MAX)) return undefined
-    this.#tree.page(node)
+    const pages = node.resident === undefined ? this.#tree : this.#pages
+    pages.page(node)
     return node
   }
 
   /** `id` is above all others; `pairs` fields and values are RESP bulk strings in fields[from, to). */
   append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     const tail = this.#tail
-    if (tail === undefined || !tail.hasRoom(to - from)) return this.#appendInTree(id, pairs, fields, from, to)
-    tail.append(id, pairs, fields, from, to)
+    if (tail === undefined || !tail.fits(to - from)) return this.#appendInTree(id, pairs, fields, from, to)
+    const { arena, cache } = this.#head.rows
+    const grows = !tail.hasRoom(to - from)
+    tail.append(id, pairs, fields, from, to, arena)
     this.#untold++
+    if (grows) this.#tailNode!.resized(cache)
   }
 
   #appendInTree(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
-    const tree = this.#tree
-    let node = this.#nodeToExtend()
-    if (node === undefined) {
-      node = tree.appendNode(id)
-    } else if (!tree.page(node).fits(to - from)) {
-      node = tree.appendNode(id)
-      // A stream that has filled a page is going to fill the next.
-      tree.page(node).reserve(tree.arena)
-    }
-    tree.willChange(node).append(id, pairs, fields, from, to, tree.arena)
-    tree.changed(node)
-    this.#tail = node.resident
+    const { arena } = this.#head.rows
+    const last = this.#nodeToExtend()
+    const node = last?.resident?.fits(to - from) === true ? last : this.#appendNode(id)
+    const page = this.#pages.willChange(node)
+    // A stream that has filled a page is going to fill the next.
+    if (last !== undefined && node !== last) page.reserve(arena)
+    page.append(id, pairs, fields, from, to, arena)
+    this.#pages.changed(node)
+    this.#tail = page
+    this.#tailNode = node
+  }
+
+  #appendNode(id: StreamId): Node {
+    const pages = this.#pages
+    return (pages instanceof YoungTree && pages.isFull ? this.#tree : pages).appendNode(id)
   }
 
   get(id: StreamId): EntryRun | undefined {

@@ -27,8 +27,6 @@ import { PAGE_KIND } from '../../pages/page.js'
 import { recordCodec } from '../../pages/record-page.js'
 import type { RecordPage } from '../../pages/record-page.js'
 import { checkTree } from '../../pages/tree-check.js'
-import type { StoreObject } from '../../store/row.js'
-import type { Rows } from '../../store/rows.js'
 import {
   EntryMeasure,
   fieldNames,
@@ -40,6 +38,7 @@ import {
   seqDifferenceBytes,
 } from './listpack-size.js'
 import type { Entries } from './entries.js'
+import type { HeadRow } from './head-row.js'
 import { LastId } from './last-id.js'
 import type { OpenNode } from './stream-head.js'
 import { copyPages } from './tree-copy.js'
@@ -112,15 +111,10 @@ export class MacroNodes {
   open: GrowingNode | undefined
   /** Created when the first node closes: most streams have one node. */
   #closed: OrderedPages<StreamId, RecordPage> | undefined
+  readonly #head: HeadRow
 
-  /** @param onChange called before the root of the closed nodes changes */
-  constructor(
-    readonly rows: Rows,
-    readonly object: StoreObject,
-    readonly onChange: () => void,
-    closedRoot: Buffer | undefined,
-    open: OpenNode | undefined,
-  ) {
+  constructor(head: HeadRow, closedRoot: Buffer | undefined, open: OpenNode | undefined) {
+    this.#head = head
     this.open = open && new GrowingNode(open)
     if (closedRoot !== undefined) this.#closed = this.#tree(closedRoot)
   }
@@ -325,7 +319,8 @@ export class MacroNodes {
   }
 
   #tree(root: Buffer | undefined): OrderedPages<StreamId, RecordPage> {
-    return new OrderedPages(this.rows, this.object, codec, this.onChange, root)
+    const head = this.#head
+    return new OrderedPages(head.rows, head.object, codec, () => head.touch(), root)
   }
 }
 

@@ -24,6 +24,7 @@ import type { ConsumerGroup } from './group.js'
 import { referencesMayCome } from './group-search.js'
 import type { GroupStream } from './group-stream.js'
 import { Groups } from './groups.js'
+import type { HeadRow } from './head-row.js'
 import { Idempotence } from './idempotence.js'
 import { LastId } from './last-id.js'
 import { MacroNodes } from './macro-nodes.js'
@@ -35,16 +36,14 @@ import { decodeHead, encodeHead } from './stream-head.js'
 import type { OpenNode, StreamHead } from './stream-head.js'
 import type { Trim } from './trim.js'
 
-/** What a stream takes in memory beside its entries, as measured. */
+/** What a stream takes in memory beside its entries once they have been read, as measured. */
 const STREAM_BYTES = 2000
-
 /** Objects of a group that are dropped at once. */
 const PIECES_AT_ONCE = 200
-
 /** What stream-node-max-entries and -bytes are unless they are set. */
 const NODE_LIMITS_DEFAULT: NodeLimits = { entriesMax: 100, bytesMax: 4096 }
 
-export class Stream extends Row implements KeyValue, GroupStream {
+export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
   readonly type = 'stream'
   readonly encoding = 'stream'
   readonly #last = new LastId()
@@ -65,12 +64,9 @@ export class Stream extends Row implements KeyValue, GroupStream {
     head: StreamHead | undefined,
   ) {
     super()
-    const touch = () => rows.touch(this)
-    this.#entries = new Entries(rows, object, touch, head?.entriesRoot)
-    this.#nodes = new MacroNodes(rows, object, touch, head?.closedRoot, head?.openNode)
-    if (head?.idempotence !== undefined) {
-      this.#idempotence = new Idempotence(rows, object, touch, head.idempotence)
-    }
+    this.#entries = new Entries(this, head?.entriesRoot)
+    this.#nodes = new MacroNodes(this, head?.closedRoot, head?.openNode)
+    if (head?.idempotence !== undefined) this.#idempotence = this.#idempotenceOf(head.idempotence)
     rows.cache.heldBytes += STREAM_BYTES
     if (head !== undefined) {
       if (head.groupCount > 0) this.#usedGroups = new Groups(this, head.groupCount)
@@ -130,6 +126,10 @@ export class Stream extends Row implements KeyValue, GroupStream {
     return STREAM_BYTES
   }
 
+  touch(): void {
+    this.rows.touch(this)
+  }
+
   get length(): number {
     return this.#entries.count
   }
@@ -165,7 +165,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
     assert(this.#last.isBelow(id), 'an ID is above the last one')
     this.#entries.prepareAppend()
     this.#nodes.prepareAppend(to - from, limits)
-    this.rows.touch(this)
+    this.touch()
     this.#nodes.append(id, pairs, fields, from, limits, this.#entries)
     this.adoptEntry(id, pairs, fields, from, to)
     this.#entriesAdded = addCounts(this.#entriesAdded, 1)
@@ -183,14 +183,14 @@ export class Stream extends Row implements KeyValue, GroupStream {
 
   /** A macro node as another server packed it, for RESTORE: it counts what adoptEntry() brought since the last one. */
   adoptNode(node: OpenNode): void {
-    this.rows.touch(this)
+    this.touch()
     this.#nodes.adopt(node)
   }
 
   /** As append(), of an entry that the node adopted next counts. Leaves entriesAdded to setId(). */
   adoptEntry(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     assert(this.#last.isBelow(id), 'an ID is above the last one')
-    this.rows.touch(this)
+    this.touch()
     this.#entries.append(id, pairs, fields, from, to)
     this.#last.set(id)
     if (this.#firstId === ID_MIN) this.#firstId = id
@@ -277,7 +277,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
         at++
         continue
       }
-      this.rows.touch(this)
+      this.touch()
       this.#entries.deleteRun(run)
       for (const end = at + run.entries; at < end; at++) {
         deleted[at] = true
@@ -305,7 +305,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
     }
     const removed = plan.entries + partial
     if (removed === 0 && plan.closedNodes === 0 && !plan.openNode) return 0
-    this.rows.touch(this)
+    this.touch()
     this.#entries.dropFirst(removed)
     this.#nodes.apply(plan, partial)
     if (removed > 0) this.#firstId = undefined
@@ -314,7 +314,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
 
   /** XSETID (checked by the caller). */
   setId(lastId: StreamId, entriesAdded: Count | undefined, maxDeletedId: StreamId | undefined): void {
-    this.rows.touch(this)
+    this.touch()
     referencesMayCome(this)
     if (compareIds(lastId, this.lastId) < 0) {
       catchUp(this, Infinity)
@@ -329,7 +329,11 @@ export class Stream extends Row implements KeyValue, GroupStream {
   }
 
   get idempotence(): Idempotence {
-    return (this.#idempotence ??= new Idempotence(this.rows, this.object, () => this.rows.touch(this)))
+    return (this.#idempotence ??= this.#idempotenceOf(undefined))
+  }
+
+  #idempotenceOf(stored: Buffer | undefined): Idempotence {
+    return new Idempotence(this.rows, this.object, () => this.touch(), stored)
   }
 
   /** Whether anything was ever set or noted about idempotence. */
@@ -361,7 +365,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
 
   /** Adds to `dropped`. */
   noteDropped(add: (dropped: DroppedReferences) => void): void {
-    this.rows.touch(this)
+    this.touch()
     add((this.#dropped ??= new DroppedReferences()))
   }
 
@@ -372,7 +376,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
 
   /** `entriesRead` undefined = unknown (-1). The name must be new (asserted). */
   createGroup(name: string, lastDeliveredId: StreamId, entriesRead: Count | undefined): ConsumerGroup {
-    this.rows.touch(this)
+    this.touch()
     return this.#groups.create(name, lastDeliveredId, entriesRead)
   }
 
@@ -383,7 +387,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
   destroyGroup(name: string, bury: (rest: Stream) => void = rest => rest.drop()): boolean {
     const group = this.#groups.get(name)
     if (group === undefined) return false
-    this.rows.touch(this)
+    this.touch()
     if (group.dropPieces <= PIECES_AT_ONCE) {
       this.#groups.destroy(group)
       return true
@@ -402,7 +406,7 @@ export class Stream extends Row implements KeyValue, GroupStream {
 
   dropSome(max: number): boolean {
     if (this.groupCount > 0) {
-      this.rows.touch(this)
+      this.touch()
       const done = unlessDamaged(() => (this.#groups.dropSome(max), true), false)
       if (done && this.groupCount > 0) return true
     }

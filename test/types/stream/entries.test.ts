@@ -1,17 +1,17 @@
 import t from 'tap'
+import { collectGarbage } from '../../../src/base/collector.js'
 import { formatId, ID_MAX, ID_MIN, idOf } from '../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../src/store/memory-rows.js'
 import { BLOCK_BYTES_MAX, SLAB_BYTES } from '../../../src/store/page-arena.js'
-import { StoreObject } from '../../../src/store/row.js'
 import { Entries } from '../../../src/types/stream/entries.js'
 import type { EntryRun } from '../../../src/types/stream/entries.js'
-import { entryWire, textOf, wireOf } from './stream-fixture.js'
+import { entryWire, headIn, textOf, wireOf } from './stream-fixture.js'
 
 const COUNT = 1000
 
 /** Entries 2-0, 4-0 … in pages of their own size. */
 function filled(rows = new MemoryRows(), letter = 'x'): Entries {
-  const entries = new Entries(rows, new StoreObject(rows.newId()), () => undefined)
+  const entries = new Entries(headIn(rows))
   const fields = wireOf(['f', letter.repeat(100)])
   for (let i = 1; i <= COUNT; i++) entries.append(idOf(2 * i), 1, fields, 0, fields.length)
   return entries
@@ -98,19 +98,19 @@ t.test('first and last follow what is dropped', async t => {
 
 t.test('appends that the tree was not told of are stored, also when the root is encoded last', async t => {
   const rows = new MemoryRows()
-  const object = new StoreObject(rows.newId())
-  const entries = new Entries(rows, object, () => undefined)
+  const head = headIn(rows)
+  const entries = new Entries(head)
   const fields = wireOf(['f', 'x'.repeat(100)])
   for (let i = 1; i <= 3000; i++) entries.append(idOf(2 * i), 1, fields, 0, fields.length)
   t.equal(entries.count, 3000)
   rows.flush()
-  const stored = new Entries(rows, object, () => undefined, entries.encodeRoot())
+  const stored = new Entries(head, entries.encodeRoot())
   t.equal(textOf(stored.range(ID_MIN, ID_MAX, Infinity)), wires(2, 6000))
 })
 
 t.test('an append reads a last page that has left the cache only when it is short', async t => {
   const rows = new MemoryRows()
-  const entries = new Entries(rows, new StoreObject(rows.newId()), () => undefined)
+  const entries = new Entries(headIn(rows))
   const fields = wireOf(['f', 'x'.repeat(100)])
   const residentAfter = (count: number): number => {
     for (let i = 0; i < count; i++) entries.append(idOf(2 * entries.count + 2), 1, fields, 0, fields.length)
@@ -151,7 +151,7 @@ for (const [how, end] of Object.entries(ENDS)) {
 
 t.test('a stream that is only written to keeps few of its descriptors in memory', async t => {
   const rows = new MemoryRows()
-  const entries = new Entries(rows, new StoreObject(rows.newId()), () => undefined)
+  const entries = new Entries(headIn(rows))
   const page = wireOf(['f', 'x'.repeat(10_000)])
   let mostBytes = 0
   for (let pages = 1; pages <= 300; pages++) {
@@ -166,4 +166,31 @@ t.test('a stream that is only written to keeps few of its descriptors in memory'
   }
   t.ok(mostBytes > 0 && mostBytes < 8000, `${mostBytes} bytes, of a whole block 35,840`)
   t.equal(entries.countRange(idOf(17), idOf(290)), 274)
+})
+
+t.test('the cache knows what a last page has grown to before the tree does', async t => {
+  const rows = new MemoryRows()
+  const entries = new Entries(headIn(rows))
+  const fields = wireOf(['f', 'x'.repeat(100)])
+  for (let ms = 1; ms <= 50; ms++) entries.append(idOf(ms), 1, fields, 0, fields.length)
+  const { bytesUsed } = rows.cache
+  t.ok(bytesUsed > entries.bodyBytes)
+  t.equal(rows.cache.bytesUsed, bytesUsed)
+})
+
+t.test('entries that were only written and stored take much less of the heap than those that were read', async t => {
+  const head = headIn(new MemoryRows())
+  const fields = wireOf(['f', 'v'])
+  const heapBytes = (): number => (collectGarbage(), process.memoryUsage().heapUsed)
+  const before = heapBytes()
+  const all = Array.from({ length: 20_000 }, () => new Entries(head))
+  for (const entries of all) {
+    entries.append(idOf(1), 1, fields, 0, fields.length)
+    entries.encodeRoot()
+    entries.append(idOf(2), 1, fields, 0, fields.length)
+  }
+  const written = heapBytes() - before
+  for (const entries of all) entries.rank(ID_MIN)
+  const read = heapBytes() - before
+  t.ok(written < 0.7 * read, `${written / all.length} and ${read / all.length} bytes each`)
 })

@@ -7,13 +7,13 @@ import { recordCodec } from '../../../src/pages/record-page.js'
 import { MemoryRows } from '../../../src/store/memory-rows.js'
 import { CLOSED_NODE, MacroNodes } from '../../../src/types/stream/macro-nodes.js'
 import type { NodeLimits } from '../../../src/types/stream/macro-nodes.js'
-import { StoreObject, Table } from '../../../src/store/row.js'
+import { Table } from '../../../src/store/row.js'
 import { decodeHead } from '../../../src/types/stream/stream-head.js'
 import { Stream } from '../../../src/types/stream/stream.js'
 import type { Trim } from '../../../src/types/stream/trim.js'
 import { findRedisServer } from '../../support/redis-server.js'
 import { seeded, Seeded } from '../../support/seeded.js'
-import { append, edgeValue, lastListpackBytes, pairsOf, reopened, startTwin } from './stream-fixture.js'
+import { append, edgeValue, headIn, lastListpackBytes, pairsOf, reopened, startTwin } from './stream-fixture.js'
 import type { Fields, RedisTwin } from './stream-fixture.js'
 
 const noRedis = findRedisServer() === undefined ? 'no redis-server on this machine' : false
@@ -197,9 +197,9 @@ t.test(
     ]
     for (const [change, stays] of changes) {
       const rows = new MemoryRows()
-      const object = new StoreObject(rows.newId())
+      const head = headIn(rows)
       const codec = recordCodec({ kind: PAGE_KIND.macroNodes, payloadBytes: CLOSED_NODE.PAYLOAD_BYTES })
-      const large = new OrderedPages(rows, object, codec, () => undefined)
+      const large = new OrderedPages(rows, head.object, codec, () => undefined)
       for (let ms = 1; ms <= count; ms++) {
         const place = large.nodeForInsert(idOf(ms))
         const page = large.page(place)
@@ -209,7 +209,7 @@ t.test(
       }
       rows.flushAndEvict()
       t.equal(rows.rowCount(Table.Pages), 1)
-      const nodes = new MacroNodes(rows, object, () => undefined, large.encodeRoot(), node(count + 1))
+      const nodes = new MacroNodes(head, large.encodeRoot(), node(count + 1))
       change(nodes)
       rows.flushAndEvict()
       t.equal(rows.rowCount(Table.Pages), 5)

@@ -5,6 +5,8 @@ import type { ChainableCommander } from 'ioredis'
 import { formatId } from '../../../src/base/stream-id.js'
 import type { StreamId } from '../../../src/base/stream-id.js'
 import type { MemoryRows } from '../../../src/store/memory-rows.js'
+import { StoreObject } from '../../../src/store/row.js'
+import type { HeadRow } from '../../../src/types/stream/head-row.js'
 import { Stream } from '../../../src/types/stream/stream.js'
 import type { WireSlice } from '../../../src/types/stream/entries.js'
 import type { NodeLimits } from '../../../src/types/stream/macro-nodes.js'
@@ -129,4 +131,9 @@ export function lastListpackBytes(dump: Buffer): number | undefined {
     at += bytes
   }
   return bytes
+}
+
+/** In place of a stream, for its parts alone. */
+export function headIn(rows: MemoryRows): HeadRow {
+  return { rows, object: new StoreObject(rows.newId()), touch: () => undefined }
 }

@@ -1,0 +1,11 @@
+// The stream as the parts of its head see it. Implemented by: stream. Used by: entries, macro-nodes.
+
+import type { StoreObject } from '../../store/row.js'
+import type { Rows } from '../../store/rows.js'
+
+export interface HeadRow {
+  readonly rows: Rows
+  readonly object: StoreObject
+  /** To be called before a change of anything that the row holds, such as the root of a tree. */
+  touch(): void
+}
