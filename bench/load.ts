@@ -46,8 +46,6 @@ export interface Row {
 }
 
 export const WARM_UP_COMMANDS = 200_000
-/** Shares of those. */
-const WARM_UP_RUNS = [0.15, 0.15, 0.7]
 /** The system takes no argument of 128 KiB: a last word beyond this goes through standard input. */
 const WORD_BYTES_MAX = 100_000
 const LATENCY_US_MAX = 3_600_000_000
@@ -116,8 +114,9 @@ export function latencyOf(latencies: Histogram): Latency {
 }
 
 /**
- * As benchmark(), for the compiler: it takes commands, not seconds, also where each waits for the device. In several
- * runs, since each begins with CONFIG GET and new connections, and V8 compiles all anew when it first meets those.
+ * As benchmark(), for the compiler, which takes commands, not seconds. V8 compiles much anew at whatever it meets for
+ * the first time: so enough of them for a checkpoint and a full page cache, in a pipeline, and then two more runs,
+ * since each begins with CONFIG GET and new connections.
  * @param share of the usual number of commands
  */
 export async function warmUpWith(
@@ -128,6 +127,8 @@ export async function warmUpWith(
   command: string[],
   keys?: number,
 ): Promise<void> {
-  const commands = share * (pipeline === 1 ? WARM_UP_COMMANDS / 2 : 2 * WARM_UP_COMMANDS)
-  for (const part of WARM_UP_RUNS) await benchmark(port, Math.ceil(part * commands), clients, pipeline, command, keys)
+  const commands = Math.ceil(share * WARM_UP_COMMANDS)
+  const last = Math.ceil(commands / (pipeline === 1 ? 5 : 2))
+  await benchmark(port, 3 * commands, clients, 16, command, keys)
+  for (let run = 0; run < 2; run++) await benchmark(port, last, clients, pipeline, command, keys)
 }

@@ -12,6 +12,8 @@ import { bulk, encode, sendAll, WireClient } from './wire-client.js'
 export const V16 = 'abcdefghijklmnop'
 export const ENTRY = ['field-a-16-bytes', V16, 'field-b-16-bytes', V16] as const
 const LOAD_BATCH = 500
+/** Enough for all that many streams need of the code, few beside those that are measured. */
+const WARM_UP_STREAMS_MAX = 10_000
 /** With fewer the first third of the measurement would be that of code half compiled. */
 const WARM_UP_ENTRIES = 8 * WARM_UP_COMMANDS
 
@@ -33,7 +35,8 @@ export async function fill(port: number, streams: number, entries: number, name 
 }
 
 function xadd(name: string, clients: number, pipeline: number, fsync: Fsync, operations: number, keys?: number): Row {
-  const key = keys === undefined ? 'stream' : 'stream:__rand_int__'
+  const command = (name: string) => ['XADD', keys === undefined ? name : `${name}:__rand_int__`, '*', ...ENTRY]
+  const warmKeys = keys && Math.min(keys, WARM_UP_STREAMS_MAX)
   const where = keys === undefined ? 'one stream' : `${keys.toLocaleString('en')} streams`
   return {
     name,
@@ -41,8 +44,8 @@ function xadd(name: string, clients: number, pipeline: number, fsync: Fsync, ope
     unit: 'XADD',
     fsync,
     operations,
-    warmUp: (port, share) => warmUpWith(port, share, clients, pipeline, ['XADD', 'warm', '*', ...ENTRY]),
-    measure: (port, n) => benchmark(port, n, clients, pipeline, ['XADD', key, '*', ...ENTRY], keys),
+    warmUp: (port, share) => warmUpWith(port, share, clients, pipeline, command('warm'), warmKeys),
+    measure: (port, n) => benchmark(port, n, clients, pipeline, command('stream'), keys),
   }
 }
 

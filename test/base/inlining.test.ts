@@ -1,6 +1,9 @@
 import { execFileSync } from 'node:child_process'
+import { closeSync, openSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
+import { tempDir } from '../support/temp-dir.js'
 
 const SOURCE = fileURLToPath(new URL('../../src/base/inlining.ts', import.meta.url))
 const STEPS = 40
@@ -19,7 +22,12 @@ function inlined(before: string): number {
     all(1)`
   const flags = ['--allow-natives-syntax', '--trace-turbo-inlining', '--no-concurrent-recompilation']
   const args = [...flags, '--import', 'tsx', '--input-type=module', '-e', program]
-  const trace = execFileSync(process.execPath, args, { encoding: 'utf8', maxBuffer: 1 << 28 })
+  // Not a pipe: V8 drops what that has no room for.
+  const path = join(tempDir(t), 'trace')
+  const fd = openSync(path, 'w')
+  execFileSync(process.execPath, args, { stdio: ['ignore', fd, 'inherit'] })
+  closeSync(fd)
+  const trace = readFileSync(path, 'latin1')
   return new Set(trace.match(/(?<=^Inlining .*)step\d+(?=>.* into .* all>)/gm)).size
 }
 
