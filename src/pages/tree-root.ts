@@ -43,8 +43,9 @@ export function encodeRoot<K, P extends Page<K>>(
   list: BlockList<K, P>,
 ): Buffer {
   const { blocks } = list
-  const nodes = blocks.length === 0 ? [] : blocks.length === 1 && blocks[0].inline ? blocks[0].body?.nodes : undefined
-  if (nodes !== undefined) return encodeInlineRoot(tree, nextPageNo, nextBlockNo, nodes)
+  if (blocks.every(block => block.inline)) {
+    return encodeInlineRoot(tree, nextPageNo, nextBlockNo, blocks[0]?.body?.nodes ?? [])
+  }
   const writer = rootWriter(tree, FORM_BLOCKS, nextPageNo, nextBlockNo, blocks.length)
   for (const block of blocks) writeBlock(writer, block)
   return writer.done()

@@ -18,8 +18,6 @@ import type { Evictable, PageCache } from './rows.js'
 /** Within one tick at least so many items may be admitted before the first of them can go. */
 const ITEMS_PER_TICK_MIN = 64
 const STEPS_PER_ADMISSION = 64
-/** While the steps of whole ticks are in vain; each is a miss of the processor's cache. */
-const STEPS_AT_REST = 4
 const STEPS_PER_TICK = 1024
 /** When all is dirty a tick's steps are in vain: the next tries wait up to so many ticks. */
 const TICKS_OF_REST_MAX = 256
@@ -90,7 +88,7 @@ export class ClockCache implements PageCache {
     this.#admittedItems++
     this.#admittedBytes += item.cachedBytes
     if (this.#admittedItems >= ITEMS_PER_TICK_MIN && this.#admittedBytes * 4 >= this.#roomBytes) this.advance()
-    else if (this.bytesUsed > this.#roomBytes) this.#evict(this.#rest > 0 ? STEPS_AT_REST : STEPS_PER_ADMISSION)
+    else if (this.bytesUsed > this.#roomBytes) this.#evict(STEPS_PER_ADMISSION)
   }
 
   admitRead(item: Evictable): void {

@@ -34,6 +34,8 @@ t.test('used memory is near what keys and values really take', async t => {
     'small lists': i => ask('RPUSH', `list:${i}`, 'a', 'b', `c${i}`),
     'small sorted sets': i => ask('ZADD', `zset:${i}`, i, 'a', i + 1, 'b'),
     streams: i => ask('XADD', `stream:${i}`, '*', 'field', `value ${i}`),
+    'streams that were read': i =>
+      ask('XADD', `read:${i}`, '*', 'f', i).then(() => ask('XRANGE', `read:${i}`, '-', '+')),
   }
   for (const [what, make] of Object.entries(kinds)) {
     // What is compiled and cached at first belongs to no key.

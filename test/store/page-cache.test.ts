@@ -127,14 +127,3 @@ t.test('what is reserved for others leaves the budget, up to a third of it, what
   cache.bytesMax = 6000
   t.same([usedWith(), cache.bytesMax], [4500, 6000])
 })
-
-t.test('while nothing can go, a new item costs few looks at the others', async t => {
-  const cache = new ClockCache(100_000)
-  const items = Array.from({ length: 5000 }, () => Object.assign(new Item(100), { dirty: true }))
-  for (const item of items) cache.admit(item)
-  cache.advance()
-  let looks = 0
-  for (const item of items) Object.defineProperty(item, 'usedTick', { get: () => (looks++, Infinity) })
-  for (let i = 0; i < 50; i++) cache.admit(new Item(100))
-  t.ok(looks > 0 && looks <= 4 * 50, `${looks} looks`)
-})

@@ -36,6 +36,8 @@ export type { WireSlice } from './entry-run.js'
  * pages of, each would be read, copied and written again for every few entries.
  */
 const COLD_TAIL_BYTES_MAX = 1024
+/** What a whole tree takes in memory beyond a young one, as measured. */
+const TREE_BYTES = 800
 
 type Tree = OrderedPages<StreamId, WirePage>
 type Node = PageNode<StreamId, WirePage>
@@ -56,7 +58,9 @@ export class Entries {
 
   #treeOf(root: Buffer | Root<StreamId, WirePage>): Tree {
     const head = this.#head
-    return new OrderedPages(head.rows, head.object, wireCodec, () => head.touch(), root)
+    const tree = new OrderedPages(head.rows, head.object, wireCodec, () => head.touch(), root)
+    head.rows.cache.heldBytes += TREE_BYTES
+    return tree
   }
 
   /** The pages as they are kept, which know of all entries then. */
@@ -84,6 +88,11 @@ export class Entries {
     return this.#tree.bodyBytes
   }
 
+  /** Of all pages and their tree. */
+  memoryUsage(): number {
+    return TREE_BYTES + this.bodyBytes
+  }
+
   residentBytes(): number {
     return this.#tree.residentBytes()
   }
@@ -95,6 +104,7 @@ export class Entries {
   /** Lets go of all pages in memory: the stream is being dropped. */
   release(): void {
     this.#tree.release()
+    this.#head.rows.cache.heldBytes -= TREE_BYTES
   }
 
   /** As KeyValue.check(); true when they are whole. @param lastId no entry may lie behind it */

@@ -36,8 +36,8 @@ import { decodeHead, encodeHead } from './stream-head.js'
 import type { OpenNode, StreamHead } from './stream-head.js'
 import type { Trim } from './trim.js'
 
-/** What a stream takes in memory beside its entries once they have been read, as measured. */
-const STREAM_BYTES = 2000
+/** What a stream takes in memory beside its entries and their tree, as measured. */
+const STREAM_BYTES = 1100
 /** Objects of a group that are dropped at once. */
 const PIECES_AT_ONCE = 200
 /** What stream-node-max-entries and -bytes are unless they are set. */
@@ -456,7 +456,7 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
   }
 
   memoryUsage(): number {
-    let bytes = STREAM_BYTES + this.#entries.bodyBytes + this.#nodes.bodyBytes
+    let bytes = STREAM_BYTES + this.#entries.memoryUsage() + this.#nodes.bodyBytes
     bytes += this.#idempotence?.memoryUsage() ?? 0
     for (const group of this.groups()) bytes += group.memoryUsage()
     return bytes
