@@ -7,8 +7,11 @@
 import { cpSync, mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import type { Test } from 'tap'
+import type { Durability } from '../../src/commands/server.js'
 import type { Store } from '../../src/store/store.js'
 import { startInProcess } from '../support/in-process.js'
+import type { RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'
 import type { Seeded } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -75,22 +78,22 @@ for (const appendfsync of ['always', 'everysec'] as const) {
       journalFiles: disk,
     })
     noteCommits(disk, server.durability as Store, folder, copies)
-    const schedule = new Schedule(rng)
-    disk.fails = kind => schedule.fails(kind)
 
-    const refusals = new Map<string, number>()
-    const refused = (words: string) => void refusals.set(words, (refusals.get(words) ?? 0) + 1)
+    const refusals = new Set<string>()
+    const refused = (words: string) => void refusals.add(words)
     const clients = await Promise.all(journeys.map(connect))
     const travels = journeys.map((journey, i) => journey.travelThroughFaults(clients[i], refused))
     const reader = await connect()
-    let readsUnderFault = 0
+    await askUnderFault(t, disk, server.durability, reader)
+
+    const schedule = new Schedule(rng)
+    disk.fails = kind => schedule.fails(kind)
     while (schedule.faultsOver < FAULTS) {
       const fault = server.durability.writeFault
       const reply = await reader.text('XLEN', 'stream:0')
       if (!/^:\d+\r\n$/.test(reply)) t.fail(`XLEN under '${fault}': ${reply}`)
-      if (fault !== undefined && server.durability.writeFault !== undefined) readsUnderFault++
       // In `always` those who wrote before the fault are still waiting for it: somebody who comes later is refused.
-      const probe = fault === undefined ? '+OK\r\n' : await reader.text('SET', 'probe', readsUnderFault)
+      const probe = fault === undefined ? '+OK\r\n' : await reader.text('SET', 'probe', schedule.faultsOver)
       if (probe !== '+OK\r\n') refused(probe)
       // Checkpoints in between, so that segments begin and go; and syncs, whatever the policy.
       if (rng.chance(0.02)) await reader.command('BGSAVE')
@@ -102,10 +105,8 @@ for (const appendfsync of ['always', 'everysec'] as const) {
     while (journeys.some((journey, i) => journey.acknowledged < then[i].acknowledged + 5)) {
       await new Promise(resolve => setTimeout(resolve, 2))
     }
-    t.ok(readsUnderFault > 0, `${readsUnderFault} reads were answered while writes were refused`)
-    const wrong = [...refusals.keys()].filter(words => !REFUSALS.test(words))
+    const wrong = [...refusals].filter(words => !REFUSALS.test(words))
     t.same(wrong, [], 'each refusal says what failed and why')
-    t.ok(refusals.size > 0, `writes were refused: ${JSON.stringify([...refusals])}`)
     t.match(lines.join(''), /Writes are refused until it works again\.[^]*The journal takes writes again\./)
     for (const client of clients) client.close()
     await Promise.all(travels)
@@ -136,6 +137,19 @@ for (const appendfsync of ['always', 'everysec'] as const) {
 }
 
 const REFUSALS = /^-(MISCONF Errors (writing to|syncing) the journal: .*\((ENOSPC|EIO|EROFS)\)|EXECABORT .*)\r\n$/
+
+/**
+ * A fault that lasts until a read and a write were answered. Those of the schedule may all pass unseen: in `always` a
+ * read that comes during the sync that fails waits, like the writes that it may have seen, until the fault is over.
+ */
+async function askUnderFault(t: Test, disk: SimulatedDisk, durability: Durability, client: RespClient): Promise<void> {
+  disk.fails = kind => kind === 'write'
+  while (durability.writeFault === undefined) await new Promise(resolve => setTimeout(resolve, 2))
+  t.match(await client.text('XLEN', 'stream:0'), /^:\d+\r\n$/, 'a read is answered while the disk fails')
+  t.match(await client.text('SET', 'probe', 0), REFUSALS, 'a write is refused')
+  disk.fails = () => false
+  await durability.synced()
+}
 
 /**
  * Notes each commit of the store among the operations of the disk: before the first segment that it makes superfluous
