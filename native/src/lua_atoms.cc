@@ -11,14 +11,20 @@ void Atoms::Reset(lua_State* L) {
 }
 
 void Atoms::Note(lua_State* L, int index, size_t length, const uint8_t* bulk, size_t bulk_bytes, uint8_t* known) {
+  if (bulk_bytes > kBulkBytesMax) return;
   const void* address = lua_topointer(L, index);
-  const uint16_t number = NumberOf(address);
-  Slot& slot = slots_[number];
-  if (number == 0 || bulk_bytes > kBulkBytesMax || slot.call == call_) return;
-  if (slot.seen != address) {
-    slot.seen = address;
+  const uint16_t first = NumberOf(address);
+  // Two that come in turns must not wipe out each other's first sighting.
+  const void*& seen = slots_[first].seen;
+  const void*& seen_before = slots_[first + 1].seen;
+  if (seen != address && seen_before != address) {
+    seen_before = seen;
+    seen = address;
     return;
   }
+  const uint16_t number = call_ - slots_[first].call >= call_ - slots_[first + 1].call ? first : first + 1;
+  Slot& slot = slots_[number];
+  if (slot.call == call_) return;
   // First, since there may be no memory to keep the new one.
   slot.kept = nullptr;
   lua_pushlightuserdata(L, this);
@@ -26,7 +32,7 @@ void Atoms::Note(lua_State* L, int index, size_t length, const uint8_t* bulk, si
   lua_pushvalue(L, index);
   lua_rawseti(L, -2, number);
   lua_pop(L, 1);
-  slot = {address, nullptr, 0, static_cast<uint8_t>(length), static_cast<uint8_t>(bulk_bytes)};
+  slot = {address, slot.seen, call_, static_cast<uint8_t>(length), static_cast<uint8_t>(bulk_bytes)};
   memcpy(bulks_[number], bulk, bulk_bytes);
   known[number] = 0;
 }

@@ -47,8 +47,7 @@ enum OrderFlag : uint32_t { kFlagLibrary = 1, kFlagResp3 = 2 };
 // Calls with more arguments are parsed by TypeScript.
 constexpr size_t kPlacesMax = 128;
 // See lua_atoms.h.
-constexpr int kAtomBits = 10;
-constexpr size_t kAtoms = 1 << kAtomBits;
+constexpr size_t kAtoms = 1024;
 
 struct Board {
   // An Order or a Service.

@@ -17,6 +17,7 @@ constexpr int kKeysName = lua_upvalueindex(1);
 constexpr int kArgvName = lua_upvalueindex(2);
 constexpr int kHandler = lua_upvalueindex(3);
 constexpr int kPlainGlobals = lua_upvalueindex(4);
+constexpr int kErrName = lua_upvalueindex(5);
 
 // When a collection gives back less, no other follows.
 constexpr size_t kShrunkBytesMin = 512;
@@ -34,7 +35,7 @@ void PushArguments(lua_State* L, ArgumentReader* reader, int64_t count) {
 
 bool IsErrorTable(lua_State* L) {
   if (!lua_istable(L, -1)) return false;
-  lua_pushliteral(L, "err");
+  lua_pushvalue(L, kErrName);
   lua_rawget(L, -2);
   const bool error = lua_type(L, -1) == LUA_TSTRING;
   lua_pop(L, 1);
@@ -85,13 +86,26 @@ bool CallScript(lua_State* L, LuaHost* host) {
   return status == 0;
 }
 
-// Sets KEYS and ARGV of the table at `globals` to the two values on the top, which it takes.
-void SetArguments(lua_State* L, int globals) {
-  for (const int name : {kArgvName, kKeysName}) {
+// Sets KEYS and ARGV of the table on the top, which it takes.
+void SetArguments(lua_State* L, ArgumentReader* reader, int64_t keys, int64_t others) {
+  lua_pushvalue(L, kKeysName);
+  PushArguments(L, reader, keys);
+  lua_rawset(L, -3);
+  lua_pushvalue(L, kArgvName);
+  PushArguments(L, reader, others);
+  lua_rawset(L, -3);
+  lua_settop(L, 2);
+}
+
+// Functions read the guarded globals too, and must not find what another client gave to a script.
+void ForgetArguments(lua_State* L, LuaHost* host) {
+  lua_rawgeti(L, LUA_REGISTRYINDEX, host->globals_ref);
+  for (const int name : {kKeysName, kArgvName}) {
     lua_pushvalue(L, name);
-    lua_insert(L, -2);
-    lua_rawset(L, globals);
+    lua_pushnil(L);
+    lua_rawset(L, -3);
   }
+  lua_pop(L, 1);
 }
 
 // Pushes the environment of the function at 2, and says whether that is the plain globals.
@@ -111,26 +125,17 @@ bool Run(lua_State* L, LuaHost* host) {
   const char* bytes = nullptr;
   size_t length = 0;
   for (uint32_t i = 0; i < board.skip && reader.Next(&bytes, &length);) i++;
-  const bool is_script = (board.flags & kFlagLibrary) == 0;
   bool is_guarded = false;
-  if (is_script) {
+  if ((board.flags & kFlagLibrary) != 0) {
+    PushArguments(L, &reader, keys);
+    PushArguments(L, &reader, others);
+  } else {
     is_guarded = !IsPlain(L);
     if (is_guarded) lua_rawgeti(L, LUA_REGISTRYINDEX, host->globals_ref);
-  }
-  PushArguments(L, &reader, keys);
-  PushArguments(L, &reader, others);
-  if (is_script) {
-    SetArguments(L, is_guarded ? 4 : 3);
-    lua_settop(L, 2);
+    SetArguments(L, &reader, keys, others);
   }
   const bool returned = CallScript(L, host);
-  if (is_guarded) {
-    // Functions read these globals too, and must not find what another client gave to a script.
-    lua_rawgeti(L, LUA_REGISTRYINDEX, host->globals_ref);
-    lua_settop(L, 5);
-    SetArguments(L, 3);
-    lua_settop(L, 2);
-  }
+  if (is_guarded) ForgetArguments(L, host);
   if (returned && !IsErrorTable(L)) {
     WireResult(L, host);
     return true;
@@ -242,7 +247,8 @@ int PrepareJobs(lua_State* L) {
   lua_pushliteral(L, "ARGV");
   lua_pushcfunction(L, ErrorHandler);
   lua_rawgeti(L, LUA_REGISTRYINDEX, host->plain_globals_ref);
-  lua_pushcclosure(L, Perform, 4);
+  lua_pushliteral(L, "err");
+  lua_pushcclosure(L, Perform, 5);
   host->perform_ref = luaL_ref(L, LUA_REGISTRYINDEX);
   return 0;
 }

@@ -15,6 +15,8 @@ namespace {
 constexpr char kNoArguments[] = "Please specify at least one argument for this redis lib call";
 constexpr char kWrongType[] = "Lua redis lib command arguments must be strings or integers";
 
+constexpr size_t kNoArgument = SIZE_MAX;
+
 int RaiseText(lua_State* L, const char* text) {
   PushError(L, text);
   return lua_error(L);
@@ -32,19 +34,20 @@ size_t FormatNumber(lua_Number number, char (&text)[64]) {
   return static_cast<size_t>(end - text);
 }
 
-// An argument without a number; false when it is neither string nor number.
-[[gnu::noinline]] bool WireUnknown(lua_State* L, LuaHost* host, int index, size_t* length) {
+// An argument without a number; returns its length, or kNoArgument when it is neither string nor number.
+[[gnu::noinline]] size_t WireUnknown(lua_State* L, LuaHost* host, int index) {
   char digits[64];
   const char* bytes = digits;
+  size_t length = 0;
   const int type = lua_type(L, index);
-  if (type == LUA_TSTRING) bytes = lua_tolstring(L, index, length);
-  else if (type == LUA_TNUMBER) *length = FormatNumber(lua_tonumber(L, index), digits);
-  else return false;
+  if (type == LUA_TSTRING) bytes = lua_tolstring(L, index, &length);
+  else if (type == LUA_TNUMBER) length = FormatNumber(lua_tonumber(L, index), digits);
+  else return kNoArgument;
   const size_t from = host->wire_used;
-  WireBulk(L, host, bytes, *length);
-  if (type != LUA_TSTRING) return true;
-  host->atoms.Note(L, index, *length, host->wire + from, host->wire_used - from, host->board->known);
-  return true;
+  WireBulk(L, host, bytes, length);
+  if (type != LUA_TSTRING) return length;
+  host->atoms.Note(L, index, length, host->wire + from, host->wire_used - from, host->board->known);
+  return length;
 }
 
 // Writes the arguments of the running C function from `first` on. False when one is neither string nor number.
@@ -54,21 +57,26 @@ bool WireArguments(lua_State* L, LuaHost* host, int first = 1) {
   WireHeader(L, host, '*', static_cast<int64_t>(count));
   Board& board = *host->board;
   host->atoms.BeginCall();
+  // Not the host's own count: for all the compiler knows, each byte written might change that.
+  size_t used = host->wire_used;
   for (size_t i = 0; i < count; i++) {
     const int index = first + static_cast<int>(i);
     const uint16_t number = host->atoms.Find(lua_topointer(L, index));
     size_t length = 0;
-    if (number != 0) {
-      WireRoom(L, host, Atoms::kBulkBytesMax);
-      host->wire_used += host->atoms.CopyBulk(number, host->wire + host->wire_used, &length);
-    } else if (!WireUnknown(L, host, index, &length)) {
-      return false;
+    if (number != 0 && used + Atoms::kBulkBytesMax <= host->wire_capacity) {
+      used += host->atoms.CopyBulk(number, host->wire + used, &length);
+    } else {
+      host->wire_used = used;
+      length = WireUnknown(L, host, index);
+      if (length == kNoArgument) return false;
+      used = host->wire_used;
     }
     if (i >= kPlacesMax) continue;
-    board.starts[i] = static_cast<uint32_t>(host->wire_used - 2 - length);
+    board.starts[i] = static_cast<uint32_t>(used - 2 - length);
     board.lengths[i] = static_cast<uint32_t>(length);
     board.atoms[i] = number;
   }
+  host->wire_used = used;
   board.argc = static_cast<uint32_t>(count);
   return true;
 }

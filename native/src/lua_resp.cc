@@ -151,19 +151,9 @@ bool SkipPairs(lua_State* L, Cursor& cursor) {
   return true;
 }
 
-bool Push(lua_State* L, Cursor& cursor) {
-  if (cursor.at >= cursor.end) return false;
-  const uint8_t type = *cursor.at++;
-  // What holds other values has made room for them.
-  if (type != '$' && type != ':') luaL_checkstack(L, 6, "reply is nested too deeply");
-  int64_t value = 0;
+[[gnu::noinline]] bool PushOther(lua_State* L, Cursor& cursor, uint8_t type) {
+  luaL_checkstack(L, 6, "reply is nested too deeply");
   switch (type) {
-    case '$':
-      return PushBulk(L, cursor);
-    case ':':
-      if (!Integer(cursor, &value)) return false;
-      lua_pushnumber(L, static_cast<lua_Number>(value));
-      return true;
     case '*':
     case '>':
       return PushArray(L, cursor);
@@ -179,6 +169,20 @@ bool Push(lua_State* L, Cursor& cursor) {
       return PushLine(L, cursor, type);
   }
 }
+
+// What holds other values has made room for strings and numbers.
+inline __attribute__((always_inline)) bool PushInPlace(lua_State* L, Cursor& cursor) {
+  if (cursor.at >= cursor.end) return false;
+  const uint8_t type = *cursor.at++;
+  if (type == '$') return PushBulk(L, cursor);
+  if (type != ':') return PushOther(L, cursor, type);
+  int64_t value = 0;
+  if (!Integer(cursor, &value)) return false;
+  lua_pushnumber(L, static_cast<lua_Number>(value));
+  return true;
+}
+
+bool Push(lua_State* L, Cursor& cursor) { return PushInPlace(L, cursor); }
 
 int64_t Whole(lua_Number number) {
   // What the conversion of x86 gives for everything it cannot represent, NaN included.
@@ -230,6 +234,8 @@ bool Member(lua_State* L, const char* name, int type) {
   return false;
 }
 
+void WireValue(lua_State* L, LuaHost* host, int type);
+
 void WireMap(lua_State* L, LuaHost* host, bool pairs) {
   const MemberOrder order(L);
   const int64_t count = static_cast<int64_t>(order.Count());
@@ -271,33 +277,28 @@ bool WireVerbatim(lua_State* L, LuaHost* host) {
   return true;
 }
 
+// Of the table on the top, up to its first nil.
 void WireArray(lua_State* L, LuaHost* host) {
   const int table = lua_gettop(L);
-  int count = 0;
-  for (;;) {
-    lua_rawgeti(L, table, count + 1);
-    const bool end = lua_isnil(L, -1);
-    lua_pop(L, 1);
-    if (end) break;
-    count++;
+  // With holes this is any of their places, and never before the first.
+  const size_t length = lua_objlen(L, table);
+  const size_t header_at = host->wire_used;
+  WireHeader(L, host, '*', static_cast<int64_t>(length));
+  const size_t items_at = host->wire_used;
+  size_t count = 0;
+  for (; count < length; count++) {
+    lua_rawgeti(L, table, static_cast<int>(count + 1));
+    const int type = lua_type(L, -1);
+    if (type == LUA_TNIL) break;
+    WireValue(L, host, type);
   }
-  WireHeader(L, host, '*', count);
-  for (int i = 1; i <= count; i++) {
-    lua_rawgeti(L, table, i);
-    WireResult(L, host);
-  }
-}
-
-// Whether the table on the top has few keys, all numbers: going through them costs less than asking for seven names.
-bool IsShortList(lua_State* L) {
-  constexpr int kKeysMax = 6;
-  lua_pushnil(L);
-  for (int keys = 0; lua_next(L, -2) != 0; keys++) {
-    const bool goes_on = keys < kKeysMax && lua_type(L, -2) == LUA_TNUMBER;
-    lua_pop(L, goes_on ? 1 : 2);
-    if (!goes_on) return false;
-  }
-  return true;
+  if (count == length) return;
+  lua_pop(L, 1);
+  const size_t items_bytes = host->wire_used - items_at;
+  host->wire_used = header_at;
+  WireHeader(L, host, '*', static_cast<int64_t>(count));
+  memmove(host->wire + host->wire_used, host->wire + items_at, items_bytes);
+  host->wire_used += items_bytes;
 }
 
 // Writes the table on the top if it is one of those that stand for something else; they hold one member of that name.
@@ -331,20 +332,24 @@ bool WireSpecial(lua_State* L, LuaHost* host) {
   return true;
 }
 
-}  // namespace
-
-bool PushReply(lua_State* L, const uint8_t* reply, size_t length) {
-  Cursor cursor{reply, reply + length};
-  return Push(L, cursor) && cursor.at == cursor.end;
+// Whether the table on the top has few keys, all numbers: going through them costs less than asking for seven names.
+bool IsShortList(lua_State* L) {
+  constexpr int kKeysMax = 6;
+  lua_pushnil(L);
+  for (int keys = 0; lua_next(L, -2) != 0; keys++) {
+    const bool goes_on = keys < kKeysMax && lua_type(L, -2) == LUA_TNUMBER;
+    lua_pop(L, goes_on ? 1 : 2);
+    if (!goes_on) return false;
+  }
+  return true;
 }
 
-void WireResult(lua_State* L, LuaHost* host) {
-  const int type = lua_type(L, -1);
-  if (type == LUA_TTABLE && lua_checkstack(L, 8) == 0) {
-    WireText(L, host, "-ERR reached lua stack limit\r\n");
-    lua_pop(L, 1);
-    return;
-  }
+void WireTable(lua_State* L, LuaHost* host) {
+  if (lua_checkstack(L, 8) == 0) WireText(L, host, "-ERR reached lua stack limit\r\n");
+  else if (IsShortList(L) || !WireSpecial(L, host)) WireArray(L, host);
+}
+
+inline void WireValue(lua_State* L, LuaHost* host, int type) {
   size_t length = 0;
   switch (type) {
     case LUA_TSTRING: {
@@ -359,12 +364,21 @@ void WireResult(lua_State* L, LuaHost* host) {
       WireHeader(L, host, ':', Whole(lua_tonumber(L, -1)));
       break;
     case LUA_TTABLE:
-      if (IsShortList(L) || !WireSpecial(L, host)) WireArray(L, host);
+      WireTable(L, host);
       break;
     default:
       WireNull(L, host);
   }
   lua_pop(L, 1);
 }
+
+}  // namespace
+
+bool PushReply(lua_State* L, const uint8_t* reply, size_t length) {
+  Cursor cursor{reply, reply + length};
+  return PushInPlace(L, cursor) && cursor.at == cursor.end;
+}
+
+void WireResult(lua_State* L, LuaHost* host) { WireValue(L, host, lua_type(L, -1)); }
 
 }  // namespace millrace

@@ -226,8 +226,11 @@ export class LuaState {
     board[BOARD.THRESHOLD_MS] = thresholdMs < WORD_MAX ? thresholdMs : WORD_MAX
   }
 
-  /** Gives the order and answers what is asked until it is carried out; whether that went well. */
-  #order(order: number, buffer: Buffer | undefined): boolean {
+  /**
+   * Gives the order and answers what is asked until it is carried out; whether that went well. A closure, like the
+   * next: V8 compiles those for their own object, and then knows where the board lies and how long it is.
+   */
+  readonly #order = (order: number, buffer: Buffer | undefined): boolean => {
     const board = this.#board
     const door = this.#door
     this.#isAtWork = true
@@ -242,7 +245,7 @@ export class LuaState {
   }
 
   /** Writes the answer to what stands on the board; returns the Buffer that goes with it. */
-  #answer(): Buffer | undefined {
+  readonly #answer = (): Buffer | undefined => {
     const board = this.#board
     const service = board[BOARD.MESSAGE]
     try {

@@ -233,6 +233,33 @@ t.test('places and atoms tell the arguments that lie on the wire, however many a
   t.ok(counts.atoms > 10_000 && counts.unplaced > 100, JSON.stringify(counts))
 })
 
+t.test('words of a script that share a place do not push each other out', async t => {
+  let [words, unnumbered] = [0, 0]
+  const state: LuaState = stateOf(command => {
+    if (command.endsWith('last\r\n')) {
+      words++
+      if (state.places.atoms[0] === 0) unnumbered++
+    }
+    return ':1\r\n'
+  })
+  // Strewn over the heap: neighbours in memory never share a place.
+  const script = `local all, words = {}, {}
+    for i = 1, 5000 do all[i] = ARGV[1] .. i end
+    for i = 1, 100 do words[i] = all[math.random(#all)] end
+    for round = 1, 6 do for i = 1, 100 do redis.call(words[i], round == 6 and 'last' or round) end end`
+  for (let i = 0; i < 50; i++) run(state, script, [`${i}:`])
+  t.equal(words, 5000)
+  t.ok(unnumbered < 0.04 * words, `${unnumbered} had no number in their sixth call`)
+})
+
+t.test('a list ends at its first nil, whatever its length is said to be', async t => {
+  const state = stateOf(() => ':1\r\n')
+  const holed = (length: number, hole: number) => `local t = {${'1, '.repeat(length)}} t[${hole}] = nil`
+  t.equal(run(state, `${holed(3, 1)} return t`), '*0\r\n')
+  t.equal(run(state, `${holed(120, 3)} return {t, 'x'}`), '*2\r\n*2\r\n:1\r\n:1\r\n$1\r\nx\r\n')
+  t.equal(run(state, `${holed(120, 13)} t[1] = {7, nil, 8} return t`), `*12\r\n*1\r\n:7\r\n${':1\r\n'.repeat(11)}`)
+})
+
 t.test('a string that takes the place of a collected one is not taken for it', async t => {
   const sent: string[] = []
   const state = stateOf(command => (sent.push(command), ':1\r\n'))
