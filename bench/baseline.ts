@@ -1,15 +1,17 @@
 // The regression guard: the ratios of a quick run, kept in the repository, and what has become worse since. Compared
-// are CPU ratios: on a shared machine throughput says as much about the neighbours. Used by: run.
+// are CPU ratios: on a shared machine throughput says as much about the neighbours. Processes of one
+// build differ more than the rounds of one process say, so the noise is taken from several runs. Used by: run.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { compare } from './figures.js'
+import { compare, median, spreadOf } from './figures.js'
+import type { Row } from './load.js'
 import type { Result } from './sampling.js'
 
 /** One row of bench/baseline.json. */
 export interface Kept {
   readonly cpuRatio: number
-  /** How far its rounds lay apart, as a share of the ratio. */
+  /** How far its runs lay apart, as a share of the ratio. */
   readonly spread: number
   readonly throughputRatio: number
 }
@@ -19,40 +21,53 @@ export type Baseline = Readonly<Record<string, Kept>>
 export interface Worsened {
   readonly row: string
   readonly was: number
+  /** The least of its runs. */
   readonly is: number
-  /** What the rounds of both runs explain. */
+  /** What noise explains. */
   readonly allowed: number
 }
 
-/** Two runs of the same build differ by so much even when their rounds agree. */
+/** Of a row: for the baseline, and before it is named. */
+export const RUNS = 3
+/** Runs of the same build differ by so much even when those of the baseline have agreed. */
 const NOISE_MIN = 0.15
 const FILE = fileURLToPath(new URL('baseline.json', import.meta.url))
 
+/** @param results any number of runs of each row */
 export function keep(results: readonly Result[]): Baseline {
   const baseline: Record<string, Kept> = {}
   const rounded = (n: number) => Number(n.toFixed(3))
-  for (const result of results) {
-    const { cpuRatio, cpuRatioSpread, throughputRatio } = compare(result)
-    if (cpuRatio === undefined) continue
-    const kept = { cpuRatio, spread: cpuRatioSpread, throughputRatio }
-    baseline[result.row.name] = {
-      cpuRatio: rounded(kept.cpuRatio),
-      spread: rounded(kept.spread),
-      throughputRatio: rounded(kept.throughputRatio),
+  for (const name of new Set(results.map(({ row }) => row.name))) {
+    const runs = results.filter(({ row }) => row.name === name).map(compare)
+    const cpuRatios = runs.flatMap(({ cpuRatio }) => cpuRatio ?? [])
+    if (cpuRatios.length === 0) continue
+    baseline[name] = {
+      cpuRatio: rounded(median(cpuRatios)),
+      spread: rounded(spreadOf(cpuRatios)),
+      throughputRatio: rounded(median(runs.map(({ throughputRatio }) => throughputRatio))),
     }
   }
   return baseline
 }
 
-/** Rows of `now` that cost more than `then` by more than the noise of both. */
-export function worsened(then: Baseline, now: Baseline): Worsened[] {
+/**
+ * Rows that cost more than in `baseline` by more than its noise, in each of RUNS runs.
+ * @param runAgain asked only for a row that has been worse so far
+ */
+export async function worsened(
+  baseline: Baseline,
+  results: readonly Result[],
+  runAgain: (row: Row) => Promise<Result>,
+): Promise<Worsened[]> {
   const found: Worsened[] = []
-  for (const [row, kept] of Object.entries(now)) {
-    const before = then[row]
+  const cost = (result: Result) => compare(result).cpuRatio ?? 0
+  for (const result of results) {
+    const before = baseline[result.row.name]
     if (before === undefined) continue
-    const noise = Math.max(NOISE_MIN, (before.spread + kept.spread) / 2)
-    const allowed = before.cpuRatio * (1 + noise)
-    if (kept.cpuRatio > allowed) found.push({ row, was: before.cpuRatio, is: kept.cpuRatio, allowed })
+    const allowed = before.cpuRatio * (1 + Math.max(NOISE_MIN, before.spread / 2))
+    let is = cost(result)
+    for (let run = 1; run < RUNS && is > allowed; run++) is = Math.min(is, cost(await runAgain(result.row)))
+    if (is > allowed) found.push({ row: result.row.name, was: before.cpuRatio, is, allowed })
   }
   return found
 }

@@ -1,7 +1,7 @@
 // What samples say: medians, ratios, spreads. Used by: report, baseline, charts.
 
 import type { Sample } from './sample.js'
-import type { Result } from './sampling.js'
+import type { Sampled } from './sampling.js'
 
 export interface Figures {
   readonly perSecond: number
@@ -74,7 +74,7 @@ function figures(samples: readonly Sample[]): Figures {
   }
 }
 
-export function compare(result: Result): Comparison {
+export function compare(result: Sampled): Comparison {
   const peer = figures(result.peer)
   const millrace = figures(result.millrace)
   const known = peer.cpuUs > 0

@@ -1,8 +1,8 @@
 // The servers a row is measured on: redis-server and the built Millrace, each in a process and a folder of its own,
-// with the same fsync policy; or, in place of redis-server, one that somebody runs elsewhere. Reads what a process cost
-// from /proc, which nobody can do for a foreign one.
+// with the same fsync policy; or, in place of redis-server, one that somebody runs elsewhere; or the floor
+// (floor.cc). Reads what a process cost from /proc, which nobody can do for a foreign one.
 
-import { spawn, type ChildProcess } from 'node:child_process'
+import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync } from 'node:fs'
 import net from 'node:net'
@@ -11,11 +11,12 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-export type PeerName = 'redis' | 'millrace' | `${string}:${number}`
+export type PeerName = 'redis' | 'millrace' | 'floor' | `${string}:${number}`
 export type Fsync = 'always' | 'everysec' | 'no'
 
 /** The built server; MILLRACE_MAIN names another build. */
 const MAIN = process.env.MILLRACE_MAIN ?? join(dirname(fileURLToPath(import.meta.url)), '../dist/millrace.js')
+const FLOOR_SOURCE = fileURLToPath(new URL('floor.cc', import.meta.url))
 const CLOCK_TICKS_PER_S = 100 // USER_HZ of Linux, the unit of /proc/<pid>/stat
 /** Asking more often takes a core from the server that starts. */
 const START_LOOK_MS = 5
@@ -58,29 +59,26 @@ export class Peer {
       return performance.now() - began
     }
     this.port = await freePort()
-    const common = [
-      '--maxclients',
-      '12000',
-      '--port',
-      String(this.port),
-      '--bind',
-      '127.0.0.1',
-      '--dir',
-      this.dir,
-      '--appendfsync',
-      this.fsync,
-      ...this.flags,
-    ]
-    const [command, args] =
-      this.name === 'redis'
-        ? ['redis-server', [...common, '--save', '', '--appendonly', 'yes', '--daemonize', 'no']]
-        : [process.execPath, [MAIN, ...common, '--page-cache-bytes', PAGE_CACHE]]
-    this.#child = spawn(command, args, { stdio: 'ignore' })
+    this.#child = spawn(...this.#commandLine(), { stdio: 'ignore' })
     while (!(await answer(this.host, this.port, 'PING'))?.startsWith('+PONG')) {
       if (this.#child.exitCode !== null) throw new Error(`${this.name} exited with ${this.#child.exitCode}`)
       await sleep(START_LOOK_MS)
     }
     return performance.now() - began
+  }
+
+  #commandLine(): [program: string, args: string[]] {
+    const port = String(this.port)
+    if (this.name === 'floor') {
+      const program = join(this.dir, 'floor')
+      execFileSync('g++', ['-std=c++17', '-O2', '-Wall', '-Wextra', '-Werror', '-o', program, FLOOR_SOURCE])
+      return [program, [port, this.dir, this.fsync]]
+    }
+    const place = ['--port', port, '--bind', '127.0.0.1', '--dir', this.dir]
+    const common = [...place, '--maxclients', '12000', '--appendfsync', this.fsync, ...this.flags]
+    return this.name === 'redis'
+      ? ['redis-server', [...common, '--save', '', '--appendonly', 'yes', '--daemonize', 'no']]
+      : [process.execPath, [MAIN, ...common, '--page-cache-bytes', PAGE_CACHE]]
   }
 
   /** What is measured fills the server, so a foreign one must be empty, and is emptied again at the end. */

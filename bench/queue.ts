@@ -78,7 +78,7 @@ const rounds = Number(options.rounds)
 console.log('| steps | server | messages/s | ratio | p50 ms | p99 ms | server CPU µs | clients CPU µs per message |')
 console.log('|---|---|---|---|---|---|---|---|')
 for (const mode of MODES) {
-  const samples: Record<PeerName, Sample[]> = { redis: [], millrace: [] }
+  const samples: Record<string, Sample[]> = { redis: [], millrace: [] }
   for (let round = 0; round < rounds; round++) {
     for (const name of round % 2 === 0 ? PEERS : [...PEERS].reverse()) {
       samples[name].push(await measure(name, mode, count))

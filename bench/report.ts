@@ -1,4 +1,4 @@
-// The tables of a run in Markdown. Used by: run.
+// The tables of a run in Markdown. Used by: run, floor.
 
 import { execFileSync } from 'node:child_process'
 import { cpus, release, totalmem } from 'node:os'
@@ -11,18 +11,26 @@ function compact(n: number): string {
 }
 const percent = (share: number) => `${Math.round(share * 100)} %`
 const megabytes = (bytes: number) => (bytes === 0 ? '-' : `${compact(bytes / 1e6)} MB`)
-const row = (cells: readonly string[]) => `| ${cells.join(' | ')} |`
 
 export function machine(): string {
   return `${cpus().length} x ${cpus()[0]?.model ?? 'unknown processor'}`
 }
 
-/** Machine, versions and conditions, in a few lines. */
-export function conditions(peer: PeerName, rounds: number): string {
+export function table(head: readonly string[], lines: readonly (readonly string[])[]): string {
+  return [head, head.map(() => '---'), ...lines].map(cells => `| ${cells.join(' | ')} |`).join('\n')
+}
+
+/** Machine and versions, in one line. */
+export function setting(): string {
   const redis = execFileSync('redis-server', ['--version'], { encoding: 'utf8' }).trim()
   const memory = Math.round(totalmem() / 2 ** 30)
+  return `${machine()}, ${memory} GiB, Linux ${release()}, Node.js ${process.version}; ${redis}.`
+}
+
+/** Machine, versions and conditions, in a few lines. */
+export function conditions(peer: PeerName, rounds: number): string {
   return [
-    `${machine()}, ${memory} GiB, Linux ${release()}, Node.js ${process.version}; ${redis}.`,
+    setting(),
     peer === 'redis'
       ? 'Both with an append-only log and the fsync policy named in the row, on the same disk;'
       : `Compared with the server at ${peer}, configured by whoever runs it;`,
@@ -38,8 +46,8 @@ export function speedTable(results: readonly Result[], peerName: string): string
   const head = ['row', `${peerName} /s`, 'Millrace /s', 'throughput ratio', `${peerName} CPU µs`, 'Millrace CPU µs']
   const lines = results.map(result => {
     const { peer, millrace, throughputRatio, cpuRatio, throughputRatioSpread, cpuRatioSpread } = compare(result)
-    const all = compare({ ...result, peer: [joined(result.peer)], millrace: [joined(result.millrace)] })
-    return row([
+    const all = compare({ peer: [joined(result.peer)], millrace: [joined(result.millrace)] })
+    return [
       `${result.row.name} (per ${result.row.unit})`,
       compact(peer.perSecond),
       compact(millrace.perSecond),
@@ -49,13 +57,9 @@ export function speedTable(results: readonly Result[], peerName: string): string
       cpuRatio === undefined ? '-' : cpuRatio.toFixed(2),
       `${percent(throughputRatioSpread)}, ${percent(cpuRatioSpread)}`,
       `${all.throughputRatio.toFixed(2)}, ${all.cpuRatio?.toFixed(2) ?? '-'}`,
-    ])
+    ]
   })
-  return [
-    row([...head, 'CPU ratio', 'spread', 'all rounds']),
-    row(Array.from({ length: 9 }, () => '---')),
-    ...lines,
-  ].join('\n')
+  return table([...head, 'CPU ratio', 'spread', 'all rounds'], lines)
 }
 
 /** Latencies, memory, disk, how busy the client was, and the host. */
@@ -64,7 +68,7 @@ export function costTable(results: readonly Result[], peerName: string): string 
   const head = ['row', ...names.flatMap(name => [`${peerName} ${name}`, `Millrace ${name}`])]
   const lines = results.map(result => {
     const { peer, millrace } = compare(result)
-    return row([
+    return [
       result.row.name,
       compact(peer.p50Ms),
       compact(millrace.p50Ms),
@@ -78,9 +82,9 @@ export function costTable(results: readonly Result[], peerName: string): string 
       percent(millrace.loadShare),
       percent(peer.stolenShare),
       percent(millrace.stolenShare),
-    ])
+    ]
   })
-  return [row(head), row(head.map(() => '---')), ...lines].join('\n')
+  return table(head, lines)
 }
 
 /** What each row does. */

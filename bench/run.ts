@@ -4,8 +4,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command, InvalidArgumentError } from 'commander'
-import { keep, readBaselines, worsened, writeBaseline } from './baseline.js'
-import type { Baseline } from './baseline.js'
+import { keep, readBaselines, RUNS, worsened, writeBaseline } from './baseline.js'
+import type { Baseline, Worsened } from './baseline.js'
 import { growthCharts, ratioChart } from './charts.js'
 import { growthRows } from './growth-rows.js'
 import type { Row } from './load.js'
@@ -19,7 +19,7 @@ import { FULL, measure, QUICK } from './sampling.js'
 import type { Result } from './sampling.js'
 
 const ROUNDS = 5
-const QUICK_ROUNDS = 3
+const QUICK_ROUNDS = 7
 /** What is done within two minutes: the rows that the speed budget is about. */
 const QUICK_ROWS = new Set([
   'xadd-p1',
@@ -48,14 +48,14 @@ function place(text: string): PeerName {
 const program = new Command('npm run bench --')
   .option('--row <part...>', 'only rows whose name contains one of these')
   .option('--rounds <n>', `rounds per row (${ROUNDS}; quick ${QUICK_ROUNDS})`, whole)
-  .option('--quick', 'fewer and shorter rounds, and of the rows those of the speed budget', false)
+  .option('--quick', 'shorter rounds, and of the rows those of the speed budget', false)
   .option('--compare <host:port>', 'against this RESP server, which must be empty, instead of redis-server', place)
   .option('--growth', 'how cost grows with entries, streams, clients and bytes, instead of the rows', false)
   .option('--growth-max <n>', 'leave out points of the curves beyond this', whole, 10_000_000)
   .option('--out <dir>', 'write tables (Markdown), samples (JSON) and plots (SVG) to this folder')
   .option('--json <file>', 'write every sample to this file')
   .option('--check', 'name what costs more than in bench/baseline.json, and exit with 1 if anything does', false)
-  .option('--keep', 'write the ratios measured to bench/baseline.json, for this machine', false)
+  .option('--keep', `run each row ${RUNS} times and write its ratios to bench/baseline.json, for this machine`, false)
   .option('--no-restart', 'leave out the restart and memory measurement')
   .option(
     '--entries <n>',
@@ -89,6 +89,8 @@ function chosenRows(options: Options): readonly Row[] {
   return chosen
 }
 
+const effortOf = ({ quick }: Options) => (quick ? QUICK : FULL)
+
 function progress(text: string): void {
   process.stderr.write(`\r${text}\x1b[K`)
 }
@@ -98,7 +100,7 @@ async function measureAll(options: Options, peer: PeerName, rounds: number): Pro
   const results: Result[] = []
   for (const [i, row] of chosen.entries()) {
     progress(`[${i + 1}/${chosen.length}] ${row.name}`)
-    results.push(await measure(row, peer, rounds, options.quick ? QUICK : FULL))
+    results.push(await measure(row, peer, rounds, effortOf(options)))
     // A run of half an hour that is cut short keeps what it has.
     report(options, conditions(peer, rounds), results)
   }
@@ -145,11 +147,16 @@ function ownBaseline(): Baseline {
   return baselines[machine()] ?? program.error(`--check: bench/baseline.json has nothing of ${machine()}. ${advice}`)
 }
 
-function check(baseline: Baseline, results: readonly Result[]): void {
-  const found = worsened(baseline, keep(results))
+async function keepAll(results: readonly Result[], runAgain: (row: Row) => Promise<Result>): Promise<void> {
+  const all = [...results]
+  for (let run = 1; run < RUNS; run++) for (const { row } of results) all.push(await runAgain(row))
+  writeBaseline(machine(), keep(all))
+}
+
+function tell(found: readonly Worsened[]): void {
   for (const { row, was, is, allowed } of found) {
     const bounds = `it was ${was.toFixed(2)}, and ${allowed.toFixed(2)} is within the noise`
-    process.stdout.write(`worse: ${row} costs ${is.toFixed(2)} of the peer's CPU; ${bounds}\n`)
+    process.stdout.write(`worse: ${row} costs ${is.toFixed(2)} of the peer's CPU at best; ${bounds}\n`)
   }
   if (found.length === 0) process.stdout.write('nothing is worse than bench/baseline.json by more than the noise\n')
   else process.exitCode = 1
@@ -174,8 +181,12 @@ async function main(): Promise<void> {
       ? []
       : [restartTable(restarts), await measureDirectoryStart(Math.ceil(restarts[0].entries / 10))]
   process.stdout.write(report(options, conditions(peer, rounds), results, restarts, starts))
-  if (options.keep) writeBaseline(machine(), keep(results))
-  if (baseline !== undefined) check(baseline, results)
+  const runAgain = (row: Row) => {
+    progress(`again: ${row.name}`)
+    return measure(row, peer, rounds, effortOf(options)).finally(() => progress(''))
+  }
+  if (baseline !== undefined) tell(await worsened(baseline, results, runAgain))
+  if (options.keep) await keepAll(results, runAgain)
 }
 
 await main()

@@ -1,8 +1,8 @@
 // The samples of one row, in a process of its own so that no row is measured by a client that the rows before it have
-// warmed or worn. Started by sampling.ts with a SampleRequest as its argument; prints a Sampled as JSON.
+// warmed or worn. Started by sampling.ts with a SampleRequest as its argument; prints each server's as JSON.
 //
-// A shared machine changes its speed within seconds, so the two servers take turns several times in a round. The one
-// whose turn it is not is stopped: its checkpoint or rewrite neither disturbs the other nor gets time for nothing.
+// A shared machine changes its speed within seconds, so the servers take turns several times in a round. One whose
+// turn it is not is stopped: its checkpoint or rewrite neither disturbs another nor gets time for nothing.
 
 import { joined } from './figures.js'
 import { growthRows } from './growth-rows.js'
@@ -15,13 +15,12 @@ import { target } from './wire-client.js'
 
 export interface SampleRequest {
   readonly row: string
-  readonly peer: PeerName
+  /** Each with its share of the usual warm-up. */
+  readonly servers: readonly { readonly name: PeerName; readonly warmUp: number }[]
   readonly rounds: number
   /** Of each server in a round, and the operations in each. */
   readonly turns: number
   readonly operations: number
-  /** Shares of the usual warm-up: of the peer, of Millrace. */
-  readonly warmUp: readonly [number, number]
 }
 
 export interface Sample extends Measured {
@@ -36,17 +35,14 @@ export interface Sample extends Measured {
   readonly diskBytes: number
 }
 
-/** A sample for each round; `peer` is the server that Millrace is compared with. */
-export interface Sampled {
-  readonly peer: Sample[]
-  readonly millrace: Sample[]
-}
-
 async function makeReady(row: Row, server: Peer, operations: number, warmUpShare: number): Promise<void> {
   target.host = server.host
   await server.start()
-  await row.prepare?.(server.port, operations)
-  await row.warmUp(server.port, warmUpShare)
+  // It keeps nothing, compiles nothing and understands no pipeline.
+  if (server.name !== 'floor') {
+    await row.prepare?.(server.port, operations)
+    await row.warmUp(server.port, warmUpShare)
+  }
   await server.settle()
   server.signal('SIGSTOP')
 }
@@ -70,25 +66,25 @@ async function takeTurn(row: Row, server: Peer, operations: number, done: number
   }
 }
 
-async function takeSamples(row: Row, request: SampleRequest): Promise<Sampled> {
-  const { peer: name, rounds, turns, operations, warmUp } = request
-  const servers = [new Peer(name, row.fsync), new Peer('millrace', row.fsync)]
-  const taken: Sample[][] = [[], []]
+/** For each server a sample for each round. */
+async function takeSamples(row: Row, request: SampleRequest): Promise<Sample[][]> {
+  const { rounds, turns, operations } = request
+  const servers = request.servers.map(({ name }) => new Peer(name, row.fsync))
+  const taken = servers.map((): Sample[] => [])
   try {
-    const ready = (server: Peer, side: number) => makeReady(row, server, rounds * turns * operations, warmUp[side])
+    const ready = (server: Peer, side: number) =>
+      makeReady(row, server, rounds * turns * operations, request.servers[side].warmUp)
     // Clients know one host at a time.
     if (servers[0].foreign) for (const [side, server] of servers.entries()) await ready(server, side)
     else await Promise.all(servers.map(ready))
-    for (let turn = 0; turn < rounds * turns; turn++) {
-      for (const side of [turn % 2, 1 - (turn % 2)]) {
-        taken[side].push(await takeTurn(row, servers[side], operations, turn * operations))
-      }
+    const order = [...servers.keys()]
+    for (let turn = 0; turn < rounds * turns; turn++, order.reverse()) {
+      for (const side of order) taken[side].push(await takeTurn(row, servers[side], operations, turn * operations))
     }
   } finally {
     for (const server of servers) await server.remove()
   }
-  const [peer, millrace] = taken.map(all => Array.from({ length: rounds }, () => joined(all.splice(0, turns))))
-  return { peer, millrace }
+  return taken.map(all => Array.from({ length: rounds }, () => joined(all.splice(0, turns))))
 }
 
 const request = JSON.parse(process.argv[2]) as SampleRequest

@@ -1,11 +1,17 @@
-// Runs a row in a process of its own (sample.ts). Used by: run.
+// Runs a row in a process of its own (sample.ts). Used by: run, floor.
 
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { Row } from './load.js'
 import type { PeerName } from './peer.js'
-import type { Sampled, SampleRequest } from './sample.js'
+import type { Sample, SampleRequest } from './sample.js'
+
+/** A sample for each round; `peer` is the server that Millrace is compared with. */
+export interface Sampled {
+  readonly peer: Sample[]
+  readonly millrace: Sample[]
+}
 
 /** A row with its samples. */
 export interface Result extends Sampled {
@@ -28,18 +34,24 @@ export interface Effort {
 }
 
 export const FULL: Effort = { turns: 4, syncedTurns: 12, share: 1, redisWarmUp: 1, warmUp: 1 }
-export const QUICK: Effort = { turns: 2, syncedTurns: 2, share: 0.4, redisWarmUp: 0.05, warmUp: 0.6 }
+export const QUICK: Effort = { turns: 1, syncedTurns: 1, share: 0.4, redisWarmUp: 0.05, warmUp: 0.6 }
 
 /** Into so many a row's operations are divided. */
 const TURNS = 20
 const SAMPLE_PROGRAM = fileURLToPath(new URL('sample.ts', import.meta.url))
 const run = promisify(execFile)
 
-export async function measure(row: Row, peer: PeerName, rounds: number, effort: Effort): Promise<Result> {
+/** For each of the servers a sample for each round, and the operations of a round. */
+export async function sampleAll(row: Row, names: readonly PeerName[], rounds: number, effort: Effort) {
   const turns = row.operations < TURNS ? 1 : row.fsync === 'always' ? effort.syncedTurns : effort.turns
   const operations = Math.ceil((row.operations * effort.share) / TURNS)
-  const warmUp = [peer === 'redis' ? effort.redisWarmUp : effort.warmUp, effort.warmUp] as const
-  const request: SampleRequest = { row: row.name, peer, rounds, turns, operations, warmUp }
+  const servers = names.map(name => ({ name, warmUp: name === 'redis' ? effort.redisWarmUp : effort.warmUp }))
+  const request: SampleRequest = { row: row.name, servers, rounds, turns, operations }
   const { stdout } = await run(process.execPath, ['--import', 'tsx', SAMPLE_PROGRAM, JSON.stringify(request)])
-  return { row, operations: turns * operations, ...(JSON.parse(stdout) as Sampled) }
+  return { samples: JSON.parse(stdout) as Sample[][], operations: turns * operations }
+}
+
+export async function measure(row: Row, peer: PeerName, rounds: number, effort: Effort): Promise<Result> {
+  const { samples, operations } = await sampleAll(row, [peer, 'millrace'], rounds, effort)
+  return { row, operations, peer: samples[0], millrace: samples[1] }
 }
