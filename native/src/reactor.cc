@@ -2,6 +2,7 @@
 
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -154,7 +155,8 @@ void Reactor::Receive(size_t slot) {
   const size_t room = std::min(input_bytes_ - used_, kReceiveBytesMax);
   ssize_t received;
   do {
-    received = recv(sockets_[slot].fd, input_ + used_, room, MSG_DONTWAIT);
+    // Not recv(), for the reason in socket_send.cc.
+    received = syscall(SYS_recvfrom, sockets_[slot].fd, input_ + used_, room, MSG_DONTWAIT, nullptr, nullptr);
   } while (received < 0 && errno == EINTR);
   if (received > 0) {
     Report(slot, static_cast<int32_t>(received), used_);

@@ -1,7 +1,9 @@
 #include "socket_send.h"
 
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
+#include <unistd.h>
 
 #include <cerrno>
 
@@ -19,7 +21,8 @@ constexpr int kFlags = MSG_DONTWAIT;  // Node ignores SIGPIPE
 int64_t SendPieces(int fd, iovec* pieces, size_t count) {
   if (count == 1) {
     for (;;) {
-      const ssize_t sent = send(fd, pieces->iov_base, pieces->iov_len, kFlags);
+      // Not send(): in a process with threads the C library makes that cancellable, by two locked instructions.
+      const ssize_t sent = syscall(SYS_sendto, fd, pieces->iov_base, pieces->iov_len, kFlags, nullptr, 0);
       if (sent >= 0) return sent;
       if (errno != EINTR) return -errno;
     }
