@@ -1,6 +1,7 @@
 // Among many keys a command mostly waits for memory: for the table, then the key, then its value, one after another.
-// Of a pipeline the next keys are known, and a processor waits for many places at once when it is asked for them in a
-// short loop. A hint only: it takes each first argument for a key, loads no row and changes nothing. Used by: session.
+// Of a pipeline, and of clients that are heard together, the next keys are known, and a processor waits for many places
+// at once when it is asked for them in a short loop. A hint only: it takes each first argument for a key, loads no row
+// and changes nothing. Used by: session.
 
 import { Request } from '../resp/request.js'
 import { parseOne } from '../resp/request-parser.js'

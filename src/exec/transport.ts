@@ -20,7 +20,10 @@ export interface ClientHandler {
    * what it sent: close once they were handed over. Without this method the connection ends in the next turn.
    */
   onInputEnd?(): void
-  /** bytes[from, to) follow the next request. Returns how many requests are to pass before it is told again. */
+  /**
+   * bytes[from, to) are about to be parsed, some of them perhaps for other clients. Returns how many requests are to
+   * pass before it is told again.
+   */
   onPipeline?(bytes: Buffer, from: number, to: number): number
   /** Bytes came that are no whole command yet and are kept. */
   onPartialInput?(): void

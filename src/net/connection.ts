@@ -21,12 +21,17 @@ export interface NetCounters {
   rejectedConnections: number
 }
 
+/** Up to here what a socket brings is mostly one command. */
+const LONE_BYTES_MAX = 256
+
 /** What all connections of a listener share. */
 export interface ConnectionHost {
   readonly counters: NetCounters
   readonly reactor: Reactor
   /** Whole seconds, counted up by the listener: a clock that costs nothing to read. */
   readonly second: number
+  /** Short arrivals until a handler is shown what follows them. */
+  foreseen: number
   /** The connection is gone. */
   closed(connection: Connection): void
 }
@@ -182,10 +187,14 @@ export class Connection implements Transport, SocketUser {
     if (length > 0) this.received(buffer, 0, length)
   }
 
-  received(bytes: Buffer, from: number, to: number): void {
+  received(bytes: Buffer, from: number, to: number, othersTo = to): void {
     if (this.#ending) return
     this.lastActiveSecond = this.#host.second
     this.#host.counters.netInputBytes += to - from
+    // Clients that wait for each reply are a pipeline too, taken together.
+    if (to - from <= LONE_BYTES_MAX && --this.#host.foreseen <= 0 && othersTo > to) {
+      this.#host.foreseen = this.#handler.onPipeline?.(bytes, from, othersTo) ?? 0
+    }
     try {
       this.#parser.feed(bytes, from, to)
     } catch (error) {
