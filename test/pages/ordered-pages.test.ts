@@ -183,13 +183,13 @@ class Bench<K, P extends Page<K>> {
   }
 
   flush(evict: boolean): void {
-    const known = new Set<Row>([this.head])
+    this.rows.verifyClean([this.head])
+    // Each as it is met: the walk reads blocks, and that may evict what it has passed.
     for (let node = this.tree.first(); node !== undefined; node = this.tree.next(node)) {
-      if (node.resident !== undefined) known.add(node)
+      if (node.resident !== undefined) this.rows.verifyClean([node])
       const { block } = node.body!
-      if (!block.inline) known.add(block)
+      if (!block.inline) this.rows.verifyClean([block])
     }
-    this.rows.verifyClean(known)
     if (!evict) return this.rows.flush()
     this.rows.flushAndEvict() // pages first; blocks only when none of their pages is resident
     this.rows.flushAndEvict()
