@@ -83,6 +83,8 @@ bool CallScript(lua_State* L, LuaHost* host) {
   const int status = lua_pcall(L, lua_gettop(L) - 2, 1, 1);
   host->memory.limited = false;
   host->wire_used = 0;
+  // Until the order is done: a finalizer that calls a command would write over what it has put on the wire.
+  if (host->deprecated) lua_gc(L, LUA_GCSTOP, 0);
   return status == 0;
 }
 
@@ -225,6 +227,7 @@ bool PerformProtected(LuaHost* host) {
   lua_rawgeti(L, LUA_REGISTRYINDEX, host->perform_ref);
   const int status = lua_pcall(L, 0, 1, 0);
   host->watchdog.End();
+  if (host->deprecated) lua_gc(L, LUA_GCRESTART, 0);
   host->memory.limited = host->loading_library = false;
   const bool is_done = status == 0 && lua_toboolean(L, -1) != 0;
   lua_settop(L, 0);

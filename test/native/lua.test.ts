@@ -260,6 +260,19 @@ t.test('a list ends at its first nil, whatever its length is said to be', async 
   t.equal(run(state, `${holed(120, 13)} t[1] = {7, nil, 8} return t`), `*12\r\n*1\r\n:7\r\n${':1\r\n'.repeat(11)}`)
 })
 
+t.test('finalizers that call commands do not write into a result that is on its way', async t => {
+  const state: LuaState = LuaState.open(() => state.reply.write(':1\r\n'), 64 * MIB, true)!
+  // Sorting the members of a map takes memory, and so brings on collections.
+  const script = `local all = {}
+    for i = 1, 3000 do all[i] = {map = {a = 1, b = 2}} end
+    for i = 1, 3000 do getmetatable(newproxy(true)).__gc = function() redis.pcall('PING') end end
+    all[2999] = nil
+    return {'first', all}`
+  const expected = `*2\r\n$5\r\nfirst\r\n*2998\r\n${'*4\r\n$1\r\na\r\n:1\r\n$1\r\nb\r\n:2\r\n'.repeat(2998)}`
+  for (let i = 0; i < 30; i++) t.ok(run(state, script) === expected)
+  t.ok(state.bytes < 16 * MIB, `collections go on afterwards: ${state.bytes} bytes`)
+})
+
 t.test('a string that takes the place of a collected one is not taken for it', async t => {
   const sent: string[] = []
   const state = stateOf(command => (sent.push(command), ':1\r\n'))
