@@ -69,7 +69,8 @@ lua_State* OpenState(LuaHost* host) {
 }
 
 void CloseState(LuaHost* host, lua_State* L) {
-  host->memory.Detach(L);
+  // Finalizers find the host through the allocator: where there may be some it stays, and its arena is not given back.
+  if (!host->deprecated) host->memory.Detach(L);
   lua_close(L);
 }
 
