@@ -196,7 +196,7 @@ class SegmentReader {
   /** Gives the place of the next record now and then. */
   *read(position: number, apply: Apply, postpone: Postpone | undefined): Generator<number, void, undefined> {
     const header = decodeSegmentHeader(this.#bytes)
-    if (header === undefined) return this.#damagedAt(0, this.#first)
+    if (header === undefined) return this.#damagedAt(0, this.#first, position)
     if (header.version !== SEGMENT_VERSION) {
       throw new UsageError(
         `The journal segment ${this.#path} has format version ${header.version}; ` +
@@ -213,11 +213,11 @@ class SegmentReader {
     for (let word = 0; next < this.#limit; word += INDEXED.WORDS) {
       const isKnown = word < index.length
       const length = isKnown ? index[word + INDEXED.BYTES] : this.#soundBytesAt(at, next)
-      if (length === 0) return this.#damagedAt(at, next)
+      if (length === 0) return this.#damagedAt(at, next, position)
       const subject = isKnown && next >= position ? index[word + INDEXED.SUBJECT] : NO_SUBJECT
       if (!mayPostpone || subject === NO_SUBJECT || !postpone(this.#bytes, at, subject)) {
         const record = readRecord(this.#bytes, at, length)
-        if (record === undefined) return this.#damagedAt(at, next)
+        if (record === undefined) return this.#damagedAt(at, next, position)
         if (next >= position) apply(record)
       }
       at += length
@@ -235,10 +235,10 @@ class SegmentReader {
   }
 
   /** No good record `next` is at `at`: the end, a torn tail, or damage. */
-  #damagedAt(at: number, next: number): void {
+  #damagedAt(at: number, next: number, position: number): void {
     this.next = next
     const atEnd = at === this.#bytes.length && at >= SEGMENT.BODY
-    const goodFollows = this.#goodRecordFollows(at, next)
+    const goodFollows = this.#goodRecordFollows(at, next, position)
     if (goodFollows && next < this.#syncedTo) {
       if (atEnd) throw missing(this.#folder, next, this.#limit - 1)
       throw new CorruptionError(
@@ -251,8 +251,9 @@ class SegmentReader {
     this.goodBytes = at >= SEGMENT.BODY ? at : 0
   }
 
-  #goodRecordFollows(at: number, next: number): boolean {
-    if (holdsRecordAbove(this.#bytes, at + 1, next)) return true
+  /** None below `position` counts: a segment that a checkpoint contains is not synced, and may outlive its removal. */
+  #goodRecordFollows(at: number, next: number, position: number): boolean {
+    if (holdsRecordAbove(this.#bytes, at + 1, Math.max(next, position - 1))) return true
     return this.#later.some(({ path }) => holdsRecordAbove(readSegment(path), 0, next - 1))
   }
 

@@ -190,6 +190,21 @@ t.test('a segment under a wrong name, and one of an unknown version, are refused
   )
 })
 
+t.test('holes in a last segment that a checkpoint contains lose nothing, and refuse no start', async t => {
+  const folder = temporaryFolder(t)
+  const { bytes, starts } = await write(folder, ['one', 'two', 'three'])
+  const holed = (at: number) => {
+    writeFileSync(join(folder, segmentName(1)), Buffer.from(bytes).fill(0, at, starts[1]))
+    writeFileSync(join(folder, SYNC_MARK_NAME), encodeSyncMark(4))
+  }
+  for (const at of [0, starts[0]]) {
+    holed(at)
+    t.throws(() => recover(folder, 3), CorruptionError, 'the last record is needed')
+    t.has(recover(folder, 4), { next: 4 })
+    t.same(recover(folder, 4).warnings, [], 'mended')
+  }
+})
+
 t.test('damage to records that no sync has covered is what a power cut does: cut there, with a warning', async t => {
   const folder = temporaryFolder(t)
   const { bytes, starts } = await write(folder, ['one', 'two', 'three'])
