@@ -32,10 +32,10 @@ export { EntryRun } from './entry-run.js'
 export type { WireSlice } from './entry-run.js'
 
 /**
- * A last page of so many bytes that has left the cache stays as it is. With more streams than the cache holds last
- * pages of, each would be read, copied and written again for every few entries.
+ * With more streams than the cache holds last pages of, one of so many bytes stays as a checkpoint has taken it. Else
+ * it would be read or kept, and written again, for every few entries (docs/decisions/0031).
  */
-const COLD_TAIL_BYTES_MAX = 1024
+const SEALED_BYTES_MIN = 1024
 /** What a whole tree takes in memory beyond a young one, as measured. */
 const TREE_BYTES = 800
 
@@ -151,10 +151,18 @@ export class Entries {
   /** The last node, with its page in memory; undefined when a new page is to begin whatever comes. */
   #nodeToExtend(): Node | undefined {
     const node = this.#told.last()
-    if (node === undefined || (node.resident === undefined && node.bodyBytes >= COLD_TAIL_BYTES_MAX)) return undefined
+    if (node === undefined || this.#isSealed(node)) return undefined
     const pages = node.resident === undefined ? this.#tree : this.#pages
     pages.page(node)
     return node
+  }
+
+  #isSealed(last: Node): boolean {
+    if (last.bodyBytes < SEALED_BYTES_MIN) return false
+    if (last.resident === undefined) return true
+    // Only what cannot leave, being changed, takes a cache beyond its budget. A head that was touched is of this epoch.
+    const { cache } = this.#head.rows
+    return cache.bytesUsed > cache.bytesMax && last.dirtyEpoch !== this.#head.dirtyEpoch
   }
 
   /** `id` is above all others; `pairs` fields and values are RESP bulk strings in fields[from, to). */

@@ -6,6 +6,8 @@ import type { Rows } from '../../store/rows.js'
 export interface HeadRow {
   readonly rows: Rows
   readonly object: StoreObject
+  /** See Row. */
+  readonly dirtyEpoch: number
   /** To be called before a change of anything that the row holds, such as the root of a tree. */
   touch(): void
 }
