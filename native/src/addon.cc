@@ -240,6 +240,26 @@ napi_value PlaceItems(napi_env env, napi_callback_info info) {
   return Number(env, skip < 0 ? -EINVAL : skip);
 }
 
+// sendEach(bytes, places, count): for each place {fd, from, to} as sendRange, whose result replaces the descriptor
+napi_value SendEach(napi_env env, napi_callback_info info) {
+  const Arguments args(env, info);
+  uint8_t* bytes = nullptr;
+  uint32_t* place = nullptr;
+  size_t length = 0;
+  int64_t count = 0;
+  constexpr size_t kWords = 3;
+  if (!args.Bytes(0, &bytes, &length) || !args.Integer(2, &count) ||
+      !Places(args, 1, count, &place, kWords * sizeof(uint32_t))) {
+    return Number(env, -EINVAL);
+  }
+  for (; count > 0; count--, place += kWords) {
+    if (place[2] < place[1] || place[2] > length) return Number(env, -EINVAL);
+    iovec piece = {bytes + place[1], place[2] - place[1]};
+    place[0] = static_cast<uint32_t>(millrace::SendPieces(static_cast<int>(place[0]), &piece, 1));
+  }
+  return Number(env, 0);
+}
+
 // placeEntries(bytes, from, to, count, words): 0, or -EINVAL
 napi_value PlaceEntries(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
@@ -388,6 +408,7 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "reserveRoom", ReserveRoom) &&
                         Export(env, exports, "sendPieces", SendPieces) &&
                         Export(env, exports, "sendRange", SendRange) &&
+                        Export(env, exports, "sendEach", SendEach) &&
                         Export(env, exports, "shutDown", ShutDown) &&
                         Export(env, exports, "receiveNow", ReceiveNow) &&
                         Export(env, exports, "acceptNow", AcceptNow) &&

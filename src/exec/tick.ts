@@ -136,5 +136,6 @@ function sealAll(sessions: readonly ClientSession[], mayLeave: boolean): Output[
   for (const session of sessions) {
     if (!mayLeave || !session.sendAtOnce()) outputs.push({ session, sealed: session.seal() })
   }
+  if (mayLeave) for (const { transport } of sessions) transport.endSends?.()
   return outputs
 }

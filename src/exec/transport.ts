@@ -58,7 +58,9 @@ export interface Transport {
   /** Sends the chunks in order by one writev. The bytes must never change afterwards; nothing is copied. */
   send(chunks: Buffer[]): void
   /** Sends as much of bytes[from, to) as can leave now, behind all before it, and keeps none. Returns how many. */
-  sendAtOnce?(bytes: Buffer, from: number, to: number): number
+  sendAtOnce?(bytes: Buffer, view: DataView, from: number, to: number): number
+  /** Follows sendAtOnce() before any other call: until then it may gather what it takes with what others do. */
+  endSends?(): void
   /** Goes on parsing after 'stop'. What has been buffered is parsed at once, from inside this call. */
   resume(): void
   /** Ends at once; unsent output is lost. */

@@ -34,6 +34,7 @@ export interface Addon
   reserveRoom?(fd: number, offset: number, bytes: number): number
   sendPieces(fd: number, pieces: readonly Uint8Array[]): number
   sendRange(fd: number, bytes: Uint8Array, from: number, to: number): number
+  sendEach(bytes: Uint8Array, sends: Int32Array, count: number): number
   shutDown(fd: number): number
   receiveNow(fd: number, bytes: Uint8Array): number
   acceptNow(fd: number): number

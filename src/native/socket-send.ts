@@ -15,6 +15,13 @@ const ENOTCONN = 107
 export const sendRange: (fd: number, bytes: Uint8Array, from: number, to: number) => number =
   addon?.sendRange ?? (() => -ENOTCONN)
 
+/** Of one send of sendEach(), in 32-bit words. */
+export const SEND = { FD: 0, RESULT: 0, FROM: 1, TO: 2, WORDS: 3 } as const
+
+/** As sendRange() for each of the first `count` of `sends`, in one call. Returns 0; -errno when none may be left. */
+export const sendEach: (bytes: Uint8Array, sends: Int32Array, count: number) => number =
+  addon?.sendEach ?? (() => -ENOTCONN)
+
 /** Node has no way to write to a socket's descriptor without blocking. Without the addon there are no sockets. */
 export const sendPieces: SendPieces = (fd, pieces) => {
   if (addon === undefined) return -ENOTCONN

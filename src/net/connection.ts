@@ -11,6 +11,7 @@ import { Watch, type Reactor, type SocketUser } from '../native/reactor.js'
 import { receiveNow } from '../native/socket-now.js'
 import { sendRange, shutDown } from '../native/socket-send.js'
 import { RequestParser } from '../resp/request-parser.js'
+import { flushPosted, post, type Sender } from './outbox.js'
 import { OutputQueue } from './output-queue.js'
 
 /** Counted by connections and listener; the server's Stats fit. */
@@ -45,7 +46,7 @@ export interface AcceptedSocket {
   readonly unix: boolean
 }
 
-export class Connection implements Transport, SocketUser {
+export class Connection implements Transport, SocketUser, Sender {
   readonly fd: number
   readonly address: string
   readonly localAddress: string
@@ -118,18 +119,30 @@ export class Connection implements Transport, SocketUser {
     let bytes = 0
     for (let i = 0; i < chunks.length; i++) bytes += chunks[i].length
     this.#host.counters.netOutputBytes += bytes
+    this.#queue(chunks, bytes)
+  }
+
+  #queue(chunks: Buffer[], bytes: number): void {
     const waited = this.#output.bytes > 0
     if (!this.#output.send(chunks, bytes)) return this.destroy()
     if (this.#output.bytes > 0 && !waited) this.#watch()
   }
 
-  sendAtOnce(bytes: Buffer, from: number, to: number): number {
+  sendAtOnce(bytes: Buffer, view: DataView, from: number, to: number): number {
     if (this.#slot < 0 || this.#endsAfterSend || this.#output.bytes > 0) return 0
     // What is wrong, send() meets as well.
-    const sent = Math.max(sendRange(this.fd, bytes, from, to), 0)
+    const sent = post(this, view, from, to) ? to - from : Math.max(sendRange(this.fd, bytes, from, to), 0)
     this.lastActiveSecond = this.#host.second
     this.#host.counters.netOutputBytes += sent
     return sent
+  }
+
+  endSends(): void {
+    flushPosted()
+  }
+
+  notSent(rest: Buffer): void {
+    this.#queue([rest], rest.length)
   }
 
   resume(): void {

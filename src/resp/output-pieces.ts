@@ -25,8 +25,8 @@ const DEFERRED_BYTES = 4
 const SHORT_HEADER = 0x0a0d3000
 
 export interface Taker {
-  /** Returns how many of bytes[from, to) it has used; it keeps none. */
-  sendAtOnce?(bytes: Buffer, from: number, to: number): number
+  /** Returns how many of bytes[from, to) it has used; it keeps none. @param view of all of `bytes` */
+  sendAtOnce?(bytes: Buffer, view: DataView, from: number, to: number): number
 }
 
 export class OutputPieces {
@@ -70,7 +70,7 @@ export class OutputPieces {
   drainTo(taker: Taker): boolean {
     if (this.#pieces.length > 0) return false
     const length = this.#at - this.#start
-    const taken = length === 0 ? 0 : (taker.sendAtOnce?.(this.#chunk, this.#start, this.#at) ?? 0)
+    const taken = length === 0 ? 0 : (taker.sendAtOnce?.(this.#chunk, this.#view, this.#start, this.#at) ?? 0)
     if (taken === length) this.#at = this.#start
     else this.#start += taken
     return taken === length

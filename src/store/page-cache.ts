@@ -21,6 +21,8 @@ const STEPS_PER_ADMISSION = 64
 const STEPS_PER_TICK = 1024
 /** When all is dirty a tick's steps are in vain: the next tries wait up to so many ticks. */
 const TICKS_OF_REST_MAX = 256
+/** Meanwhile, for each admission: every step is a miss of the processor's cache. */
+const STEPS_AT_REST = 4
 /** What is on probation: what several readers have asked for ahead, or this share of a small cache. */
 const PROBATION_BYTES_MAX = 4 << 20
 const PROBATION_SHARE_MAX = 1 / 4
@@ -88,7 +90,7 @@ export class ClockCache implements PageCache {
     this.#admittedItems++
     this.#admittedBytes += item.cachedBytes
     if (this.#admittedItems >= ITEMS_PER_TICK_MIN && this.#admittedBytes * 4 >= this.#roomBytes) this.advance()
-    else if (this.bytesUsed > this.#roomBytes) this.#evict(STEPS_PER_ADMISSION)
+    else if (this.bytesUsed > this.#roomBytes) this.#evict(this.#rest > 0 ? STEPS_AT_REST : STEPS_PER_ADMISSION)
   }
 
   admitRead(item: Evictable): void {
