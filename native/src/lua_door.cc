@@ -34,12 +34,14 @@ void Close(napi_env, void* data, void*) {
 
 // door(buffer?): lets the interpreter go on, with what stands on the board, until it has written something there itself
 napi_value Door(napi_env env, napi_callback_info info) {
-  size_t count = 1;
+  size_t count = 0;
   napi_value buffer = nullptr;
   void* data = nullptr;
-  if (napi_get_cb_info(env, info, &count, &buffer, nullptr, &data) != napi_ok) return nullptr;
+  // Counted first: few calls bring a buffer, and N-API would make an `undefined` for the others.
+  if (napi_get_cb_info(env, info, &count, nullptr, nullptr, &data) != napi_ok) return nullptr;
   LuaHost* host = static_cast<LuaHost*>(data);
-  host->given = count == 0 ? Bytes{} : BytesOf(env, buffer);
+  const bool is_given = count == 1 && napi_get_cb_info(env, info, &count, &buffer, nullptr, nullptr) == napi_ok;
+  host->given = is_given ? BytesOf(env, buffer) : Bytes{};
   host->fiber.Enter();
   return nullptr;
 }

@@ -56,14 +56,21 @@ const targets = new LastViews()
 /** Whether source[from, to) is what `other` holds from `at` on; it must hold as many bytes. */
 export function sameBytes(source: Buffer, from: number, to: number, other: DataView, at: number): boolean {
   const shift = at - from
-  const last = to - 4
+  const last = to - 8
   const read = last < from ? undefined : sources.of(source)
-  if (read === undefined) {
-    for (let i = from; i < to; i++) if (source[i] !== other.getUint8(i + shift)) return false
-    return true
+  if (read !== undefined) {
+    let i = from
+    while (i < last && sameWord(read, i, other, i + shift)) i += 8
+    if (i >= last && sameWord(read, last, other, last + shift)) return true
   }
-  for (let i = from; i < last; i += 4) if (read.getInt32(i, true) !== other.getInt32(i + shift, true)) return false
-  return read.getInt32(last, true) === other.getInt32(last + shift, true)
+  for (let i = from; i < to; i++) if (source[i] !== other.getUint8(i + shift)) return false
+  return true
+}
+
+/** As doubles; false also where those cannot tell, at NaNs and zeros. */
+function sameWord(one: DataView, oneAt: number, other: DataView, otherAt: number): boolean {
+  const word = one.getFloat64(oneAt, true)
+  return word === other.getFloat64(otherAt, true) && word !== 0
 }
 
 /**

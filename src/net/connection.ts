@@ -131,7 +131,7 @@ export class Connection implements Transport, SocketUser, Sender {
   sendAtOnce(bytes: Buffer, view: DataView, from: number, to: number): number {
     if (this.#slot < 0 || this.#endsAfterSend || this.#output.bytes > 0) return 0
     // What is wrong, send() meets as well.
-    const sent = post(this, view, from, to) ? to - from : Math.max(sendRange(this.fd, bytes, from, to), 0)
+    const sent = post(this, bytes, view, from, to) ? to - from : Math.max(sendRange(this.fd, bytes, from, to), 0)
     this.lastActiveSecond = this.#host.second
     this.#host.counters.netOutputBytes += sent
     return sent

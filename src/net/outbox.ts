@@ -23,17 +23,20 @@ const bytes = Buffer.from(words.buffer)
 const sends = new Int32Array(POSTED_MAX * SEND.WORDS)
 const senders: Sender[] = []
 
-/** Takes a copy of reply[from, to). False when it must be sent in another way. */
-export function post(sender: Sender, reply: DataView, from: number, to: number): boolean {
+/**
+ * Takes a copy of reply[from, to). False when it must be sent in another way.
+ * @param view of all of `reply`
+ */
+export function post(sender: Sender, reply: Buffer, view: DataView, from: number, to: number): boolean {
   // It is copied by whole words.
-  if (to - from > POSTED_BYTES_MAX || to + WORD_BYTES > reply.byteLength) return false
+  if (to - from > POSTED_BYTES_MAX || to + WORD_BYTES > reply.length) return false
   if (senders.length === POSTED_MAX) flushPosted()
   const index = senders.push(sender) - 1
   const at = index * POSTED_BYTES_MAX
   sends[index * SEND.WORDS + SEND.FD] = sender.fd
   sends[index * SEND.WORDS + SEND.FROM] = at
   sends[index * SEND.WORDS + SEND.TO] = at + to - from
-  for (let i = from, word = at >> 2; i < to; i += WORD_BYTES) words[word++] = reply.getInt32(i, true)
+  for (let i = from, word = at >> 2; i < to; i += WORD_BYTES) words[word++] = view.getInt32(i, true)
   return true
 }
 

@@ -38,8 +38,11 @@ export class Atoms {
     this.#made = Array.from(known, () => none)
   }
 
-  /** Of argument `i` of the present request; undefined when it has no number. */
-  at(i: number, request: Arguments): Atom | undefined {
+  /**
+   * Of argument `i` of the present request; undefined when it has no number. A closure: V8 then knows where the arrays
+   * lie, and how long they are.
+   */
+  readonly at = (i: number, request: Arguments): Atom | undefined => {
     const number = this.#numbers[i]
     if (number === 0) return undefined
     return this.#known[number] === 0 ? this.#make(number, sliced(request, i)) : this.#made[number]

@@ -52,8 +52,8 @@ export class HashValue extends FieldsValue {
    */
   set(field: string, value: Content, limits: ListpackLimits, keepsExpiry = false): boolean {
     const whole = this.contents
-    const expiring = whole instanceof ExpiringFields ? whole : undefined
-    const fields = this.fields
+    const expiring = expiringOf(whole)
+    const fields = expiring === undefined ? whole : expiring.fields
     if (!(fields instanceof PackedFields)) {
       if (!keepsExpiry) expiring?.persist(field)
       return fields.set(field, value)
@@ -117,7 +117,7 @@ export class HashValue extends FieldsValue {
 
   protected override get fields(): Fields {
     const whole = this.contents
-    return whole instanceof ExpiringFields ? whole.fields : whole
+    return expiringOf(whole)?.fields ?? whole
   }
 
   get #plain(): PackedFields | FieldTree {
@@ -193,6 +193,11 @@ export class HashValue extends FieldsValue {
     }
     throw new CorruptionError(`${what} has the unknown form ${form}`)
   }
+}
+
+/** The common form is asked for first: an `instanceof` that fails goes through all prototypes. */
+function expiringOf(whole: Fields): ExpiringFields | undefined {
+  return whole instanceof PackedFields || !(whole instanceof ExpiringFields) ? undefined : whole
 }
 
 export const hashType: TypeSpec = {
