@@ -208,6 +208,8 @@ export const rows: readonly Row[] = [
   xadd('xadd-p16', 50, 16, 'everysec', 2_000_000),
   xadd('xadd-p16-1k-streams', 50, 16, 'everysec', 2_000_000, 1000),
   xadd('xadd-p16-100k-streams', 50, 16, 'everysec', 2_000_000, 100_000),
+  // Long enough for several checkpoints, and for ten times what the page cache holds.
+  xadd('xadd-p16-100k-streams-long', 50, 16, 'everysec', 10_000_000, 100_000),
   xadd('xadd-p1', 50, 1, 'everysec', 400_000),
   plain('set-p1', 1, ['SET', 'key:__rand_int__', V16], 400_000),
   plain('get-p1', 1, ['GET', 'key:__rand_int__'], 400_000),

@@ -35,6 +35,20 @@ export interface Sample extends Measured {
   readonly diskBytes: number
 }
 
+/** After so long a stop all that goes by the clock is due at once, such as a checkpoint: that is no cost of a turn. */
+const LONG_STOP_MS = 10_000
+const stoppedAtMs = new Map<Peer, number>()
+
+function stop(server: Peer): void {
+  server.signal('SIGSTOP')
+  stoppedAtMs.set(server, performance.now())
+}
+
+async function goOn(server: Peer): Promise<void> {
+  server.signal('SIGCONT')
+  if (performance.now() - stoppedAtMs.get(server)! > LONG_STOP_MS) await server.settle()
+}
+
 async function makeReady(row: Row, server: Peer, operations: number, warmUpShare: number): Promise<void> {
   target.host = server.host
   await server.start()
@@ -44,18 +58,18 @@ async function makeReady(row: Row, server: Peer, operations: number, warmUpShare
     await row.warmUp(server.port, warmUpShare)
   }
   await server.settle()
-  server.signal('SIGSTOP')
+  stop(server)
 }
 
 async function takeTurn(row: Row, server: Peer, operations: number, done: number): Promise<Sample> {
   target.host = server.host
-  server.signal('SIGCONT')
+  await goOn(server)
   await row.beforeTurn?.(server.port, operations, done)
   const before = server.cpuSeconds()
   const loadBefore = ownCpuSeconds()
   const stolenBefore = stolenSeconds()
   const measured = await row.measure(server.port, operations, done)
-  server.signal('SIGSTOP')
+  stop(server)
   return {
     ...measured,
     cpuSeconds: server.cpuSeconds() - before,

@@ -37,7 +37,7 @@ t.test('it says in one line where it listens, what it loaded and how durable it 
   await second.stop()
 })
 
-t.test('a server that is ready has told V8 to inline widely, and the allocator to trim', async t => {
+t.test('a server that is ready has told V8 to inline widely and learn at once, and the allocator to trim', async t => {
   const spy = join(tempDir(t), 'spy.cjs')
   const source = `
     const tell = (owner, name) => {
@@ -49,6 +49,7 @@ t.test('a server that is ready has told V8 to inline widely, and the allocator t
   writeFileSync(spy, source)
   const server = await startServer({ through: ['env', `NODE_OPTIONS=--require ${spy}`] })
   t.match(server.output(), /^setFlagsFromString --max-inlined-bytecode-size-cumulative=\d+$/m)
+  t.match(server.output(), /^setFlagsFromString --no-lazy-feedback-allocation$/m)
   t.match(server.output(), /^trimHeapEnds \d+,\d+$/m)
   await server.stop()
 })

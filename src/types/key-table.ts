@@ -48,14 +48,7 @@ export function hashName(name: string): number {
 /** hashName() of the latin1 text bytes[from, from + length). */
 export function hashBytes(bytes: Buffer, from: number, length: number): number {
   let h = SEED
-  let i = from
-  const end = from + length
-  // Four in a turn, since V8 checks the buffer anew in each.
-  for (; i + 3 < end; i += 4) {
-    h = Math.imul(Math.imul(h ^ bytes[i], PRIME) ^ bytes[i + 1], PRIME)
-    h = Math.imul(Math.imul(h ^ bytes[i + 2], PRIME) ^ bytes[i + 3], PRIME)
-  }
-  for (; i < end; i++) h = Math.imul(h ^ bytes[i], PRIME)
+  for (let i = from, end = from + length; i < end; i++) h = Math.imul(h ^ bytes[i], PRIME)
   return mixed(h)
 }
 

@@ -74,3 +74,18 @@ t.test('strings of any length go into bytes and come back', async t => {
     t.equal(latin1Of(target, 1, length + 3), `\x07${text}\x07`)
   }
 })
+
+t.test('bytes are told apart where doubles are not, and are the same where doubles differ', async t => {
+  const source = Buffer.alloc(24, 'x')
+  const same = (own: bigint, other: bigint): boolean[] =>
+    [0, 8, 16].map(at => {
+      source.fill('x').writeBigUInt64LE(other, at)
+      const view = viewOf(Buffer.from(source))
+      source.writeBigUInt64LE(own, at)
+      // Often enough for a view to be made of it.
+      return Array.from({ length: 40 }, () => sameBytes(source, 0, 24, view, 0)).at(-1)!
+    })
+  const [minusZero, nan] = [0x8000000000000000n, 0xfff0000000000001n]
+  t.same([same(0n, minusZero), same(nan, nan + 1n)].flat(), Array(6).fill(false))
+  t.same([same(0n, 0n), same(nan, nan)].flat(), Array(6).fill(true))
+})

@@ -17,6 +17,7 @@ function setUp(isAtOnce = false) {
   const session = (name: string) => {
     const self = {
       enlisted: false,
+      transport: name.endsWith('gathered') ? { endSends: () => events.push('end sends') } : {},
       sendAtOnce: () => name.startsWith('quick') && events.push(`send ${name}`) > 0,
       seal: () => {
         self.enlisted = false
@@ -128,4 +129,11 @@ t.test('after a commit without a wait some leaves unsealed; the rest is sealed b
   for (const name of ['a', 'quick', 'b']) tick.enlist(session(name))
   tick.end()
   t.same(events, ['commit', 'seal a', 'send quick', 'seal b', 'release a', 'release b'])
+})
+
+t.test('what transports have gathered leaves when all have been asked, and before anything sealed', async t => {
+  const { events, tick, session } = setUp(true)
+  for (const name of ['slow', 'quick gathered', 'quick']) tick.enlist(session(name))
+  tick.end()
+  t.same(events, ['commit', 'seal slow', 'send quick gathered', 'send quick', 'end sends', 'release slow'])
 })

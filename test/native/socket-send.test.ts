@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import t from 'tap'
-import { sendPieces, sendRange, shutDown } from '../../src/native/socket-send.js'
+import { sendEach, sendPieces, sendRange, shutDown } from '../../src/native/socket-send.js'
 import { socketPair } from '../support/socket-pair.js'
 
 t.test('the addon sends pieces in order, as many as one call takes', async t => {
@@ -45,4 +45,15 @@ t.test('a side that was shut down is seen to end by the other', async t => {
   t.equal(Buffer.concat(received).toString(), 'last')
   t.equal(sendPieces(fd, [Buffer.from('later')]), -32)
   t.equal(shutDown(-1), -9)
+})
+
+t.test('of several sends each has its own result, and one beyond the bytes ends them', async t => {
+  const { far, near, fd, received } = await socketPair(t)
+  const bytes = Buffer.from('abcdef')
+  const sends = Int32Array.of(fd, 4, 6, -1, 0, 1, fd, 0, 3)
+  t.same([sendEach(bytes, sends, 3), sends[0], sends[3], sends[6]], [0, 2, -9, 3])
+  t.same([sendEach(bytes, Int32Array.of(fd, 0, 7), 1), sendEach(bytes, Int32Array.of(fd, 0, 1), 2)], [-22, -22])
+  near.end()
+  await once(far, 'end')
+  t.equal(Buffer.concat(received).toString(), 'efabc')
 })

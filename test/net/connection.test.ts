@@ -248,3 +248,21 @@ t.test('a command that there is no memory for ends its connection with the reaso
   t.equal((await client.closed()).toString(), '-ERR the system gives no memory for the rest of this command\r\n')
   t.equal(await other.text('ECHO', 'still'), '$5\r\nstill\r\n')
 })
+
+t.test('short replies that the kernel has no room for wait, and leave in their order', async t => {
+  const { handler, client, counters } = await start(t)
+  const { reply, transport } = handler
+  const bytesBefore = counters.netOutputBytes
+  const textOf = (i: number) => String(i).padStart(80, '.')
+  let count = 0
+  // The client is of this process, and reads nothing meanwhile.
+  for (let more = 3; more > 0; more -= Math.min(transport.unsentBytes, 1)) {
+    reply.status(textOf(count++))
+    const isTaken = reply.drainTo(transport)
+    transport.endSends!()
+    if (!isTaken) transport.send(reply.take())
+  }
+  let wrong = 0
+  for (let i = 0; i < count; i++) if (String(await client.reply()) !== `+${textOf(i)}\r\n`) wrong++
+  t.same([wrong, counters.netOutputBytes - bytesBefore], [0, count * 83])
+})

@@ -142,7 +142,8 @@ t.test('what is drained makes room for the next reply, and what is not stays', a
   const chunks = new Set<Buffer>()
   let sent = ''
   const taking = (most: number) => ({
-    sendAtOnce(bytes: Buffer, from: number, to: number) {
+    sendAtOnce(bytes: Buffer, view: DataView, from: number, to: number) {
+      if (view.buffer !== bytes.buffer || view.byteOffset !== bytes.byteOffset) t.fail('the view is of other bytes')
       chunks.add(bytes)
       places.add(from)
       sent += bytes.latin1Slice(from, Math.min(to, from + most))

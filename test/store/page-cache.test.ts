@@ -127,3 +127,15 @@ t.test('what is reserved for others leaves the budget, up to a third of it, what
   cache.bytesMax = 6000
   t.same([usedWith(), cache.bytesMax], [4500, 6000])
 })
+
+t.test('once all was found dirty, an admission asks only a few to go', async t => {
+  const cache = new ClockCache(100_000)
+  const dirty = () => Object.assign(new Item(100), { dirty: true })
+  const items = Array.from({ length: 2000 }, dirty)
+  for (const item of items) cache.admit(item)
+  const asked = () => items.reduce((sum, item) => sum + item.asked, 0)
+  for (const atFirst = asked(); asked() === atFirst;) cache.advance()
+  const before = asked()
+  for (let i = 0; i < 50; i++) cache.admit(dirty())
+  t.ok(asked() - before <= 50 * 4, `${asked() - before} were asked`)
+})

@@ -122,6 +122,31 @@ t.test('an append reads a last page that has left the cache only when it is shor
   t.equal(textOf(entries.range(ID_MIN, ID_MAX, Infinity)), wires(2, 66))
 })
 
+t.test(
+  'beyond the budget of the cache, a last page that is being written takes no more unless it is short',
+  async t => {
+    const pagesAfter = (cacheBytes: number, first: number): number[] => {
+      const rows = new MemoryRows(cacheBytes)
+      const head = headIn(rows)
+      const entries = new Entries(head)
+      const fields = wireOf(['f', 'x'.repeat(100)])
+      for (const count of [first, 20]) {
+        head.touch()
+        for (let i = 0; i < count; i++) {
+          entries.append(idOf(2 * entries.count + 2), 1, fields, 0, fields.length)
+          entries.encodeRoot()
+        }
+        // A cut whose rows are still dirty.
+        rows.epoch++
+      }
+      const runs = entries.runsFrom(ID_MIN, Infinity)
+      t.equal(textOf(runs), wires(2, 2 * entries.count))
+      return runs.map(run => run.entries)
+    }
+    t.same([pagesAfter(100, 20), pagesAfter(100, 2), pagesAfter(1 << 20, 20)], [[20, 20], [22], [40]])
+  },
+)
+
 const ENDS: Readonly<Record<string, (entries: Entries, rows: MemoryRows) => void>> = {
   evicted: (_, rows) => rows.flushAndEvict(),
   trimmed: entries => entries.dropFirst(COUNT),

@@ -135,5 +135,11 @@ export function lastListpackBytes(dump: Buffer): number | undefined {
 
 /** In place of a stream, for its parts alone. */
 export function headIn(rows: MemoryRows): HeadRow {
-  return { rows, object: new StoreObject(rows.newId()), touch: () => undefined }
+  const head = {
+    rows,
+    object: new StoreObject(rows.newId()),
+    dirtyEpoch: 0,
+    touch: () => void (head.dirtyEpoch = rows.epoch),
+  }
+  return head
 }
