@@ -30,6 +30,8 @@ export interface Row {
   readonly fsync: Fsync
   /** Of a whole run of five rounds; a turn is a twentieth. */
   readonly operations: number
+  /** It waits for the device, whose speed changes more than the processor's, or lies within the noise of its budget. */
+  readonly needsManyTurns?: boolean
   /** The row is one point of a curve: how cost grows with `x`. Left out of the table. */
   readonly curve?: { readonly name: string; readonly x: number; readonly xName: string }
   /** @param operations of all turns together */

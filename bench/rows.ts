@@ -44,6 +44,7 @@ function xadd(name: string, clients: number, pipeline: number, fsync: Fsync, ope
     unit: 'XADD',
     fsync,
     operations,
+    needsManyTurns: fsync === 'always' || pipeline === 1,
     warmUp: (port, share) => warmUpWith(port, share, clients, pipeline, command('warm'), warmKeys),
     measure: (port, n) => benchmark(port, n, clients, pipeline, command('stream'), keys),
   }
@@ -56,6 +57,7 @@ function plain(name: string, pipeline: number, command: string[], operations: nu
     unit: command[0],
     fsync: 'everysec',
     operations,
+    needsManyTurns: pipeline === 1,
     prepare:
       command[0] === 'GET'
         ? async (port, n) => void (await benchmark(port, n, 50, 16, ['SET', 'key:__rand_int__', V16], 100_000))
@@ -148,6 +150,7 @@ function script(name: string, what: string, source: string, operations: number, 
     unit: 'EVALSHA',
     fsync: 'everysec',
     operations,
+    needsManyTurns: source === WATERMARK,
     async warmUp(port, share) {
       await sendAll(port, [encode('SCRIPT', 'LOAD', source)])
       await warmUpWith(port, share, 50, 16, ['EVALSHA', digest, ...args.map(String)])

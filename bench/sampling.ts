@@ -24,8 +24,8 @@ export interface Result extends Sampled {
 export interface Effort {
   /** Of each server in a round; one, where a row has few operations since each takes seconds. */
   readonly turns: number
-  /** The same where each write waits for the device, whose speed changes more than the processor's. */
-  readonly syncedTurns: number
+  /** The same for rows that ask for more. */
+  readonly manyTurns: number
   /** Of the usual operations of a turn. */
   readonly share: number
   /** Of the usual warm-up: for a redis-server, which compiles nothing, and for any other server. */
@@ -33,8 +33,8 @@ export interface Effort {
   readonly warmUp: number
 }
 
-export const FULL: Effort = { turns: 4, syncedTurns: 12, share: 1, redisWarmUp: 1, warmUp: 1 }
-export const QUICK: Effort = { turns: 1, syncedTurns: 1, share: 0.4, redisWarmUp: 0.05, warmUp: 0.6 }
+export const FULL: Effort = { turns: 4, manyTurns: 12, share: 1, redisWarmUp: 1, warmUp: 1 }
+export const QUICK: Effort = { turns: 1, manyTurns: 1, share: 0.4, redisWarmUp: 0.05, warmUp: 0.6 }
 
 /** Into so many a row's operations are divided. */
 const TURNS = 20
@@ -43,7 +43,7 @@ const run = promisify(execFile)
 
 /** For each of the servers a sample for each round, and the operations of a round. */
 export async function sampleAll(row: Row, names: readonly PeerName[], rounds: number, effort: Effort) {
-  const turns = row.operations < TURNS ? 1 : row.fsync === 'always' ? effort.syncedTurns : effort.turns
+  const turns = row.operations < TURNS ? 1 : row.needsManyTurns === true ? effort.manyTurns : effort.turns
   const operations = Math.ceil((row.operations * effort.share) / TURNS)
   const servers = names.map(name => ({ name, warmUp: name === 'redis' ? effort.redisWarmUp : effort.warmUp }))
   const request: SampleRequest = { row: row.name, servers, rounds, turns, operations }
