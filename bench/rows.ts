@@ -37,6 +37,8 @@ export async function fill(port: number, streams: number, entries: number, name 
 function xadd(name: string, clients: number, pipeline: number, fsync: Fsync, operations: number, keys?: number): Row {
   const command = (name: string) => ['XADD', keys === undefined ? name : `${name}:__rand_int__`, '*', ...ENTRY]
   const warmKeys = keys && Math.min(keys, WARM_UP_STREAMS_MAX)
+  // At a server's second stream V8 compiles XADD anew, once: that would be measured in place of the first round.
+  const warmName = keys === undefined ? 'stream' : 'warm'
   const where = keys === undefined ? 'one stream' : `${keys.toLocaleString('en')} streams`
   return {
     name,
@@ -45,7 +47,7 @@ function xadd(name: string, clients: number, pipeline: number, fsync: Fsync, ope
     fsync,
     operations,
     needsManyTurns: fsync === 'always' || pipeline === 1,
-    warmUp: (port, share) => warmUpWith(port, share, clients, pipeline, command('warm'), warmKeys),
+    warmUp: (port, share) => warmUpWith(port, share, clients, pipeline, command(warmName), warmKeys),
     measure: (port, n) => benchmark(port, n, clients, pipeline, command('stream'), keys),
   }
 }

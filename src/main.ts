@@ -7,7 +7,6 @@ import { systemClock } from './base/clock.js'
 import { askedFor, USAGE } from './base/command-line.js'
 import { Config } from './base/config.js'
 import { CorruptionError, UsageError } from './base/errors.js'
-import { learnFromFirstCalls } from './base/feedback.js'
 import { HeapGrowth } from './base/heap-growth.js'
 import { inlineWidely } from './base/inlining.js'
 import { createLog } from './base/log.js'
@@ -72,7 +71,6 @@ async function main(): Promise<void> {
   heapGrowth.expect(0)
   lowerV8Threads()
   inlineWidely()
-  learnFromFirstCalls()
   trimHeapEnds()
   const keys = server.keyspace.databases.reduce((sum, db) => sum + db.size, 0)
   const tookMs = Math.round((systemClock.monotonicUs() - startedUs) / 1000)

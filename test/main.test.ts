@@ -37,7 +37,7 @@ t.test('it says in one line where it listens, what it loaded and how durable it 
   await second.stop()
 })
 
-t.test('a server that is ready has told V8 to inline widely and learn at once, and the allocator to trim', async t => {
+t.test('a server that is ready has told V8 to inline widely, and the allocator to trim', async t => {
   const spy = join(tempDir(t), 'spy.cjs')
   const source = `
     const tell = (owner, name) => {
@@ -51,7 +51,6 @@ t.test('a server that is ready has told V8 to inline widely and learn at once, a
   t.match(server.output(), /^setFlagsFromString --max-inlined-bytecode-size-cumulative=\d+$/m)
   t.match(server.output(), /^setFlagsFromString --max-inlined-bytecode-size-absolute=\d+$/m)
   t.match(server.output(), /^setFlagsFromString --no-turbo-loop-peeling$/m)
-  t.match(server.output(), /^setFlagsFromString --no-lazy-feedback-allocation$/m)
   t.match(server.output(), /^trimHeapEnds \d+,\d+$/m)
   await server.stop()
 })
