@@ -93,6 +93,8 @@ function endAtSignals(server: MillraceServer, log: Log): void {
   }
   process.on('SIGTERM', () => end('SIGTERM', server.config.values.shutdownOnSigterm))
   process.on('SIGINT', () => end('SIGINT', server.config.values.shutdownOnSigint))
+  // As in Redis: the end of the terminal that started it is not the server's.
+  process.on('SIGHUP', () => undefined)
 }
 
 function writePidFile(path: string, log: Log): void {

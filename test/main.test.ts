@@ -55,6 +55,15 @@ t.test('a server that is ready has told V8 to inline widely, and the allocator t
   await server.stop()
 })
 
+t.test('SIGHUP does not end it', async t => {
+  const server = await startServer()
+  process.kill(server.pid, 'SIGHUP')
+  const client = await RespClient.connect(server.port)
+  t.equal(await client.text('PING'), '+PONG\r\n')
+  client.close()
+  t.equal(await server.stop(), 0)
+})
+
 t.test('what was answered survives kill -9', async t => {
   const dir = tempDir(t)
   const first = await startServer({ dir })
