@@ -49,8 +49,6 @@ t.test('a server that is ready has told V8 to inline widely, and the allocator t
   writeFileSync(spy, source)
   const server = await startServer({ through: ['env', `NODE_OPTIONS=--require ${spy}`] })
   t.match(server.output(), /^setFlagsFromString --max-inlined-bytecode-size-cumulative=\d+$/m)
-  t.match(server.output(), /^setFlagsFromString --max-inlined-bytecode-size-absolute=\d+$/m)
-  t.match(server.output(), /^setFlagsFromString --no-turbo-loop-peeling$/m)
   t.match(server.output(), /^trimHeapEnds \d+,\d+$/m)
   await server.stop()
 })

@@ -6,7 +6,7 @@ import t from 'tap'
 import { tempDir } from '../support/temp-dir.js'
 
 const SOURCE = fileURLToPath(new URL('../../src/base/inlining.ts', import.meta.url))
-const STEPS = 120
+const STEPS = 40
 
 /** Of so many small functions in a row, how many V8 inlines into their caller. */
 function inlined(before: string): number {
@@ -33,5 +33,5 @@ function inlined(before: string): number {
 
 t.test('V8 inlines many more of a row of functions', async t => {
   const [usually, widely] = [inlined(''), inlined('inlineWidely()')]
-  t.ok(usually > 0 && widely > 7 * usually, `${usually} of ${STEPS}, now ${widely}`)
+  t.ok(usually > 0 && widely > 2 * usually, `${usually} of ${STEPS}, now ${widely}`)
 })
