@@ -95,7 +95,7 @@ function readGroup(count: number, operations: number, behind = 0): Row {
     unit: 'entry',
     fsync: 'everysec',
     operations,
-    // Else one compilation of V8's, of a tenth of a second, decides three of the five rounds.
+    // Else a single cost of a tenth of a second decides three of the five rounds.
     needsManyTurns: count === 100,
     prepare(port, n) {
       warmEntries = Math.min(n, WARM_UP_COMMANDS)
