@@ -24,13 +24,15 @@ const sends = new Int32Array(POSTED_MAX * SEND.WORDS)
 const senders: Sender[] = []
 
 /**
- * Takes a copy of reply[from, to). False when it must be sent in another way.
+ * Takes a copy of reply[from, to). False when it must be sent in another way; then all before it has left, so that a
+ * reader who was woken hears of an entry no sooner than its writer.
  * @param view of all of `reply`
  */
 export function post(sender: Sender, reply: Buffer, view: DataView, from: number, to: number): boolean {
   // It is copied by whole words.
-  if (to - from > POSTED_BYTES_MAX || to + WORD_BYTES > reply.length) return false
-  if (senders.length === POSTED_MAX) flushPosted()
+  const fits = to - from <= POSTED_BYTES_MAX && to + WORD_BYTES <= reply.length
+  if (!fits || senders.length === POSTED_MAX) flushPosted()
+  if (!fits) return false
   const index = senders.push(sender) - 1
   const at = index * POSTED_BYTES_MAX
   sends[index * SEND.WORDS + SEND.FD] = sender.fd

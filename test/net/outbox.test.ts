@@ -44,6 +44,12 @@ t.test('a long reply is refused, and one whose last word would lie beyond its bu
   t.equal(await one.all(), '')
 })
 
+t.test('what was posted leaves before a reply that is refused', async t => {
+  const [writer, reader] = [await client(t), await client(t)]
+  t.same([postText(writer, 'id'), postText(reader, 'x'.repeat(POSTED_BYTES_MAX + 1))], [true, false])
+  t.equal(await writer.all(), 'id')
+})
+
 t.test('what the kernel does not take goes back to its sender, as a copy', async t => {
   const [full, other] = [await client(t), await client(t)]
   const broken = { ...(await client(t)), fd: -1 }
