@@ -14,6 +14,7 @@ import type { Log } from './base/log.js'
 import { MILLRACE_VERSION } from './base/version.js'
 import { YoungHeap } from './base/young-heap.js'
 import { sayAtBusError } from './native/bus-error.js'
+import { gatherHugePages, keepHeapTogether } from './native/heap-layout.js'
 import { trimHeapEnds } from './native/heap-trim.js'
 import { lowerV8Threads } from './native/thread-priority.js'
 import { MillraceServer } from './server.js'
@@ -54,6 +55,7 @@ async function main(): Promise<void> {
     log.warning(`Uncaught exception: ${error.stack ?? error.message}`)
     process.exit(1)
   })
+  if (values.heapSideBySide) keepHeapTogether()
   const heapGrowth = new HeapGrowth()
   heapGrowth.start()
   new YoungHeap().start()
@@ -72,6 +74,7 @@ async function main(): Promise<void> {
   lowerV8Threads()
   inlineWidely()
   trimHeapEnds()
+  if (values.hugePages) gatherHugePages()
   const keys = server.keyspace.databases.reduce((sum, db) => sum + db.size, 0)
   const tookMs = Math.round((systemClock.monotonicUs() - startedUs) / 1000)
   log.notice(`Ready to accept connections on ${server.place}`)

@@ -148,7 +148,6 @@ const UNTESTED: Readonly<Record<string, readonly string[]>> = {
     'types/key-value.ts',
     'types/list/list-contents.ts',
     'types/rdb/value-codec.ts',
-    'types/stream/stream-capacity.ts',
     'types/stream/stream-api.ts',
     'types/stream/group-stream.ts',
     'types/stream/head-row.ts',

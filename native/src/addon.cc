@@ -15,6 +15,7 @@
 #include "crc32c.h"
 #include "door.h"
 #include "file_lock.h"
+#include "heap_layout.h"
 #include "heap_trim_door.h"
 #include "journal_index.h"
 #include "journal_write.h"
@@ -186,6 +187,12 @@ napi_value StandBack(napi_env env, napi_callback_info info) {
   const int left = millrace::LeaveOneCore(static_cast<int>(id));
   return Number(env, left < 0 ? left : millrace::WaitForTurn(static_cast<int>(id)));
 }
+
+// closeScatteredRange(): 1 when it is so
+napi_value CloseScattered(napi_env env, napi_callback_info) { return Number(env, millrace::CloseScatteredRange()); }
+
+// startGatheringHugePages(): 1 when it is so
+napi_value StartGathering(napi_env env, napi_callback_info) { return Number(env, millrace::StartGatheringHugePages()); }
 
 // lockFile(fd): 0, or -errno
 napi_value LockFile(napi_env env, napi_callback_info info) {
@@ -427,6 +434,8 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "restorePages", RestorePages) &&
                         Export(env, exports, "makeThreadMortal", MakeThreadMortal) &&
                         Export(env, exports, "standBack", StandBack) &&
+                        Export(env, exports, "closeScatteredRange", CloseScattered) &&
+                        Export(env, exports, "startGatheringHugePages", StartGathering) &&
                         Export(env, exports, "lockFile", LockFile) && millrace::ExportLua(env, exports) &&
                         millrace::ExportHeapTrim(env, exports) && millrace::ExportReactor(env, exports) &&
                         millrace::ExportTurnMeter(env, exports);

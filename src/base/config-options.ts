@@ -160,6 +160,18 @@ const memoryOptions = {
     256 * MIB,
     'Budget for pages kept in memory; clean pages beyond it are evicted.',
   ),
+  'heap-side-by-side': option(
+    yesNo(),
+    true,
+    'Whether the pages of the heap lie side by side, which is faster. Reserves 63 TiB of addresses, and no memory.',
+    FIXED,
+  ),
+  'huge-pages': option(
+    yesNo(),
+    true,
+    'Whether memory that is all in use is turned into huge pages in the background, where the system allows them.',
+    FIXED,
+  ),
 }
 
 const durability = {

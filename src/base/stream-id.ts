@@ -52,12 +52,6 @@ export function idOf(ms: number, seq = 0): StreamId {
   return { msHi, msLo: (ms - msHi * TWO_32) >>> 0, seqHi, seqLo: (seq - seqHi * TWO_32) >>> 0 }
 }
 
-/** True when the millisecond `ms` (a whole number up to 2^53) lies behind that of `id`. */
-export function isMsAbove(ms: number, id: StreamId): boolean {
-  // A double rounds what is above 2^53, but never below it.
-  return ms > id.msHi * TWO_32 + id.msLo
-}
-
 /** The next ID, or undefined after the last possible one. */
 export function nextId(a: StreamId): StreamId | undefined {
   if (a.seqLo < U32_MAX) return { msHi: a.msHi, msLo: a.msLo, seqHi: a.seqHi, seqLo: a.seqLo + 1 }

@@ -3,17 +3,7 @@
 
 import { ReplyError, replyErrors } from '../base/errors.js'
 import { streamErrors } from '../base/stream-errors.js'
-import {
-  compareIds,
-  equalIds,
-  ID_MAX,
-  ID_MIN,
-  idOf,
-  isMsAbove,
-  isZeroId,
-  nextId,
-  parseAutoSeqId,
-} from '../base/stream-id.js'
+import { compareIds, equalIds, ID_MAX, ID_MIN, idOf, isZeroId, nextId, parseAutoSeqId } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
 import { eachOnce, Stream } from '../types/stream/stream-api.js'
 import type { Count } from '../types/stream/stream-api.js'
@@ -94,15 +84,18 @@ function parseAddId(a: Args, options: AddOptions): void {
   if (options.id === undefined) throw new ReplyError(streamErrors.invalidId)
 }
 
-/** The ID of the new entry. @throws ReplyError when none above `last` fits */
-function newId(options: AddOptions, last: StreamId, nowMs: number): StreamId {
+/** The ID of the new entry. @throws ReplyError when none above the stream's last fits */
+function newId(options: AddOptions, stream: Stream | undefined, nowMs: number): StreamId {
+  if (options.id !== undefined) return namedId(options.id, options.autoSeq, stream?.lastId ?? ID_MIN)
+  const id = stream === undefined ? idOf(nowMs, nowMs > 0 ? 0 : 1) : stream.idAt(nowMs)
+  if (id === undefined) throw new ReplyError(streamErrors.exhausted)
+  return id
+}
+
+function namedId(named: StreamId, autoSeq: boolean, last: StreamId): StreamId {
   if (equalIds(last, ID_MAX)) throw new ReplyError(streamErrors.exhausted)
-  if (options.id === undefined) {
-    // The clock may have stepped back, or the stream may be ahead of it: IDs only ever grow.
-    return isMsAbove(nowMs, last) ? idOf(nowMs) : nextId(last)!
-  }
-  let id = options.id
-  if (options.autoSeq && id.msLo === last.msLo && id.msHi === last.msHi) {
+  let id = named
+  if (autoSeq && id.msLo === last.msLo && id.msHi === last.msHi) {
     const following = nextId(last)!
     if (following.msLo !== id.msLo) throw new ReplyError(streamErrors.idNotAbove)
     id = following
@@ -137,7 +130,7 @@ function runAdd(ctx: CommandContext, options: AddOptions): void {
   const { key } = options
   const stream = streamToWrite(ctx, key)
   if (stream === undefined && !options.makeStream) return ctx.reply.nullBulk()
-  const id = newId(options, stream === undefined ? ID_MIN : stream.lastId, ctx.nowMs)
+  const id = newId(options, stream, ctx.nowMs)
   append(ctx, options, stream, id)
   ctx.reply.streamId(id)
   journalAdd(ctx, options, id)
@@ -153,7 +146,7 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   if (present === undefined && !options.makeStream) return ctx.reply.nullBulk()
   const digest = idempotence === undefined ? undefined : digestOfAdd(idempotence, request, idIndex + 1)
   if (digest !== undefined && answersDuplicate(ctx, options, present, digest)) return
-  const id = newId(options, present === undefined ? ID_MIN : present.lastId, ctx.nowMs)
+  const id = newId(options, present, ctx.nowMs)
   // Before anything is changed: among very many groups the command comes back for it.
   const trimmable = present === undefined ? undefined : trim?.find(present, nodeLimits(ctx))
   const stream = append(ctx, options, present, id)

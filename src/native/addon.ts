@@ -5,6 +5,7 @@
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import type { BusErrorAddon } from './bus-error.js'
+import type { HeapLayoutAddon } from './heap-layout.js'
 import type { HeapShareAddon } from './heap-share.js'
 import type { HeapTrimAddon } from './heap-trim.js'
 import type { JournalIndexAddon } from './journal-index.js'
@@ -18,6 +19,7 @@ import type { TurnMeterAddon } from './turn-meter.js'
 export interface Addon
   extends
     BusErrorAddon,
+    HeapLayoutAddon,
     HeapShareAddon,
     HeapTrimAddon,
     JournalIndexAddon,

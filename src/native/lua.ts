@@ -50,7 +50,12 @@ const ATOMS = 1024
 /** Answers to Service.Busy. */
 export const Verdict = { GoOn: 0, Kill: 1, TimeOut: 2 } as const
 
-type Door = (buffer?: Buffer) => void
+interface Door {
+  (buffer?: Buffer): void
+  /** quick(address) is door() at less cost, and good while the door lives; with Node 20 only. */
+  readonly quick?: (address: number) => void
+  readonly address: number
+}
 
 /** The addon's part. It keeps the addresses of all buffers, not the buffers. */
 export interface LuaAddon {
@@ -102,6 +107,7 @@ export class LuaState {
   readonly #board: Uint32Array
   readonly #times: Float32Array
   readonly #door: Door
+  readonly #goOn: () => void
   readonly #serve: Serve
   /** The buffer of the last run, unless it is large: the addon still has its address, and this keeps it alive. */
   #input: Buffer | undefined = undefined
@@ -122,6 +128,8 @@ export class LuaState {
 
   private constructor(door: Door, board: Uint32Array, reply: Buffer, serve: Serve, deprecated: boolean) {
     this.#door = door
+    const { quick, address } = door
+    this.#goOn = quick === undefined ? door : () => quick(address)
     this.#board = board
     this.#times = new Float32Array(board.buffer)
     const bytesAt = (word: number) => word * board.BYTES_PER_ELEMENT
@@ -236,7 +244,7 @@ export class LuaState {
     this.#isAtWork = true
     board[BOARD.MESSAGE] = order
     for (let given = buffer; ; given = this.#answer()) {
-      if (given === undefined) door()
+      if (given === undefined) this.#goOn()
       else door(given)
       if (board[BOARD.MESSAGE] >= Service.Done) break
     }

@@ -91,9 +91,9 @@ export class WirePage implements Page<StreamId> {
     return at + 2 * LINE_BYTES < this.#limit ? bytes[at] ^ bytes[at + LINE_BYTES] ^ bytes[at + 2 * LINE_BYTES] : 0
   }
 
-  /** Makes room for a full page at once, so that it is not copied from buffer to buffer while it grows. */
-  reserve(arena?: PageArena): void {
-    if (this.#limit - this.start < WIRE_BODY_BYTES_MAX) this.#grow(WIRE_BODY_BYTES_MAX - this.bodyBytes, arena)
+  /** Makes room for a body of `bytes` at once, so that it is not copied from buffer to buffer while it grows. */
+  reserve(arena?: PageArena, bytes = WIRE_BODY_BYTES_MAX): void {
+    if (this.#limit - this.start < bytes) this.#grow(bytes - this.bodyBytes, arena)
   }
 
   /**

@@ -39,6 +39,15 @@ t.test('arguments and results cross as RESP', async t => {
   t.equal(run(state, "\nerror('x')"), 'ERR user_script:2: x at @user_script:2')
 })
 
+t.test('interpreters that take turns get their own answers, also from compiled code', async t => {
+  // The second is asked while the first stands in the middle of a call.
+  const inner = stateOf(() => ':2\r\n')
+  const outer = stateOf(() => run(inner, "return redis.call('PING') + redis.call('PING')"))
+  const source = "local sum = 0 for i = 1, 30000 do sum = sum + redis.call('PING') end return sum"
+  t.equal(run(outer, source), ':120000\r\n')
+  t.equal(run(inner, source), ':60000\r\n')
+})
+
 t.test('a call carries its arguments as a canonical request, and long ones and long replies pass', async t => {
   const seen: string[] = []
   const long = 'y'.repeat(300_000)

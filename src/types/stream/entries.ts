@@ -181,8 +181,9 @@ export class Entries {
     const last = this.#nodeToExtend()
     const node = last?.resident?.fits(to - from) === true ? last : this.#appendNode(id)
     const page = this.#pages.willChange(node)
-    // A stream that has filled a page is going to fill the next.
+    // A stream that has filled a page is going to fill the next, and so with one that was sealed.
     if (last !== undefined && node !== last) page.reserve(arena)
+    else if (last === undefined && this.#pages.count > 0) page.reserve(arena, SEALED_BYTES_MIN)
     page.append(id, pairs, fields, from, to, arena)
     this.#pages.changed(node)
     this.#tail = page

@@ -4,7 +4,6 @@
 
 import { sameBytes } from '../../base/copy-bytes.js'
 import { readInt64 } from '../../base/numbers.js'
-import type { StreamId } from '../../base/stream-id.js'
 
 /** Header and terminator of an empty listpack. */
 export const LISTPACK_EMPTY_BYTES = 7
@@ -39,17 +38,8 @@ export function integerElementBytes(value: number): number {
   return INT64_BYTES + 1
 }
 
-/** Bytes of the element for `a.ms - b.ms`, a difference of 64 bits that wraps. */
-export function msDifferenceBytes(a: StreamId, b: StreamId): number {
-  return differenceBytes(a.msHi, a.msLo, b.msHi, b.msLo)
-}
-
-/** Bytes of the element for `a.seq - b.seq`, a difference of 64 bits that wraps: negative in a later millisecond. */
-export function seqDifferenceBytes(a: StreamId, b: StreamId): number {
-  return differenceBytes(a.seqHi, a.seqLo, b.seqHi, b.seqLo)
-}
-
-function differenceBytes(aHi: number, aLo: number, bHi: number, bLo: number): number {
+/** Bytes of the element for `a - b`, each given in halves: a difference of 64 bits that wraps, and may be negative. */
+export function differenceBytes(aHi: number, aLo: number, bHi: number, bLo: number): number {
   const lo = aLo - bLo
   const hi = (aHi - bHi - (lo < 0 ? 1 : 0)) | 0
   if (hi === 0) return integerElementBytes(lo >>> 0)

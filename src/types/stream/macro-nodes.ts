@@ -34,8 +34,6 @@ import {
   LISTPACK_BYTES_MAX,
   LISTPACK_EMPTY_BYTES,
   measureEntry,
-  msDifferenceBytes,
-  seqDifferenceBytes,
 } from './listpack-size.js'
 import type { Entries } from './entries.js'
 import type { HeadRow } from './head-row.js'
@@ -78,7 +76,7 @@ let lastFields = ''
 
 /** The open node as it is kept. */
 class GrowingNode extends LastId implements OpenNode {
-  readonly #first = new LastId()
+  readonly first = new LastId()
   readonly masterFields: string
   live: number
   deleted: number
@@ -87,7 +85,7 @@ class GrowingNode extends LastId implements OpenNode {
   constructor(node: OpenNode) {
     super()
     this.set(node.lastId)
-    this.#first.set(node.firstId)
+    this.first.set(node.firstId)
     this.masterFields = node.masterFields
     this.live = node.live
     this.deleted = node.deleted
@@ -95,11 +93,11 @@ class GrowingNode extends LastId implements OpenNode {
   }
 
   get firstId(): StreamId {
-    return this.#first.get()
+    return this.first.get()
   }
 
   override prefetch(): number {
-    return this.#first.prefetch()
+    return this.first.prefetch()
   }
 
   get lastId(): StreamId {
@@ -209,9 +207,7 @@ export class MacroNodes {
       return
     }
     let elements = pairs + 3
-    const { firstId } = open
-    let bytes = FLAGS_BYTES + msDifferenceBytes(id, firstId) + seqDifferenceBytes(id, firstId)
-    bytes += measure.valueBytes
+    let bytes = FLAGS_BYTES + open.first.packedBytesOf(id) + measure.valueBytes
     if (!measure.sameFields) {
       elements += pairs + 1
       bytes += integerElementBytes(pairs) + measure.fieldBytes

@@ -8,11 +8,13 @@ export function joinSections(fixed: Buffer, sections: readonly Buffer[]): Buffer
   let bytes = fixed.length
   for (const section of sections) bytes += 4 + section.length
   const value = Buffer.allocUnsafe(bytes)
-  fixed.copy(value)
+  value.set(fixed)
   let at = fixed.length
   for (const section of sections) {
     at = value.writeUInt32BE(section.length, at)
-    at += section.copy(value, at)
+    // Not copy(), which makes a view of each.
+    if (section.length > 0) value.set(section, at)
+    at += section.length
   }
   return value
 }

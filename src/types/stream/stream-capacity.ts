@@ -1,5 +1,8 @@
 // What a stream keeps for replay, and what for deliveries. Used by: stream, exec/capacity-survey.
 
+import type { Entries } from './entries.js'
+import type { ConsumerGroup } from './group.js'
+
 /** Bytes are those of encoded pages and records, whether they are in memory or on the disk. */
 export interface StreamCapacity {
   readonly payloadEntries: number
@@ -10,4 +13,17 @@ export interface StreamCapacity {
   readonly consumers: number
   readonly pending: number
   readonly deliveryBytes: number
+}
+
+export function capacityOf(entries: Entries, groups: readonly ConsumerGroup[]): StreamCapacity {
+  const sum = (of: (group: ConsumerGroup) => number): number => groups.reduce((all, group) => all + of(group), 0)
+  return {
+    payloadEntries: entries.count,
+    payloadBytes: entries.bodyBytes,
+    payloadBytesCached: entries.residentBytes(),
+    groups: groups.length,
+    consumers: sum(group => group.consumerCount),
+    pending: sum(group => group.pendingCount),
+    deliveryBytes: sum(group => group.memoryUsage()),
+  }
 }

@@ -30,6 +30,7 @@ import { LastId } from './last-id.js'
 import { MacroNodes } from './macro-nodes.js'
 import type { MacroNode, NodeLimits } from './macro-nodes.js'
 import { salvageGroup } from './group-salvage.js'
+import { capacityOf } from './stream-capacity.js'
 import type { StreamCapacity } from './stream-capacity.js'
 import { digestStream } from './stream-digest.js'
 import { decodeHead, encodeHead } from './stream-head.js'
@@ -136,6 +137,11 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
 
   get lastId(): StreamId {
     return this.#last.get()
+  }
+
+  /** See LastId.following(). */
+  idAt(nowMs: number): StreamId | undefined {
+    return this.#last.following(nowMs)
   }
 
   get maxDeletedId(): StreamId {
@@ -442,17 +448,7 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
 
   /** What is kept for replay, and what for deliveries: two budgets that grow apart. */
   capacity(): StreamCapacity {
-    const groups = this.groups()
-    const sum = (of: (group: ConsumerGroup) => number): number => groups.reduce((all, group) => all + of(group), 0)
-    return {
-      payloadEntries: this.length,
-      payloadBytes: this.#entries.bodyBytes,
-      payloadBytesCached: this.#entries.residentBytes(),
-      groups: groups.length,
-      consumers: sum(group => group.consumerCount),
-      pending: sum(group => group.pendingCount),
-      deliveryBytes: sum(group => group.memoryUsage()),
-    }
+    return capacityOf(this.#entries, this.groups())
   }
 
   memoryUsage(): number {

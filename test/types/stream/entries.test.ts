@@ -122,6 +122,22 @@ t.test('an append reads a last page that has left the cache only when it is shor
   t.equal(textOf(entries.range(ID_MIN, ID_MAX, Infinity)), wires(2, 66))
 })
 
+t.test('the page after one that was sealed begins with room for as much as seals it', async t => {
+  const rows = new MemoryRows()
+  const entries = new Entries(headIn(rows))
+  const fields = wireOf(['f', 'x'.repeat(100)])
+  const usedAfterEach = (count: number): number[] =>
+    Array.from({ length: count }, () => {
+      entries.append(idOf(entries.count + 1), 1, fields, 0, fields.length)
+      return rows.cache.bytesUsed
+    })
+  t.ok(new Set(usedAfterEach(6)).size > 1, 'the first page grows')
+  usedAfterEach(20)
+  entries.encodeRoot()
+  rows.flushAndEvict()
+  t.equal(new Set(usedAfterEach(6)).size, 1)
+})
+
 t.test(
   'beyond the budget of the cache, a last page that is being written takes no more unless it is short',
   async t => {

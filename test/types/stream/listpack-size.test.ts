@@ -4,14 +4,13 @@ import t from 'tap'
 import { idOf, parseId } from '../../../src/base/stream-id.js'
 import type { StreamId } from '../../../src/base/stream-id.js'
 import {
+  differenceBytes,
   elementBytes,
   EntryMeasure,
   fieldNames,
   fieldNamesOfEntry,
   integerElementBytes,
   measureEntry,
-  msDifferenceBytes,
-  seqDifferenceBytes,
 } from '../../../src/types/stream/listpack-size.js'
 import { entryWire, wireOf } from './stream-fixture.js'
 
@@ -60,6 +59,8 @@ t.test('what is no canonical integer is a string', async t => {
 })
 
 t.test('differences of ID halves wrap at 64 bits', async t => {
+  const msDifferenceBytes = (a: StreamId, b: StreamId) => differenceBytes(a.msHi, a.msLo, b.msHi, b.msLo)
+  const seqDifferenceBytes = (a: StreamId, b: StreamId) => differenceBytes(a.seqHi, a.seqLo, b.seqHi, b.seqLo)
   const id = (text: string) => parseId(Buffer.from(text), 0, text.length) as StreamId
   t.equal(msDifferenceBytes(id('130-0'), id('2-9')), 3)
   t.equal(seqDifferenceBytes(id('9-0'), id('2-1')), 3, 'minus one')
