@@ -56,7 +56,8 @@ export async function reconcile(
     if (job.fields === undefined) return report.unrecoverable(job)
     const entryId = await dispatcher.add(Object.entries(job.fields).flat())
     const ours = (await authority.relocate?.(job.jobId, job.entryId, entryId)) ?? true
-    if (ours) report.redispatched(job, entryId)
-    else await dispatcher.remove(entryId)
+    if (!ours) await dispatcher.remove(entryId)
+    // The new entry may have been worked off before the authority heard of it.
+    if (ours || (await authority.isDone(job.jobId))) report.redispatched(job, entryId)
   }
 }

@@ -58,6 +58,18 @@ t.test('a job that somebody else dispatched meanwhile is taken back', async t =>
   t.same(done, ['add n 2', 'remove 101-0'])
 })
 
+t.test('a job that is done as soon as it is dispatched anew is reported all the same', async t => {
+  const authority = new MemoryAuthority()
+  authority.expect('lost', '2-0', { n: '2' })
+  const { dispatcher, report, done } = stage([])
+  const workedOff = {
+    ...dispatcher,
+    add: (words: readonly string[]) => dispatcher.add(words).finally(() => authority.markDone('lost', undefined)),
+  }
+  await reconcile(authority, workedOff, () => false, report, running)
+  t.same(done, ['add n 2', 'remove 101-0', 'lost is 101-0'])
+})
+
 t.test('many jobs are looked at in batches, and a signal ends it', async t => {
   const authority = new MemoryAuthority()
   for (let i = 0; i < 250; i++) authority.expect(`job-${i}`, `${i}-1`, { i: String(i) })
