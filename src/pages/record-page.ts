@@ -10,6 +10,7 @@ import { viewOf } from '../base/copy-bytes.js'
 import { CorruptionError } from '../base/errors.js'
 import { compareIdAt, getId, putId, STREAM_ID_BYTES, type StreamId } from '../base/stream-id.js'
 import { IdSearch } from './id-search.js'
+import { lastingBytes } from './lasting-bytes.js'
 import type { Page, PageCodec } from './page.js'
 import { bodyBytesFilling } from './page-row.js'
 import { streamIdKey } from './stream-id-key.js'
@@ -317,7 +318,7 @@ function clearMarks(records: Buffer, recordBytes: number, fieldAt: number): void
 }
 
 function shortBuffer(bytes: number, lasts: boolean): Buffer {
-  return lasts ? Buffer.allocUnsafeSlow(bytes) : Buffer.allocUnsafe(bytes)
+  return lasts ? lastingBytes(bytes) : Buffer.allocUnsafe(bytes)
 }
 
 function fullBuffer(bytesMin: number): Buffer {
@@ -332,7 +333,7 @@ export interface RecordCodecOptions {
   payloadBytes: number
   /** Offset in the payload of a big-endian 64-bit number, below 2^53, whose lower bound is the summary. */
   summaryAt?: number
-  /** Short pages stay for long: each gets memory of its own, since a piece of Node's pool keeps a slab of 8 KiB. */
+  /** Short pages stay for long: see lasting-bytes. */
   lasts?: boolean
 }
 

@@ -223,5 +223,5 @@ t.test('a search finds its place however the IDs are spread', async t => {
 t.test("short pages that last keep no slab of Node's pool, also after a split", async t => {
   const page = recordCodec({ kind: 4, payloadBytes: 28, lasts: true }).empty()
   for (let ms = 1; ms <= 10; ms++) page.insert(idOf(ms))
-  for (const { bytes } of [page, page.splitOff(5)]) t.equal(bytes.buffer.byteLength, bytes.length)
+  for (const { bytes } of [page, page.splitOff(5)]) t.ok(bytes.buffer.byteLength < Buffer.poolSize)
 })
