@@ -7,6 +7,7 @@
       "sources": [
         "src/addon.cc",
         "src/bus_error.cc",
+        "src/core_loan.cc",
         "src/crc32c.cc",
         "src/fiber.cc",
         "src/file_lock.cc",

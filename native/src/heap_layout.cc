@@ -1,8 +1,6 @@
 #include "heap_layout.h"
 
 #ifdef __linux__
-#include <pthread.h>
-#include <signal.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -15,6 +13,8 @@
 #include <string>
 #include <thread>
 #include <vector>
+
+#include "background_thread.h"
 #endif
 
 namespace millrace {
@@ -134,17 +134,7 @@ bool CloseScatteredRange() {
 
 bool StartGatheringHugePages() {
   const bool is_known = sysconf(_SC_PAGESIZE) == kPageBytes && madvise(nullptr, 0, kCollapse) == 0;
-  if (!is_known || !AreHugePagesAllowed()) return false;
-  // Signals are for other threads.
-  sigset_t all;
-  sigset_t before;
-  sigfillset(&all);
-  pthread_sigmask(SIG_SETMASK, &all, &before);
-  pthread_t thread;
-  const bool started = pthread_create(&thread, nullptr, Gather, nullptr) == 0;
-  pthread_sigmask(SIG_SETMASK, &before, nullptr);
-  if (started) pthread_detach(thread);
-  return started;
+  return is_known && AreHugePagesAllowed() && StartBackgroundThread(Gather, nullptr);
 }
 
 #else

@@ -1,16 +1,10 @@
 #include "quick_call.h"
 
-#include <v8-version.h>
+#include "known_v8.h"
 
-#if V8_MAJOR_VERSION == 11 && V8_MINOR_VERSION == 3
-
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wunused-parameter"
-#include <v8.h>
-#pragma GCC diagnostic pop
+#ifdef MILLRACE_KNOWN_V8
 
 #include <cstdint>
-#include <cstring>
 
 namespace millrace {
 namespace {
@@ -47,8 +41,7 @@ constexpr Description kDescription = {FromCompiled, &kSignature};
 }  // namespace
 
 napi_value MakeQuickCall(QuickFunction function) {
-  // The addon may be older than the Node that loads it.
-  if (strncmp(v8::V8::GetVersion(), "11.3.", 5) != 0) return nullptr;
+  if (!RunsInKnownV8()) return nullptr;
   target = function;
   v8::Isolate* isolate = v8::Isolate::GetCurrent();
   const auto* described = reinterpret_cast<const v8::CFunction*>(&kDescription);

@@ -1,11 +1,32 @@
 #include "thread_cores.h"
 
 #include <sched.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdint>
 
 namespace millrace {
+namespace {
+
+// The one that the main thread waits for comes after a slice of each of the others. Linux heeds it since 6.12.
+constexpr uint64_t kSliceNs = 400'000;
+
+// The first version of what sched_setattr takes; the C library of Debian 12 does not declare it.
+struct SchedulingAttributes {
+  uint32_t bytes = sizeof(SchedulingAttributes);
+  uint32_t policy = 0;
+  uint64_t flags = 0;
+  int32_t nice = 0;
+  uint32_t priority = 0;
+  uint64_t slice_ns = 0;
+  uint64_t deadline_ns = 0;
+  uint64_t period_ns = 0;
+};
+
+}  // namespace
 
 int LeaveOneCore([[maybe_unused]] int thread_id) {
 #ifdef __linux__
@@ -23,10 +44,13 @@ int LeaveOneCore([[maybe_unused]] int thread_id) {
 }
 
 int WaitForTurn(int thread_id) {
-  const sched_param none = {};
   // A policy that the operator has chosen stays.
   if (sched_getscheduler(thread_id) != SCHED_OTHER) return 0;
-  return sched_setscheduler(thread_id, SCHED_BATCH, &none) == 0 ? 0 : -errno;
+  SchedulingAttributes attributes;
+  attributes.policy = SCHED_BATCH;
+  attributes.nice = getpriority(PRIO_PROCESS, static_cast<id_t>(thread_id));
+  attributes.slice_ns = kSliceNs;
+  return syscall(SYS_sched_setattr, thread_id, &attributes, 0) == 0 ? 0 : -errno;
 }
 
 }  // namespace millrace

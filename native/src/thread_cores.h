@@ -7,7 +7,7 @@ namespace millrace {
 // mostly another in another process. 0, or -errno.
 int LeaveOneCore(int thread_id);
 
-// When the thread wakes up, it no longer takes the core from one that runs. 0, or -errno.
+// When the thread wakes up, it no longer takes the core from one that runs; and its turns are short. 0, or -errno.
 int WaitForTurn(int thread_id);
 
 }  // namespace millrace

@@ -43,6 +43,8 @@ export interface Addon
   tuneSocket(fd: number, keepAliveS: number): void
   socketAddress(fd: number, ofPeer: 0 | 1): string
   standBack(threadId: number): number
+  /** @param threadIds the bytes of an Int32Array */
+  lendCore(threadIds: Uint8Array): number
   lockFile(fd: number): number
   exchange(host: Buffer, port: number, timeoutMs: number, request: Buffer, lines: number): Buffer
 }

@@ -12,8 +12,13 @@ const V8_THREADS = 5
 const NICE_STEPS = 5
 const CALLING_THREAD = 0
 
+/** Once. They get the main thread's core back whenever a collection waits for them (docs/decisions/0032). */
 export function lowerV8Threads(): void {
-  wherePossible(() => laterThreads().slice(0, V8_THREADS).forEach(lower))
+  wherePossible(() => {
+    const ids = laterThreads().slice(0, V8_THREADS)
+    ids.forEach(lower)
+    addon?.lendCore(new Uint8Array(Int32Array.from(ids).buffer))
+  })
 }
 
 export function lowerThisThread(): void {
