@@ -224,4 +224,5 @@ t.test("short pages that last keep no slab of Node's pool, also after a split", 
   const page = recordCodec({ kind: 4, payloadBytes: 28, lasts: true }).empty()
   for (let ms = 1; ms <= 10; ms++) page.insert(idOf(ms))
   for (const { bytes } of [page, page.splitOff(5)]) t.ok(bytes.buffer.byteLength < Buffer.poolSize)
+  t.ok(page.bytes.buffer.byteLength > page.bytes.length, 'nor a buffer each')
 })
