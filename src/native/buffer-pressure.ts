@@ -15,15 +15,22 @@ export class BufferPressure {
   #lowBytes = Infinity
   /** Growth that has left the account, and that V8 was not told of yet. */
   #untoldBytes = 0
+  #keptBytes = 0
 
   /** @param adjust adds to V8's account and returns it */
   constructor(adjust = IS_KNOWN_V8 ? addon?.adjustExternalMemory : undefined) {
     this.#adjust = adjust
   }
 
-  /** After each turn. @param heapBytes of objects that stay, about: the more to mark, the less often it pays */
-  look(heapBytes = 0): void {
+  /**
+   * After each turn.
+   * @param heapBytes of objects that stay, about: the more to mark, the less often it pays
+   * @param keptBytes of all buffers until now whose owner uses them again: marking for their sake would find nothing
+   */
+  look(heapBytes = 0, keptBytes = 0): void {
     if (this.#adjust === undefined) return
+    if (keptBytes > this.#keptBytes) this.#adjust(this.#keptBytes - keptBytes)
+    this.#keptBytes = keptBytes
     const grownBytes = this.#adjust(0) - this.#lowBytes
     if (grownBytes < 0) this.#lowBytes = this.#adjust(0)
     if (grownBytes < GROWTH_BYTES_MAX) return

@@ -8,7 +8,7 @@
 import { assert } from '../base/assert.js'
 import { CorruptionError } from '../base/errors.js'
 import { numberedKey, Row, Table, type StoreObject } from '../store/row.js'
-import type { Evictable } from '../store/rows.js'
+import type { Evictable, PageCache } from '../store/rows.js'
 import { ByteReader } from './byte-reader.js'
 import { ByteWriter } from './byte-writer.js'
 import { ascends, PAGE_KIND, type Page } from './page.js'
@@ -320,9 +320,27 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
   }
 
   encodeRow(): Buffer {
-    const body = this.body
-    assert(body !== undefined, 'a dirty block is resident')
-    return encodePageRow(PAGE_KIND.descriptors, body.nodes.length, body.encode())
+    const descriptors = this.body?.encode() ?? this.tree.descriptorsOf?.(this)
+    assert(descriptors !== undefined, 'a dirty block is resident')
+    return encodePageRow(PAGE_KIND.descriptors, this.nodeCount, descriptors)
+  }
+
+  /** Takes the sums of its first nodes. */
+  sumUp(nodes: readonly PageNode<K, P>[]): void {
+    this.nodeCount = nodes.length
+    for (const node of nodes) {
+      this.count += node.count
+      this.bodyBytes += node.bodyBytes
+      this.summaryMin = Math.min(this.summaryMin, node.summary)
+    }
+    this.visibleMin = this.summaryMin
+  }
+
+  /** `body` is its body from now on, and in the cache. */
+  admit(body: BlockBody<K, P>, cache: PageCache): void {
+    this.body = body
+    this.cachedBytes = this.memoryBytes
+    cache.admit(this)
   }
 
   rowBytes(): number {

@@ -178,19 +178,13 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     const { block } = body
     if (block.inline) return
     this.rows.touch(block)
-    if (block.body === undefined) this.#admitBlock(block, body)
+    if (block.body === undefined) block.admit(body, this.rows.cache)
   }
 
   /** Leaves the page as it is to the replies that hold it, before it changes. */
   #unpin(node: PageNode<K, P>): void {
     node.pin?.keep(this.codec)
     node.pin = undefined
-  }
-
-  #admitBlock(block: DescriptorBlock<K, P>, body: BlockBody<K, P>): void {
-    block.body = body
-    block.cachedBytes = block.memoryBytes
-    this.rows.cache.admit(block)
   }
 
   #account(node: PageNode<K, P>, page: P): void {
@@ -283,7 +277,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     this.rows.touch(block)
     const body = new BlockBody(block)
     this.list.insert(at, block)
-    this.#admitBlock(block, body)
+    block.admit(body, this.rows.cache)
     return body
   }
 
@@ -327,7 +321,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     const block = new DescriptorBlock<K, P>(this.tree, this.nextBlockNo++, body.block.firstKey)
     this.rows.touch(block)
     this.#replaceBlock(body, block)
-    this.#admitBlock(block, body)
+    block.admit(body, this.rows.cache)
   }
 
   /** The only block has become small: its descriptors go into the root. */

@@ -9,7 +9,7 @@ import { numberedKey, Row, Table, type StoreObject } from '../store/row.js'
 import type { Evictable, PageCache } from '../store/rows.js'
 import type { ByteReader } from './byte-reader.js'
 import type { ByteWriter } from './byte-writer.js'
-import type { BlockBody } from './descriptor-block.js'
+import type { BlockBody, DescriptorBlock } from './descriptor-block.js'
 import type { Page, PageCodec } from './page.js'
 import type { PagePin } from './page-pin.js'
 import { newPageRow, PAGE_HEADER, PageImage } from './page-row.js'
@@ -22,6 +22,8 @@ export interface TreeIdentity<K, P extends Page<K>> {
   readonly id: number
   readonly codec: PageCodec<K, P>
   owner: StoreObject
+  /** The encoded descriptors of a block that is dirty and has no body, as in a young tree. */
+  descriptorsOf?(block: DescriptorBlock<K, P>): Buffer
 }
 
 export class PageNode<K, P extends Page<K>> extends Row implements Evictable {

@@ -1,10 +1,21 @@
 // From the row of a page to the page: checks header, count and length against the descriptor. Used by: page-tree,
-// tree-snapshot.
+// young-tree, tree-snapshot.
 
 import { CorruptionError } from '../base/errors.js'
+import { Table } from '../store/row.js'
+import type { Rows } from '../store/rows.js'
 import type { Page } from './page.js'
 import type { PageNode } from './page-node.js'
 import { decodePageRow } from './page-row.js'
+
+/** Reads the page of `node` into the cache. @throws what Rows.read() and decodePageOf() do */
+export function loadPage<K, P extends Page<K>>(node: PageNode<K, P>, rows: Rows): P {
+  const page = decodePageOf(node, rows.read(Table.Pages, node.rowKey()), node.count, node.bodyBytes)
+  node.resident = page
+  node.cachedBytes = page.memoryBytes
+  rows.cache.admitRead(node)
+  return page
+}
 
 /**
  * The page of `node` out of its row's value, whose bytes become the page's own.

@@ -9,7 +9,7 @@ import { BlockList } from './block-list.js'
 import type { BlockBody, DescriptorBlock } from './descriptor-block.js'
 import type { Page, PageCodec } from './page.js'
 import type { PageNode, TreeIdentity } from './page-node.js'
-import { decodePageOf } from './page-read.js'
+import { loadPage } from './page-read.js'
 import { decodeRoot, encodeRoot, FIRST_NO } from './tree-root.js'
 import type { Root } from './tree-root.js'
 import { TreeSnapshot } from './tree-snapshot.js'
@@ -89,7 +89,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   }
 
   encodeRoot(): Buffer {
-    return encodeRoot(this.tree, this.nextPageNo, this.nextBlockNo, this.list)
+    return encodeRoot(this.tree, this.nextPageNo, this.nextBlockNo, this.list.blocks)
   }
 
   /**
@@ -319,9 +319,7 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   #loadBlock(block: DescriptorBlock<K, P>): BlockBody<K, P> {
     const body = block.revived() ?? block.decodeRow(this.rows.read(Table.Blocks, block.rowKey()))
-    block.body = body
-    block.cachedBytes = block.memoryBytes
-    this.rows.cache.admit(block)
+    block.admit(body, this.rows.cache)
     return body
   }
 
@@ -333,11 +331,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     if (misses.armed && Math.abs(items) > node.count) {
       misses.expect(this.#pagesBeside(node, items), () => this.#loadAhead(node))
     }
-    const page = decodePageOf(node, this.rows.read(Table.Pages, node.rowKey()), node.count, node.bodyBytes)
-    node.resident = page
-    node.cachedBytes = page.memoryBytes
-    this.rows.cache.admitRead(node)
-    return page
+    return loadPage(node, this.rows)
   }
 
   /** Loads the page of a node that was in the tree a while ago. */

@@ -3,7 +3,6 @@
 
 import { CorruptionError } from '../base/errors.js'
 import type { StoreObject } from '../store/row.js'
-import type { BlockList } from './block-list.js'
 import { ByteReader } from './byte-reader.js'
 import { ByteWriter } from './byte-writer.js'
 import {
@@ -40,27 +39,27 @@ export function encodeRoot<K, P extends Page<K>>(
   tree: TreeIdentity<K, P>,
   nextPageNo: number,
   nextBlockNo: number,
-  list: BlockList<K, P>,
+  blocks: readonly DescriptorBlock<K, P>[],
 ): Buffer {
-  const { blocks } = list
-  if (blocks.every(block => block.inline)) {
-    return encodeInlineRoot(tree, nextPageNo, nextBlockNo, blocks[0]?.body?.nodes ?? [])
+  if (!blocks.every(block => block.inline)) {
+    const writer = rootWriter(tree, FORM_BLOCKS, nextPageNo, nextBlockNo, blocks.length)
+    for (const block of blocks) writeBlock(writer, block)
+    return writer.done()
   }
-  const writer = rootWriter(tree, FORM_BLOCKS, nextPageNo, nextBlockNo, blocks.length)
-  for (const block of blocks) writeBlock(writer, block)
+  const nodes = blocks[0]?.body?.nodes ?? []
+  const writer = inlineRootWriter(tree, nextPageNo, nextBlockNo, nodes.length)
+  for (const node of nodes) writeDescriptor(writer, node)
   return writer.done()
 }
 
-/** As encodeRoot(), of a tree whose descriptors are part of its root. */
-export function encodeInlineRoot<K, P extends Page<K>>(
+/** Has written the root of a tree whose `descriptors` are part of it, but for those. */
+export function inlineRootWriter<K, P extends Page<K>>(
   tree: TreeIdentity<K, P>,
   nextPageNo: number,
   nextBlockNo: number,
-  nodes: readonly PageNode<K, P>[],
-): Buffer {
-  const writer = rootWriter(tree, FORM_INLINE, nextPageNo, nextBlockNo, nodes.length)
-  for (const node of nodes) writeDescriptor(writer, node)
-  return writer.done()
+  descriptors: number,
+): ByteWriter {
+  return rootWriter(tree, FORM_INLINE, nextPageNo, nextBlockNo, descriptors)
 }
 
 /** Has written what comes before the entries, which are descriptors or blocks. */
@@ -175,15 +174,8 @@ export function inlineBlocks<K, P extends Page<K>>(
 ): DescriptorBlock<K, P>[] {
   if (nodes.length === 0) return []
   const block = new DescriptorBlock(tree, INLINE_BLOCK_NO, nodes[0].firstKey)
-  const body = bodyOf(block, nodes)
-  block.body = body
-  block.nodeCount = nodes.length
-  for (const node of body.nodes) {
-    block.count += node.count
-    block.bodyBytes += node.bodyBytes
-    block.summaryMin = Math.min(block.summaryMin, node.summary)
-  }
-  block.visibleMin = block.summaryMin
+  block.body = bodyOf(block, nodes)
+  block.sumUp(nodes)
   return [block]
 }
 

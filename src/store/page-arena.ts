@@ -39,6 +39,8 @@ export class Slab {
 export class PageArena {
   /** Of the slabs that are in use. */
   bytes = 0
+  /** Of all slabs that were ever made. */
+  madeBytes = 0
   readonly #cache: PageCache
   /** By the bits of their blocks' size. */
   readonly #withRoom: Slab[][] = Array.from({ length: BLOCK_BITS_MAX + 1 }, () => [])
@@ -106,6 +108,7 @@ export class PageArena {
       const bytes = spare.deref()
       if (bytes !== undefined) return bytes
     }
+    this.madeBytes += SLAB_BYTES
     return Buffer.allocUnsafeSlow(SLAB_BYTES)
   }
 

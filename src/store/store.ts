@@ -322,7 +322,7 @@ export class Store implements Rows, EffectSink {
     this.cache.advance()
     this.misses.tickOver()
     this.#heapShare.held(this.cache.bytesUsed * BUFFER_SHARE)
-    this.#bufferPressure.look(this.cache.heldBytes)
+    this.#bufferPressure.look(this.cache.heldBytes, this.arena.madeBytes)
     if (this.#isDue(journal)) this.#checkpoints.want()
     this.#checkpoints.startIfWanted()
     const { bytes } = journal

@@ -1,19 +1,22 @@
 import t from 'tap'
+import { collectGarbage } from '../../src/base/collector.js'
 import { idOf } from '../../src/base/stream-id.js'
 import type { StreamId } from '../../src/base/stream-id.js'
-import { NODES_INLINE_MAX } from '../../src/pages/descriptor-block.js'
 import { OrderedPages } from '../../src/pages/ordered-pages.js'
 import { wireCodec } from '../../src/pages/wire-page.js'
 import type { WirePage } from '../../src/pages/wire-page.js'
-import { YoungTree } from '../../src/pages/young-tree.js'
+import { YOUNG_PAGES_MAX, YoungTree } from '../../src/pages/young-tree.js'
+import { DirtyRows } from '../../src/store/dirty-rows.js'
 import { MemoryRows } from '../../src/store/memory-rows.js'
-import { StoreObject, Table } from '../../src/store/row.js'
+import { LentImage, StoreObject, Table } from '../../src/store/row.js'
 
 type Tree = OrderedPages<StreamId, WirePage> | YoungTree<StreamId, WirePage>
 
 const FIELDS = Buffer.from(`$1\r\nf\r\n$100\r\n${'x'.repeat(100)}\r\n`)
 const OWNER = new StoreObject(99)
-const PER_PAGE = 5
+const PER_PAGE = 2
+/** Four blocks. */
+const PAGES = 52
 
 const wholeTree = (rows: MemoryRows, young?: YoungTree<StreamId, WirePage>) =>
   new OrderedPages(rows, OWNER, wireCodec, () => undefined, young?.grownUp())
@@ -25,49 +28,106 @@ function append(tree: Tree): void {
   tree.changed(node)
 }
 
-/** All that the store and the cache know of it after a checkpoint. */
-function traces(tree: Tree, rows: MemoryRows): unknown {
-  const { dirtyCount } = rows
-  rows.flush()
-  const stored = [Table.Pages, Table.Blocks].map(table => [...rows.scan(table, Buffer.alloc(0))])
-  return { count: tree.count, root: tree.encodeRoot(), dirtyCount, stored, cachedBytes: rows.cache.bytesUsed }
+/** All that the store knows of it after a checkpoint. */
+function traces(tree: Tree, rows: MemoryRows): string {
+  rows.flushAndEvict()
+  const stored = [Table.Pages, Table.Blocks].flatMap(table => [...rows.scan(table, Buffer.alloc(0))])
+  const bytes = Buffer.concat([tree.encodeRoot(), ...stored.flatMap(({ key, value }) => [key, value])])
+  return `${tree.count} ${bytes.toString('latin1')}`
 }
 
 t.test('at each size it leaves what a whole tree does, and so does the one that it becomes', async t => {
-  for (const youngEntries of [0, 1, PER_PAGE + 2, NODES_INLINE_MAX * PER_PAGE]) {
-    const [rows, modelRows] = [new MemoryRows(), new MemoryRows()]
-    const young = new YoungTree(rows, OWNER, wireCodec)
-    const model = wholeTree(modelRows)
-    let tree: Tree = young
-    const [found, wanted] = [[traces(tree, rows)], [traces(model, modelRows)]]
-    for (let entries = 0; entries < (NODES_INLINE_MAX + 2) * PER_PAGE; entries++) {
-      if (entries === youngEntries) {
-        t.equal(young.isFull, entries === NODES_INLINE_MAX * PER_PAGE)
-        tree = wholeTree(rows, young)
+  // Appends between two checkpoints: a page in parts, and several pages on both sides of the end of a block.
+  for (const perCheckpoint of [1, 11]) {
+    for (let youngEntries = 0; youngEntries <= PAGES * PER_PAGE; youngEntries += perCheckpoint === 1 ? 13 : 1) {
+      const [rows, modelRows] = [new MemoryRows(), new MemoryRows()]
+      const young = new YoungTree(rows, OWNER, wireCodec)
+      const model = wholeTree(modelRows)
+      let tree: Tree = young
+      const differing: number[] = []
+      for (let entries = 0; entries <= PAGES * PER_PAGE + perCheckpoint; entries++) {
+        if (entries === youngEntries) tree = wholeTree(rows, young)
+        if (entries % perCheckpoint === 0 && traces(tree, rows) !== traces(model, modelRows)) differing.push(entries)
+        append(tree)
+        append(model)
       }
-      append(tree)
-      append(model)
-      found.push(traces(tree, rows))
-      wanted.push(traces(model, modelRows))
+      t.same(differing, [], `grown up with ${youngEntries} entries`)
     }
-    t.same(found, wanted, `grown up with ${youngEntries} entries`)
   }
 })
 
 t.test('the tree that takes over finds pages that are stored, in the cache and changed', async t => {
+  for (let stored = 1; stored < PAGES; stored++) {
+    const rows = new MemoryRows()
+    const young = new YoungTree(rows, OWNER, wireCodec)
+    for (let i = 0; i < stored * PER_PAGE; i++) {
+      append(young)
+      rows.flushAndEvict()
+    }
+    for (let i = 0; i < 2 * PER_PAGE; i++) append(young)
+    rows.flush()
+    for (let i = 0; i <= PER_PAGE; i++) append(young)
+    const tree = wholeTree(rows, young)
+    const ids = Array.from({ length: tree.count }, (_, rank) => idOf(rank + 1))
+    t.same(
+      ids.map(id => tree.find(id)).map(place => place && tree.page(place.node).keyAt(place.index)),
+      ids,
+    )
+    t.equal(young.last(), undefined, 'and nobody else keeps its nodes')
+    tree.release()
+    t.equal(rows.cache.bytesUsed, 0, 'nor any that the cache knows')
+  }
+})
+
+t.test('it is full with so many pages in memory, and no longer once they have left', async t => {
   const rows = new MemoryRows()
   const young = new YoungTree(rows, OWNER, wireCodec)
-  for (let i = 0; i < PER_PAGE; i++) append(young)
-  t.equal(rows.flushAndEvict(), 1)
-  t.throws(() => young.page(young.last()!), /a young tree reads no page/)
-  for (let i = 0; i < PER_PAGE; i++) append(young)
-  rows.flush()
-  append(young)
-  const tree = wholeTree(rows, young)
-  const ids = Array.from({ length: 2 * PER_PAGE + 1 }, (_, rank) => idOf(rank + 1))
+  while (!young.isFull) append(young)
+  t.equal(young.last()?.pageNo, YOUNG_PAGES_MAX)
+  rows.flushAndEvict()
+  t.equal(young.isFull, false)
+})
+
+t.test('a cut gets its blocks as they were, whatever is appended before they are encoded', async t => {
+  const cutsOf = (make: (rows: MemoryRows) => Tree): string[] => {
+    const [rows, dirty] = [new MemoryRows(), new DirtyRows()]
+    rows.touch = row => dirty.touch(row)
+    const tree = make(rows)
+    const stored = new Map<string, string>()
+    const states: string[] = []
+    while (tree.count < PAGES * PER_PAGE) {
+      const cut = dirty.cut()
+      for (let i = 0; i < PER_PAGE + 1; i++) append(tree)
+      while (!cut.allEncoded) {
+        cut.encodeNext((row, value) => {
+          const bytes = value instanceof LentImage ? value.whole() : value
+          stored.set(`${row.table} ${row.rowKey().toString('hex')}`, bytes?.toString('latin1') ?? '')
+        })
+      }
+      dirty.encoded()
+      cut.cleanSome(Infinity)
+      rows.cache.evictAll()
+      states.push([...stored].sort().join())
+    }
+    return states
+  }
   t.same(
-    ids.map(id => tree.find(id)).map(place => place && tree.page(place.node).keyAt(place.index)),
-    ids,
+    cutsOf(rows => new YoungTree(rows, OWNER, wireCodec)),
+    cutsOf(rows => wholeTree(rows)),
   )
-  t.equal(young.last(), undefined, 'and nobody else keeps its nodes')
+})
+
+t.test('of pages that have left memory it keeps no nodes', async t => {
+  const rows = new MemoryRows()
+  const young = new YoungTree(rows, OWNER, wireCodec)
+  const nodes: WeakRef<object>[] = []
+  while (young.count < PAGES * PER_PAGE) {
+    for (let i = 0; i < PER_PAGE; i++) append(young)
+    nodes.push(new WeakRef(young.last()!))
+    rows.flushAndEvict()
+  }
+  await new Promise(setImmediate)
+  collectGarbage()
+  t.same(nodes.map(node => node.deref()).filter(node => node !== undefined).length, 1)
+  t.equal(young.last()?.pageNo, PAGES)
 })

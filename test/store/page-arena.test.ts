@@ -133,3 +133,15 @@ t.test('clean pages make room for new ones also while a checkpoint is encoded', 
   store.arena.returned()
   t.ok(old.every((stream, name) => textOf(stream.range(ID_MIN, ID_MAX, Infinity)) === wiresOf(name, 100)))
 })
+
+t.test('only slabs that are made anew count as made', async t => {
+  const arena = new PageArena(new ClockCache(1 << 20))
+  for (let round = 0; round < 3; round++) {
+    const blocks = Array.from({ length: (3 * SLAB_BYTES) / BLOCK_BYTES_MAX }, () => {
+      const slab = arena.slabFor(BLOCK_BYTES_MAX)
+      return { slab, at: arena.take(slab) }
+    })
+    for (const { slab, at } of blocks) arena.free(slab, at)
+    t.equal(arena.madeBytes, 3 * SLAB_BYTES)
+  }
+})

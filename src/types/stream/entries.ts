@@ -150,9 +150,9 @@ export class Entries {
 
   /** The last node, with its page in memory; undefined when a new page is to begin whatever comes. */
   #nodeToExtend(): Node | undefined {
-    const node = this.#told.last()
+    const pages = this.#told
+    const node = pages.last()
     if (node === undefined || this.#isSealed(node)) return undefined
-    const pages = node.resident === undefined ? this.#tree : this.#pages
     pages.page(node)
     return node
   }

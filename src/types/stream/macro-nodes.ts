@@ -1,6 +1,6 @@
 // Macro nodes: the nodes Redis would have packed a stream's entries into, as counts without the entries. They are the
 // unit of an approximate trim, so their boundaries are exactly those of Redis 7.0, deletes and CONFIG SET included.
-// Used by: stream. Uses: one tree of records for the closed nodes; the open node lives in the stream's head.
+// Used by: stream. Uses: closed-nodes; the open node lives in the stream's head.
 // Invariants: (1) every live entry belongs to the last node whose first ID is <= its own; (2) the live counts add up to
 // the stream's length; (3) the open node comes after all closed ones. A node may have no live entry: an exact trim by
 // ID leaves it when the last entry it ever had was deleted but is not below the cut.
@@ -10,23 +10,11 @@
 // and had other names.
 
 import { assert } from '../../base/assert.js'
-import {
-  compareIdAt,
-  compareIds,
-  formatId,
-  getId,
-  ID_MAX,
-  previousId,
-  putId,
-  STREAM_ID_BYTES,
-} from '../../base/stream-id.js'
+import { compareIdAt, compareIds, formatId, getId, ID_MAX, previousId, putId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Inspection } from '../../pages/inspection.js'
-import { OrderedPages } from '../../pages/ordered-pages.js'
-import { PAGE_KIND } from '../../pages/page.js'
-import { recordCodec } from '../../pages/record-page.js'
 import type { RecordPage } from '../../pages/record-page.js'
-import { checkTree } from '../../pages/tree-check.js'
+import { CLOSED_NODE, ClosedNodes } from './closed-nodes.js'
 import {
   EntryMeasure,
   fieldNames,
@@ -38,9 +26,7 @@ import {
 import type { Entries } from './entries.js'
 import type { HeadRow } from './head-row.js'
 import { LastId } from './last-id.js'
-import type { OpenNode } from './stream-head.js'
-import { copyPages } from './tree-copy.js'
-import { dropFirstItems } from './tree-cut.js'
+import type { OpenNode, StreamHead } from './stream-head.js'
 import type { Trim, TrimPlan } from './trim.js'
 
 export interface NodeLimits {
@@ -57,15 +43,6 @@ export interface MacroNode {
   readonly live: number
   /** Field names of that entry as RESP bulk strings, in a latin1 string; undefined when they were not kept. */
   readonly masterFields: string | undefined
-}
-
-/** Payload of a closed node's record; its key is the ID of the node's first entry. */
-export const CLOSED_NODE = { LAST_ID: 0, LIVE: 16, DELETED: 20, BYTES: 24, PAYLOAD_BYTES: 28 } as const
-/** Small pages: each checkpoint copies and writes the last one of each stream anew, for the few records that came. */
-const PAGE_RECORDS = 42
-const codec = {
-  ...recordCodec({ kind: PAGE_KIND.macroNodes, payloadBytes: CLOSED_NODE.PAYLOAD_BYTES, lasts: true }),
-  bodyBytesMax: PAGE_RECORDS * (STREAM_ID_BYTES + CLOSED_NODE.PAYLOAD_BYTES),
 }
 
 const measure = new EntryMeasure()
@@ -108,38 +85,28 @@ class GrowingNode extends LastId implements OpenNode {
 export class MacroNodes {
   open: GrowingNode | undefined
   /** Created when the first node closes: most streams have one node. */
-  #closed: OrderedPages<StreamId, RecordPage> | undefined
+  closed: ClosedNodes | undefined
   readonly #head: HeadRow
 
-  constructor(head: HeadRow, closedRoot: Buffer | undefined, open: OpenNode | undefined) {
+  /** @throws CorruptionError */
+  constructor(head: HeadRow, stored?: Pick<StreamHead, 'closedRoot' | 'latestNodes' | 'openNode'>) {
     this.#head = head
-    this.open = open && new GrowingNode(open)
-    if (closedRoot !== undefined) this.#closed = this.#tree(closedRoot)
+    this.open = stored?.openNode && new GrowingNode(stored.openNode)
+    if (stored?.closedRoot !== undefined || stored?.latestNodes !== undefined) {
+      this.closed = new ClosedNodes(head, stored.closedRoot, stored.latestNodes)
+    }
   }
 
   get count(): number {
-    return (this.#closed?.count ?? 0) + (this.open === undefined ? 0 : 1)
-  }
-
-  get treeId(): number | undefined {
-    return this.#closed?.treeId
-  }
-
-  /** Bytes of the closed nodes' pages. */
-  get bodyBytes(): number {
-    return this.#closed?.bodyBytes ?? 0
+    return (this.closed?.count ?? 0) + (this.open === undefined ? 0 : 1)
   }
 
   /** All nodes, ascending. They must not change meanwhile. */
   *all(): Generator<MacroNode> {
-    const closed = this.#closed
-    if (closed !== undefined) {
-      for (let node = closed.first(); node !== undefined; node = closed.next(node)) {
-        const page = closed.page(node)
-        for (let i = 0; i < page.count; i++) {
-          const live = page.bytes.readUInt32BE(page.payloadAt(i) + CLOSED_NODE.LIVE)
-          yield { firstId: page.keyAt(i), live, masterFields: undefined }
-        }
+    for (const page of this.closed?.pages() ?? []) {
+      for (let i = 0; i < page.count; i++) {
+        const live = page.bytes.readUInt32BE(page.payloadAt(i) + CLOSED_NODE.LIVE)
+        yield { firstId: page.keyAt(i), live, masterFields: undefined }
       }
     }
     if (this.open !== undefined) yield this.open
@@ -151,20 +118,9 @@ export class MacroNodes {
     this.open = new GrowingNode(node)
   }
 
-  encodeClosedRoot(): Buffer | undefined {
-    return this.#closed?.encodeRoot()
-  }
-
-  /** Lets go of all pages in memory: the stream is being dropped. */
-  release(): void {
-    this.#closed?.release()
-  }
-
   /** As KeyValue.check(). @param entries whole ones, whose numbers the counts must tell; undefined when they are not */
   check(inspection: Inspection, entries: Entries | undefined): void {
-    const closed = this.#closed
-    const whole = closed === undefined || checkTree(closed, inspection, { items: 'macro nodes', show: formatId })
-    if (!whole || entries === undefined) return
+    if (this.closed?.check(inspection) === false || entries === undefined) return
     let before: MacroNode | undefined
     let sum = 0
     const compare = (node: MacroNode, end: StreamId | undefined): void => {
@@ -183,14 +139,13 @@ export class MacroNodes {
 
   copyFrom(source: MacroNodes): void {
     this.open = source.open && new GrowingNode(source.open)
-    if (source.#closed !== undefined) copyPages(codec, source.#closed, (this.#closed = this.#tree(undefined)))
+    if (source.closed !== undefined) (this.closed = new ClosedNodes(this.#head)).copyFrom(source.closed)
   }
 
   /** As Entries.prepareAppend(), for an entry of `bytes` at most. */
   prepareAppend(bytes: number, limits: NodeLimits): void {
-    if (this.open !== undefined && !isFull(this.open, bytes, limits)) return
-    const node = this.#closed?.last()
-    if (node !== undefined) this.#closed?.page(node)
+    if (this.open === undefined) this.closed?.lastPage()
+    else if (isFull(this.open, bytes, limits)) this.closed?.prepareAdd()
   }
 
   /**
@@ -227,23 +182,19 @@ export class MacroNodes {
       else markDeleted(open, 1)
       return
     }
-    const closed = this.#closed
-    const position = closed?.seekLast(id)
-    assert(closed !== undefined && position !== undefined, 'an entry without a macro node')
-    const page = closed.willChange(position.node)
-    const at = page.payloadAt(position.index)
-    if (page.bytes.readUInt32BE(at + CLOSED_NODE.LIVE) === 1) page.removeRange(position.index, position.index + 1)
-    else markDeletedAt(page.bytes, at, 1)
-    closed.changed(position.node)
+    assert(this.closed !== undefined, 'an entry without a macro node')
+    this.closed.changeAt(id, (page, index) => {
+      const at = page.payloadAt(index)
+      if (page.bytes.readUInt32BE(at + CLOSED_NODE.LIVE) === 1) page.removeRange(index, index + 1)
+      else markDeletedAt(page.bytes, at, 1)
+    })
   }
 
   /** Which whole nodes `trim` removes from a stream of `length` entries. Reads counts only, changes nothing. */
   plan(trim: Trim, length: number): TrimPlan {
     const plan: TrimPlan = { closedNodes: 0, openNode: false, entries: 0 }
-    const closed = this.#closed
-    if (closed !== undefined) {
-      for (let node = closed.first(); node !== undefined; node = closed.next(node)) {
-        const page = closed.page(node)
+    if (this.closed !== undefined) {
+      for (const page of this.closed.pages()) {
         for (let i = 0; i < page.count; i++) {
           const at = page.payloadAt(i)
           const live = page.bytes.readUInt32BE(at + CLOSED_NODE.LIVE)
@@ -265,42 +216,43 @@ export class MacroNodes {
 
   /** Removes the nodes of `plan`, then counts `partial` entries as removed from the first of the others. */
   apply(plan: TrimPlan, partial: number): void {
-    const closed = this.#closed
-    if (closed !== undefined && plan.closedNodes > 0) dropFirstItems(closed, plan.closedNodes)
+    const { closed } = this
+    if (plan.closedNodes > 0) closed?.dropFirst(plan.closedNodes)
     if (plan.openNode) this.open = undefined
     if (partial === 0) return
-    const first = closed?.first()
-    if (closed !== undefined && first !== undefined) {
-      const page = closed.willChange(first)
-      markDeletedAt(page.bytes, page.payloadAt(0), partial)
-      closed.changed(first)
+    if (closed !== undefined && closed.count > 0) {
+      closed.changeFirst((page, index) => markDeletedAt(page.bytes, page.payloadAt(index), partial))
     } else {
       assert(this.open !== undefined, 'entries to remove without a macro node')
       markDeleted(this.open, partial)
     }
   }
 
-  #close(open: OpenNode): void {
-    const closed = (this.#closed ??= this.#tree(undefined))
-    const node = closed.nodeForInsert(open.firstId)
-    const page = closed.page(node)
-    const at = page.payloadAt(page.insert(open.firstId))
-    putId(page.bytes, at + CLOSED_NODE.LAST_ID, open.lastId)
-    page.bytes.writeUInt32BE(open.live, at + CLOSED_NODE.LIVE)
-    page.bytes.writeUInt32BE(open.deleted, at + CLOSED_NODE.DELETED)
-    page.bytes.writeUInt32BE(open.bytes, at + CLOSED_NODE.BYTES)
-    closed.changed(node)
+  /** The last ID becomes `id`. Nodes that begin above it are empty, and would come behind the entries to come. */
+  dropAbove(id: StreamId): void {
+    if (this.open !== undefined && compareIds(this.open.firstId, id) <= 0) return
+    this.open = undefined
+    const isAbove = (page?: RecordPage): boolean => page !== undefined && page.compareAt(page.count - 1, id) > 0
+    while (isAbove(this.closed?.lastPage())) this.closed?.removeLast()
   }
 
-  /** Takes the last closed node out of its tree. */
+  #close(open: OpenNode): void {
+    this.closed ??= new ClosedNodes(this.#head)
+    this.closed.add(open.firstId, (page, index) => {
+      const at = page.payloadAt(index)
+      putId(page.bytes, at + CLOSED_NODE.LAST_ID, open.lastId)
+      page.bytes.writeUInt32BE(open.live, at + CLOSED_NODE.LIVE)
+      page.bytes.writeUInt32BE(open.deleted, at + CLOSED_NODE.DELETED)
+      page.bytes.writeUInt32BE(open.bytes, at + CLOSED_NODE.BYTES)
+    })
+  }
+
+  /** Takes the last closed node out of the others. */
   #reopen(entries: Entries): GrowingNode | undefined {
-    const closed = this.#closed
-    const node = closed?.last()
-    if (closed === undefined || node === undefined) return undefined
-    const page = closed.page(node)
-    const index = page.count - 1
-    const at = page.payloadAt(index)
-    const firstId = page.keyAt(index)
+    const page = this.closed?.lastPage()
+    if (page === undefined) return undefined
+    const at = page.payloadAt(page.count - 1)
+    const firstId = page.keyAt(page.count - 1)
     const open: OpenNode = {
       firstId,
       lastId: getId(page.bytes, at + CLOSED_NODE.LAST_ID),
@@ -309,14 +261,8 @@ export class MacroNodes {
       bytes: page.bytes.readUInt32BE(at + CLOSED_NODE.BYTES),
       masterFields: entries.fieldNamesFrom(firstId),
     }
-    closed.willChange(node).removeRange(index, index + 1)
-    closed.changed(node)
+    this.closed?.removeLast()
     return new GrowingNode(open)
-  }
-
-  #tree(root: Buffer | undefined): OrderedPages<StreamId, RecordPage> {
-    const head = this.#head
-    return new OrderedPages(head.rows, head.object, codec, () => head.touch(), root)
   }
 }
 

@@ -1,6 +1,6 @@
 // The row of a stream in Table.Heads: everything about the stream as a whole, and the roots of its trees. Pure codec.
 //
-// Head, version 3. On disk, so frozen: add a version, never edit a row. docs/format/stream.md repeats the drawing.
+// Head, version 4. On disk, so frozen: add a version, never edit a row. docs/format/stream.md repeats the drawing.
 // offset  size  field                          offset  size  field
 //      0     1  version                            42     8  entries added, int64
 //      1     1  zero                               50     4  groups
@@ -9,8 +9,9 @@
 //     26    16  max deleted ID                      .     .  section: open macro node, see below
 //                                                   .     .  section: idempotence (idempotence.ts)
 //                                                   .     .  section: dropped references (dropped-references.ts)
-// What is missing is an empty section. Version 1 had none for idempotence, version 2 none for dropped references; a
-// head without these is written as version 2.
+//                                                   .     .  section: latest closed macro nodes (closed-nodes.ts)
+// What is missing is an empty section. Version 1 ends before idempotence, and each later one has a section more. A head
+// is written in the lowest version from 2 on that has room for it.
 //
 // Open macro node
 // offset  size  field                          offset  size  field
@@ -26,7 +27,7 @@ import { getCount, putCount } from './count.js'
 import type { Count } from './count.js'
 import { joinSections, splitSections, versionOf } from './row-sections.js'
 
-export const HEAD_VERSION = 3
+export const HEAD_VERSION = 4
 export const HEAD = {
   VERSION: 0,
   LENGTH: 2,
@@ -70,22 +71,17 @@ export interface StreamHead {
   openNode: OpenNode | undefined
   idempotence: Buffer | undefined
   dropped: Buffer | undefined
+  latestNodes: Buffer | undefined
 }
 
-const VERSION_WITHOUT_DROPPED = 2
-/** Sections by version. */
-const SECTIONS = { 1: 3, [VERSION_WITHOUT_DROPPED]: 4, [HEAD_VERSION]: 5 } as const
-const SECTIONS_AT = {
-  1: HEAD.SECTIONS,
-  [VERSION_WITHOUT_DROPPED]: HEAD.SECTIONS,
-  [HEAD_VERSION]: HEAD.SECTIONS,
-} as const
+/** A head has so many sections more than its version says. */
+const SECTIONS_BEYOND_VERSION = 2
+const SECTIONS_AT = { 1: HEAD.SECTIONS, 2: HEAD.SECTIONS, 3: HEAD.SECTIONS, [HEAD_VERSION]: HEAD.SECTIONS } as const
 const NOTHING = Buffer.alloc(0)
 
 export function encodeHead(head: StreamHead): Buffer {
   const fixed = Buffer.allocUnsafe(HEAD.SECTIONS)
   fixed[HEAD.VERSION + 1] = 0
-  fixed[HEAD.VERSION] = head.dropped === undefined ? VERSION_WITHOUT_DROPPED : HEAD_VERSION
   putCount(fixed, HEAD.LENGTH, head.length)
   putId(fixed, HEAD.LAST_ID, head.lastId)
   putId(fixed, HEAD.MAX_DELETED_ID, head.maxDeletedId)
@@ -93,15 +89,17 @@ export function encodeHead(head: StreamHead): Buffer {
   fixed.writeUInt32BE(head.groupCount, HEAD.GROUPS)
   const open = head.openNode === undefined ? NOTHING : encodeOpenNode(head.openNode)
   const sections = [head.entriesRoot, head.closedRoot ?? NOTHING, open, head.idempotence ?? NOTHING]
-  if (head.dropped !== undefined) sections.push(head.dropped)
+  if (head.latestNodes !== undefined) sections.push(head.dropped ?? NOTHING, head.latestNodes)
+  else if (head.dropped !== undefined) sections.push(head.dropped)
+  fixed[HEAD.VERSION] = sections.length - SECTIONS_BEYOND_VERSION
   return joinSections(fixed, sections)
 }
 
 /** @throws CorruptionError naming `what` */
 export function decodeHead(value: Buffer, what: string): StreamHead {
-  const version = versionOf(value, SECTIONS_AT, what) as keyof typeof SECTIONS
-  const sections = splitSections(value, HEAD.SECTIONS, SECTIONS[version], what)
-  const [entriesRoot, closedRoot, open, idempotence, dropped] = sections
+  const version = versionOf(value, SECTIONS_AT, what)
+  const sections = splitSections(value, HEAD.SECTIONS, version + SECTIONS_BEYOND_VERSION, what)
+  const [entriesRoot, closedRoot, open, idempotence, dropped, latestNodes] = sections
   return {
     length: Number(getCount(value, HEAD.LENGTH)),
     lastId: getId(value, HEAD.LAST_ID),
@@ -109,11 +107,16 @@ export function decodeHead(value: Buffer, what: string): StreamHead {
     entriesAdded: getCount(value, HEAD.ENTRIES_ADDED),
     groupCount: value.readUInt32BE(HEAD.GROUPS),
     entriesRoot,
-    closedRoot: closedRoot.length === 0 ? undefined : closedRoot,
+    closedRoot: unlessEmpty(closedRoot),
     openNode: open.length === 0 ? undefined : decodeOpenNode(open, what),
-    idempotence: idempotence === undefined || idempotence.length === 0 ? undefined : idempotence,
-    dropped: dropped === undefined || dropped.length === 0 ? undefined : dropped,
+    idempotence: unlessEmpty(idempotence),
+    dropped: unlessEmpty(dropped),
+    latestNodes: unlessEmpty(latestNodes),
   }
+}
+
+function unlessEmpty(section: Buffer | undefined): Buffer | undefined {
+  return section?.length === 0 ? undefined : section
 }
 
 function encodeOpenNode(node: OpenNode): Buffer {

@@ -66,7 +66,7 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
   ) {
     super()
     this.#entries = new Entries(this, head?.entriesRoot)
-    this.#nodes = new MacroNodes(this, head?.closedRoot, head?.openNode)
+    this.#nodes = new MacroNodes(this, head)
     if (head?.idempotence !== undefined) this.#idempotence = this.#idempotenceOf(head.idempotence)
     rows.cache.heldBytes += STREAM_BYTES
     if (head !== undefined) {
@@ -116,7 +116,8 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
       entriesAdded: this.#entriesAdded,
       groupCount: this.groupCount,
       entriesRoot: this.#entries.encodeRoot(),
-      closedRoot: this.#nodes.encodeClosedRoot(),
+      closedRoot: this.#nodes.closed?.encodeRoot(),
+      latestNodes: this.#nodes.closed?.encodeLatest(),
       openNode: this.#nodes.open,
       idempotence: this.#idempotence?.encode(),
       dropped: this.#dropped?.encode(),
@@ -321,6 +322,7 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
   /** XSETID (checked by the caller). */
   setId(lastId: StreamId, entriesAdded: Count | undefined, maxDeletedId: StreamId | undefined): void {
     this.touch()
+    this.#nodes.dropAbove(lastId)
     referencesMayCome(this)
     if (compareIds(lastId, this.lastId) < 0) {
       catchUp(this, Infinity)
@@ -424,9 +426,9 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
     if (this.groupCount > 0) unlessDamaged(() => this.#groups.drop(), undefined)
     this.rows.cache.heldBytes -= STREAM_BYTES
     const treeIds = [this.#entries.treeId]
-    if (this.#nodes.treeId !== undefined) treeIds.push(this.#nodes.treeId)
+    if (this.#nodes.closed?.treeId !== undefined) treeIds.push(this.#nodes.closed.treeId)
     this.#entries.release()
-    this.#nodes.release()
+    this.#nodes.closed?.release()
     this.#idempotence?.release()
     this.rows.withdraw(this)
     this.rows.drop(this.object, treeIds)
@@ -452,7 +454,7 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
   }
 
   memoryUsage(): number {
-    let bytes = STREAM_BYTES + this.#entries.memoryUsage() + this.#nodes.bodyBytes
+    let bytes = STREAM_BYTES + this.#entries.memoryUsage() + (this.#nodes.closed?.bodyBytes ?? 0)
     bytes += this.#idempotence?.memoryUsage() ?? 0
     for (const group of this.groups()) bytes += group.memoryUsage()
     return bytes

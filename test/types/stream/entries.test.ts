@@ -190,9 +190,10 @@ for (const [how, end] of Object.entries(ENDS)) {
   })
 }
 
-t.test('a stream that is only written to keeps few of its descriptors in memory', async t => {
+t.test('a whole tree that is only written to keeps few of its descriptors in memory', async t => {
   const rows = new MemoryRows()
   const entries = new Entries(headIn(rows))
+  entries.rank(ID_MIN)
   const page = wireOf(['f', 'x'.repeat(10_000)])
   let mostBytes = 0
   for (let pages = 1; pages <= 300; pages++) {

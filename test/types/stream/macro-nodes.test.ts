@@ -5,7 +5,8 @@ import { OrderedPages } from '../../../src/pages/ordered-pages.js'
 import { PAGE_KIND } from '../../../src/pages/page.js'
 import { recordCodec } from '../../../src/pages/record-page.js'
 import { MemoryRows } from '../../../src/store/memory-rows.js'
-import { CLOSED_NODE, MacroNodes } from '../../../src/types/stream/macro-nodes.js'
+import { CLOSED_NODE, LATEST_NODES_MAX } from '../../../src/types/stream/closed-nodes.js'
+import { MacroNodes } from '../../../src/types/stream/macro-nodes.js'
 import type { NodeLimits } from '../../../src/types/stream/macro-nodes.js'
 import { Table } from '../../../src/store/row.js'
 import { decodeHead } from '../../../src/types/stream/stream-head.js'
@@ -151,6 +152,26 @@ t.test('a node of which only deleted entries are left below the cut stays, as in
   t.equal(stream.nodeCount, 1)
 })
 
+t.test('an empty node above a last ID that goes back is dropped, so that new entries have a node', async t => {
+  for (const isClosed of [false, true]) {
+    const rows = new MemoryRows()
+    const stream = Stream.create(rows)
+    for (const ms of [10, 11, 12]) append(stream, idOf(ms))
+    stream.delete(idOf(12))
+    stream.trim({ by: 'minid', id: idOf(12), approximate: false, limit: 0 })
+    if (isClosed) {
+      append(stream, idOf(13), undefined, { entriesMax: 1, bytesMax: 0 })
+      stream.delete(idOf(13))
+    }
+    stream.setId(idOf(10), undefined, idOf(1))
+    t.equal(stream.nodeCount, 1, 'one that begins at the last ID stays')
+    stream.setId(idOf(1), undefined, undefined)
+    for (const ms of [2, 3]) append(stream, idOf(ms))
+    t.equal(stream.delete(idOf(2)), true)
+    t.match([...reopened(rows, stream).macroNodes()], [{ firstId: idOf(2), live: 1 }])
+  }
+})
+
 t.test('an approximate trim reads no entry', async t => {
   const rows = new MemoryRows()
   let stream = Stream.create(rows)
@@ -190,8 +211,9 @@ t.test(
       bytes: 0,
       masterFields: '',
     })
+    const later = Array.from({ length: LATEST_NODES_MAX + 1 }, (_, i) => count + 2 + i)
     const changes: [(nodes: MacroNodes) => void, (ms: number) => boolean][] = [
-      [nodes => nodes.adopt(node(count + 2)), () => true],
+      [nodes => later.forEach(ms => nodes.adopt(node(ms))), () => true],
       [nodes => nodes.remove(idOf(90)), ms => ms !== 90 && ms <= count + 1],
       [nodes => nodes.apply({ closedNodes: 7, openNode: false, entries: 7 }, 0), ms => ms > 7 && ms <= count + 1],
     ]
@@ -209,11 +231,15 @@ t.test(
       }
       rows.flushAndEvict()
       t.equal(rows.rowCount(Table.Pages), 1)
-      const nodes = new MacroNodes(head, large.encodeRoot(), node(count + 1))
+      const nodes = new MacroNodes(head, {
+        closedRoot: large.encodeRoot(),
+        latestNodes: undefined,
+        openNode: node(count + 1),
+      })
       change(nodes)
       rows.flushAndEvict()
       t.equal(rows.rowCount(Table.Pages), 5)
-      const expected = Array.from({ length: count + 2 }, (_, i) => i + 1).filter(stays)
+      const expected = Array.from({ length: count + 1 + later.length }, (_, i) => i + 1).filter(stays)
       t.same(
         Array.from(nodes.all(), ({ firstId }) => firstId.msLo),
         expected,

@@ -14,7 +14,9 @@ const full: StreamHead = {
   openNode: { firstId: idOf(1), lastId: idOf(2), live: 3, deleted: 4, bytes: 4096, masterFields: '$1\r\n\xff\r\n' },
   idempotence: Buffer.from('idempotence'),
   dropped: Buffer.from('dropped references'),
+  latestNodes: Buffer.from('latest nodes'),
 }
+const ofVersion3 = { ...full, latestNodes: undefined }
 
 t.test('a head comes back as it was written, with and without what may be missing', async t => {
   t.same(decodeHead(encodeHead(full), 'the head'), full)
@@ -27,23 +29,35 @@ t.test('a head comes back as it was written, with and without what may be missin
     openNode: undefined,
     idempotence: undefined,
     dropped: undefined,
+    latestNodes: undefined,
   }
   t.same(decodeHead(encodeHead(empty), 'the head'), empty)
 })
 
 t.test('a head of version 1, which had no idempotence, is read', async t => {
-  const bytes = encodeHead({ ...full, idempotence: undefined, dropped: undefined })
+  const bytes = encodeHead({ ...ofVersion3, idempotence: undefined, dropped: undefined })
   const old = Buffer.from(bytes.subarray(0, bytes.length - 4))
   old[HEAD.VERSION] = 1
-  t.same(decodeHead(old, 'the head'), { ...full, idempotence: undefined, dropped: undefined })
+  t.same(decodeHead(old, 'the head'), { ...ofVersion3, idempotence: undefined, dropped: undefined })
 })
 
 t.test('a head without dropped references is one of version 2, as servers before wrote it', async t => {
-  const bytes = encodeHead({ ...full, dropped: undefined })
+  const bytes = encodeHead({ ...ofVersion3, dropped: undefined })
   t.equal(bytes[HEAD.VERSION], 2)
   t.equal(bytes.subarray(-15).toString('latin1'), '\0\0\0\x0bidempotence')
-  t.same(decodeHead(bytes, 'the head'), { ...full, dropped: undefined })
-  t.equal(encodeHead(full)[HEAD.VERSION], 3)
+  t.same(decodeHead(bytes, 'the head'), { ...ofVersion3, dropped: undefined })
+})
+
+t.test('only a head with latest macro nodes is of version 4', async t => {
+  const heads = [ofVersion3, full, { ...full, dropped: undefined }]
+  t.same(
+    heads.map(head => encodeHead(head)[HEAD.VERSION]),
+    [3, 4, 4],
+  )
+  t.same(
+    heads.map(head => decodeHead(encodeHead(head), 'the head')),
+    heads,
+  )
 })
 
 t.test('a head cut short, of another version, or with an impossible node is refused by name', async t => {
@@ -53,7 +67,7 @@ t.test('a head cut short, of another version, or with an impossible node is refu
     t.throws(() => decodeHead(bytes.subarray(0, length), 'the head'), refused, `${length} bytes`)
   }
   const other = Buffer.from(bytes)
-  other[HEAD.VERSION] = 4
+  other[HEAD.VERSION] = 5
   t.throws(() => decodeHead(other, 'the head'), refused)
   const backwards = { ...full.openNode!, firstId: idOf(3) }
   t.throws(() => decodeHead(encodeHead({ ...full, openNode: backwards }), 'the head'), refused)

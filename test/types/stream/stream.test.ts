@@ -5,6 +5,7 @@ import type { StreamId } from '../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../src/store/memory-rows.js'
 import { Table } from '../../../src/store/row.js'
 import { entriesAddedUpTo } from '../../../src/types/stream/read-progress.js'
+import { LATEST_NODES_MAX } from '../../../src/types/stream/closed-nodes.js'
 import { Stream, streamType } from '../../../src/types/stream/stream.js'
 import type { Trim } from '../../../src/types/stream/trim.js'
 import { Seeded, seeded } from '../../support/seeded.js'
@@ -262,7 +263,7 @@ t.test('entries deleted together are told one by one, whatever lies between them
 })
 
 t.test('an append misses its last page, and that of the macro nodes, before it changes anything', async t => {
-  for (const count of [3, 200]) {
+  for (const count of [3, 100 * (2 * LATEST_NODES_MAX + 1)]) {
     const rows = new MemoryRows()
     const stream = Stream.create(rows)
     for (let ms = 1; ms <= count; ms++) append(stream, idOf(ms))
@@ -270,7 +271,7 @@ t.test('an append misses its last page, and that of the macro nodes, before it c
     rows.misses.arm(undefined)
     let missed: unknown
     try {
-      append(stream, idOf(1000))
+      append(stream, idOf(count + 1))
     } catch (error) {
       missed = error
     }
