@@ -78,7 +78,7 @@ export class Peer {
     const common = [...place, '--maxclients', '12000', '--appendfsync', this.fsync, ...this.flags]
     return this.name === 'redis'
       ? ['redis-server', [...common, '--save', '', '--appendonly', 'yes', '--daemonize', 'no']]
-      : [process.execPath, [MAIN, ...common, '--page-cache-bytes', PAGE_CACHE]]
+      : [MAIN, [...common, '--page-cache-bytes', PAGE_CACHE]]
   }
 
   /** What is measured fills the server, so a foreign one must be empty, and is emptied again at the end. */

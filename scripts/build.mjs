@@ -2,7 +2,7 @@
 // dist/millrace.js runs (docs/decisions/0016 and 0018).
 
 import { spawnSync } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { chmodSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { isAbsolute, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -50,3 +50,4 @@ const script = new Script(code, { filename })
 setFlagsFromString('--lazy')
 writeFileSync(filename, code)
 writeFileSync(`${filename}.v8`, script.createCachedData())
+chmodSync(join(dist, 'millrace.js'), 0o755)

@@ -1,13 +1,13 @@
-// The thread that serves clients goes first. V8 wakes four threads to compile and to collect whatever the number of
-// cores, and where those are few they took the main thread's for tens of milliseconds (docs/decisions/0017).
+// The thread that serves clients goes first. V8 wakes other threads to compile and to collect whatever the number
+// of cores, and where those are few they took the main thread's for tens of milliseconds (docs/decisions/0017).
 // Used by: main, store/checkpoint-writer. Only on Linux has each thread a priority of its own.
 
 import { readdirSync } from 'node:fs'
-import { constants, getPriority, setPriority } from 'node:os'
+import { availableParallelism, constants, getPriority, setPriority } from 'node:os'
 import { addon } from './addon.js'
 
-/** Node starts them before all others: one that keeps time and four that work. Those that sync files come later. */
-const V8_THREADS = 5
+const POOL_THREADS_DEFAULT = 4
+const POOL_OPTION = /--v8[-_]pool[-_]size[= ](\d+)/g
 /** A third of the main thread's share. No less: it waits for their locks, and writers wait for a late checkpoint. */
 const NICE_STEPS = 5
 const CALLING_THREAD = 0
@@ -15,7 +15,8 @@ const CALLING_THREAD = 0
 /** Once. They get the main thread's core back whenever a collection waits for them (docs/decisions/0032). */
 export function lowerV8Threads(): void {
   wherePossible(() => {
-    const ids = laterThreads().slice(0, V8_THREADS)
+    // Node starts them before all others, behind one that keeps time. Those that sync files come later.
+    const ids = laterThreads().slice(0, 1 + poolThreads())
     ids.forEach(lower)
     addon?.lendCore(new Uint8Array(Int32Array.from(ids).buffer))
   })
@@ -32,6 +33,13 @@ export function lowerThisThread(): void {
 function lower(id: number): void {
   setPriority(id, Math.min(getPriority(id) + NICE_STEPS, constants.priority.PRIORITY_LOW))
   addon?.standBack(id)
+}
+
+/** How many Node gives V8: it tells only by its options. */
+function poolThreads(): number {
+  const options = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ')
+  const asked = Number([...options.matchAll(POOL_OPTION)].at(-1)?.[1] ?? POOL_THREADS_DEFAULT)
+  return asked > 0 ? asked : Math.max(availableParallelism() - 1, 1)
 }
 
 /** Those that were started after the main thread, the first one first. */

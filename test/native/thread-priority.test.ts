@@ -26,6 +26,23 @@ function policyOf(id: number): number {
   return Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[38])
 }
 
+t.test('with other options of Node as many threads stand back as V8 has', { skip }, async t => {
+  const byCores = Math.max(availableParallelism() - 1, 1)
+  for (const [options, pool] of [
+    [[], 4],
+    [['--v8-pool-size', '2'], 2],
+    [['--v8-pool-size=0'], byCores],
+  ] as const) {
+    const server = await startServer({ through: [process.execPath, ...options] })
+    const threads = readdirSync(`/proc/${server.pid}/task`)
+      .map(Number)
+      .sort((a, b) => a - b)
+    const lowered = threads.slice(1, pool + 3).map(id => getPriority(id) > getPriority())
+    await server.stop()
+    t.same(lowered, [...Array<boolean>(pool + 1).fill(true), false], options.join(' '))
+  }
+})
+
 t.test('of a server the threads of V8 and that of checkpoints stand back, and no others', { skip }, async t => {
   const server = await startServer()
   t.teardown(() => server.stop())
@@ -39,19 +56,19 @@ t.test('of a server the threads of V8 and that of checkpoints stand back, and no
   t.equal(stepsOf(server.pid), 0)
   t.same(
     steps.filter(n => n !== 0),
-    [5, 5, 5, 5, 5, 5],
+    [5, 5, 5],
   )
   const all = coresOf(process.pid)
   const isOne = (cores: bigint) => (cores & (cores - 1n)) === 0n
   const leftNow = () => threads.map(id => all ^ coresOf(id)).filter(cores => cores !== 0n)
   // A collection may have lent them the core just now.
   let left = leftNow()
-  for (let looks = 0; looks < 100 && !(left.length === 6 && new Set(left).size === 1); looks++) {
+  for (let looks = 0; looks < 100 && !(left.length === 3 && new Set(left).size === 1); looks++) {
     await sleep(20)
     left = leftNow()
   }
   t.equal(coresOf(server.pid), all)
-  t.equal(left.length, isOne(all) ? 0 : 6)
+  t.equal(left.length, isOne(all) ? 0 : 3)
   t.ok(
     left.every(cores => cores === left[0]),
     'they leave the same core alone',

@@ -41,7 +41,7 @@ export interface RunningServer {
 export async function startServer(options: StartOptions = {}): Promise<RunningServer> {
   const dir = options.dir ?? mkdtempSync(join(tmpdir(), 'millrace-data-'))
   const args = [MAIN, '--port', String(options.port ?? 0), '--dir', dir, ...(options.args ?? [])]
-  const [program, ...words] = [...(options.through ?? []), process.execPath, ...args]
+  const [program, ...words] = [...(options.through ?? []), ...args]
   const child = spawn(program, words, { stdio: ['ignore', 'pipe', 'pipe'] })
   let text = ''
   const take = (chunk: Buffer) => (text += chunk.toString())
