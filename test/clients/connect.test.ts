@@ -64,6 +64,7 @@ t.test('redis-benchmark runs its stream and string rows', async t => {
   const { stdout } = await run('redis-benchmark', [...args, 'XADD', 's', '*', 'f', 'v'])
   t.match(stdout, /XADD s \* f v/)
   const plain = await run('redis-benchmark', [...args, '-t', 'ping,set,get,incr'])
-  t.match(plain.stdout, /"SET","\d+/)
-  t.match(plain.stdout, /"INCR","\d+/)
+  // Of a run within one millisecond the rate is "inf".
+  t.match(plain.stdout, /"SET","(\d|inf)/)
+  t.match(plain.stdout, /"INCR","(\d|inf)/)
 })
