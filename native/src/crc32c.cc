@@ -46,15 +46,51 @@ uint32_t ByTable(uint32_t crc, const uint8_t* bytes, size_t length) {
 }
 
 #if defined(__x86_64__)
+// The instruction takes three cycles and can begin in each, so three stretches of this length go side by side.
+constexpr size_t kLaneBytes = 256;
+
+// What kLaneBytes zeros make of a checksum. That is linear: the sum of what they make of each of its bytes.
+class LaneShift {
+ public:
+  LaneShift() {
+    const uint8_t zeros[kLaneBytes] = {};
+    for (size_t place = 0; place < 4; place++) {
+      for (uint32_t byte = 1; byte < 256; byte++) {
+        const uint32_t rest = byte & (byte - 1);
+        auto& table = tables_[place];
+        table[byte] = rest == 0 ? ByTable(byte << (8 * place), zeros, kLaneBytes) : table[rest] ^ table[byte ^ rest];
+      }
+    }
+  }
+  uint64_t operator()(uint64_t crc) const {
+    return tables_[0][crc & 0xff] ^ tables_[1][(crc >> 8) & 0xff] ^ tables_[2][(crc >> 16) & 0xff] ^
+           tables_[3][crc >> 24];
+  }
+
+ private:
+  uint32_t tables_[4][256] = {};
+};
+
+uint64_t WordAt(const uint8_t* bytes) {
+  uint64_t word;
+  memcpy(&word, bytes, sizeof(word));
+  return word;
+}
+
 __attribute__((target("sse4.2"))) uint32_t ByInstruction(uint32_t crc, const uint8_t* bytes, size_t length) {
   uint64_t wide = crc;
-  while (length >= 8) {
-    uint64_t word;
-    memcpy(&word, bytes, 8);
-    wide = _mm_crc32_u64(wide, word);
-    bytes += 8;
-    length -= 8;
+  for (; length >= 3 * kLaneBytes; bytes += 3 * kLaneBytes, length -= 3 * kLaneBytes) {
+    static const LaneShift shift;
+    uint64_t second = 0;
+    uint64_t third = 0;
+    for (size_t at = 0; at < kLaneBytes; at += 8) {
+      wide = _mm_crc32_u64(wide, WordAt(bytes + at));
+      second = _mm_crc32_u64(second, WordAt(bytes + kLaneBytes + at));
+      third = _mm_crc32_u64(third, WordAt(bytes + 2 * kLaneBytes + at));
+    }
+    wide = shift(shift(wide) ^ second) ^ third;
   }
+  for (; length >= 8; bytes += 8, length -= 8) wide = _mm_crc32_u64(wide, WordAt(bytes));
   crc = static_cast<uint32_t>(wide);
   while (length-- > 0) crc = _mm_crc32_u8(crc, *bytes++);
   return crc;

@@ -13,7 +13,7 @@ import { lowerThisThread } from '../native/thread-priority.js'
 import { Environment, sealValue } from './environment.js'
 import { reclaimSome } from './retirement.js'
 import type { Reclaimed } from './retirement.js'
-import { PACK_BYTES, readPack } from './row-pack.js'
+import { PACK_BYTES, readPack, unshared } from './row-pack.js'
 import type { Pack } from './row-pack.js'
 import { storeFailureText } from './system-error.js'
 
@@ -58,7 +58,7 @@ class Writer {
   readonly #data: WriterData
   /** Of the rows of the run. */
   #bytesWritten = 0
-  readonly #own = new Uint8Array(new ArrayBuffer(PACK_BYTES))
+  readonly #own = Buffer.from(new ArrayBuffer(PACK_BYTES))
 
   constructor(data: WriterData) {
     this.#data = data
@@ -117,7 +117,7 @@ class Writer {
   #write(pack: Pack): void {
     this.#bytesWritten += pack.used
     const { tables } = this.#environment
-    readPack(this.#unshared(pack), (table, key, value) => {
+    readPack(unshared(pack, this.#own), (table, key, value) => {
       if (value === undefined) {
         tables[table].removeSync(key)
         return
@@ -127,14 +127,6 @@ class Writer {
     })
     if (pack.bytes.byteLength === PACK_BYTES) this.#data.packs.postMessage(pack.bytes)
     Atomics.add(this.#data.counters, 1, 1)
-  }
-
-  /** The pack in memory of this thread: lmdb finds no address of values in shared memory. */
-  #unshared(pack: Pack): Pack {
-    if (pack.bytes instanceof ArrayBuffer) return pack
-    const { buffer } = this.#own
-    this.#own.set(new Uint8Array(pack.bytes, 0, pack.used))
-    return { bytes: buffer, used: pack.used }
   }
 
   close(): Promise<void> {

@@ -77,7 +77,16 @@ export class PackBuilder {
   }
 }
 
-/** Returns where the copy ends. Into shared memory copy() goes atomically, mostly byte by byte; fill() is a memcpy. */
+/**
+ * The pack in memory that is not shared: lmdb finds no address of values in that.
+ * @param own of PACK_BYTES; takes the copy, if one is needed
+ */
+export function unshared(pack: Pack, own: Buffer<ArrayBuffer>): Pack {
+  if (pack.bytes instanceof ArrayBuffer) return pack
+  return { bytes: own.buffer, used: put(Buffer.from(pack.bytes, 0, pack.used), own, 0) }
+}
+
+/** Returns where the copy ends. With shared memory copy() goes atomically, mostly byte by byte; fill() is a memcpy. */
 function put(source: Buffer | undefined, target: Buffer, at: number): number {
   if (source === undefined) return at
   const end = at + source.length

@@ -31,6 +31,13 @@ t.test('both agree on every range of a buffer', async t => {
   }
 })
 
+t.test('both agree on ranges that the addon takes in three lanes, and on their rests', async t => {
+  const bytes = Buffer.from(Array.from({ length: 70_000 }, (_, i) => Math.imul(i * i, 0x9e3779b1) >>> 24))
+  const ends = [...Array.from({ length: 2400 }, (_, i) => 3 + i), bytes.length]
+  const differing = ends.filter(to => twinCrc32c(bytes, 3, to) !== crc32c(bytes, 3, to))
+  t.same(differing, [])
+})
+
 t.test('the addon answers a wrong range with an error number', async t => {
   const bytes = Buffer.alloc(4)
   t.equal(nativeCrc32c?.(bytes, 0, 5), -22)

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { VALUE_CRC_BYTES } from '../../src/store/environment.js'
-import { PACK_BYTES, PackBuilder, readPack } from '../../src/store/row-pack.js'
+import { PACK_BYTES, PackBuilder, readPack, unshared } from '../../src/store/row-pack.js'
 import { encodePageRow, PageImage } from '../../src/pages/page-row.js'
 import { LentImage, Table } from '../../src/store/row.js'
 
@@ -83,4 +83,16 @@ t.test('memory that was given back is used again, but not for a first row that i
   t.same(Buffer.from(bytes, 8, used - 8).toString('latin1', 0, 2), 'kw')
   builder.add(Table.Meta, Buffer.from('k'), Buffer.from('v'))
   t.equal(builder.take().bytes.byteLength, PACK_BYTES, 'none is left: new memory')
+})
+
+t.test('a shared pack is copied to the memory given, a long one stays where it is', async t => {
+  const own = Buffer.from(new ArrayBuffer(PACK_BYTES))
+  for (const bytes of [3, 5000, 2 * PACK_BYTES]) {
+    const builder = new PackBuilder()
+    builder.add(Table.Pages, Buffer.from('k'), Buffer.alloc(bytes, `value of ${bytes}`))
+    const pack = builder.take()
+    const copy = unshared(pack, own)
+    t.equal(copy.bytes, bytes > PACK_BYTES ? pack.bytes : own.buffer)
+    t.ok(Buffer.from(copy.bytes, 0, copy.used).equals(Buffer.from(pack.bytes, 0, pack.used)))
+  }
 })
