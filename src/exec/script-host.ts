@@ -6,6 +6,7 @@
 
 import { createHash } from 'node:crypto'
 import { ReplyError } from '../base/errors.js'
+import { inlineForScripts } from '../base/inlining.js'
 import type { Log } from '../base/log.js'
 import type { CommandContext } from '../commands/context.js'
 import { humanBytes } from '../commands/memory-figures.js'
@@ -256,6 +257,7 @@ export class ScriptHost implements Scripts {
     const serve = (service: number, used: number) => this.#calls.serve(service, used)
     const state = LuaState.open(serve, LUA_BYTES_MAX, this.#parts.deprecatedApi)
     if (state === undefined) throw new ReplyError(NO_LUA)
+    inlineForScripts()
     this.#calls.attach(state)
     state.thresholdMs = this.#thresholdMs
     this.#state = state

@@ -6,13 +6,13 @@ import t from 'tap'
 import { tempDir } from '../support/temp-dir.js'
 
 const SOURCE = fileURLToPath(new URL('../../src/base/inlining.ts', import.meta.url))
-const STEPS = 40
+const STEPS = 100
 
 /** Of so many small functions in a row, how many V8 inlines into their caller. */
 function inlined(before: string): number {
   const names = Array.from({ length: STEPS }, (_, i) => `step${i}`)
   const program = `
-    const { inlineWidely } = await import(${JSON.stringify(SOURCE)})
+    const { inlineForScripts, inlineWidely } = await import(${JSON.stringify(SOURCE)})
     ${before}
     ${names.map(name => `function ${name}(x) { return ${'(x = x * 3 & 255) + '.repeat(5)} 1 }`).join('\n')}
     function all(x) { ${names.map(name => `x = ${name}(x)`).join('\n')}; return x }
@@ -34,4 +34,7 @@ function inlined(before: string): number {
 t.test('V8 inlines many more of a row of functions', async t => {
   const [usually, widely] = [inlined(''), inlined('inlineWidely()')]
   t.ok(usually > 0 && widely > 2 * usually, `${usually} of ${STEPS}, now ${widely}`)
+  const forScripts = inlined('inlineWidely(); inlineForScripts()')
+  t.ok(forScripts > 1.5 * widely, `${forScripts} once there are scripts`)
+  t.equal(inlined('inlineForScripts()'), usually, 'but not in a process that is not ours')
 })
