@@ -3,7 +3,7 @@
 
 import { createHash } from 'node:crypto'
 import { benchmark, timed, warmUpWith } from './load.js'
-import type { Row } from './load.js'
+import type { Measured, Row } from './load.js'
 import { ENTRY, fill, V16, xautoclaim } from './rows.js'
 import { encode, sendAll } from './wire-client.js'
 
@@ -35,6 +35,15 @@ function curve(name: string, xName: string, x: number, what: string, point: Poin
 
 const warmXadd = (port: number) => warmUpWith(port, 1, 50, 16, ['XADD', 'warm', '*', ...ENTRY])
 
+/** A point whose command is another than warmXadd's: V8 compiles anew at the first of them, and at its checkpoint. */
+function xaddPoint(operations: number, measure: (port: number, n: number) => Promise<Measured>): Point {
+  const warmUp = async (port: number) => {
+    await warmXadd(port)
+    for (let run = 0; run < 2; run++) await measure(port, Math.ceil(Math.min(operations, OPERATIONS / 4) / 2))
+  }
+  return { unit: 'XADD', operations, warmUp, measure }
+}
+
 function xaddOnto(entries: number): Row {
   return curve('xadd-by-entries', 'entries in the stream before', entries, 'XADD, 50 clients, pipeline 16', {
     unit: 'XADD',
@@ -65,22 +74,17 @@ function xaddOver(streams: number): Row {
 }
 
 function xaddBy(clients: number): Row {
-  return curve('xadd-by-clients', 'clients', clients, 'XADD, pipeline 1', {
-    unit: 'XADD',
-    // Each turn connects anew: ten commands for each connection at least.
-    operations: Math.max(OPERATIONS / 4, clients * 200),
-    warmUp: warmXadd,
-    measure: (port, n) => benchmark(port, n, clients, 1, ['XADD', 'stream', '*', ...ENTRY]),
-  })
+  // Each turn connects anew: ten commands for each connection at least.
+  const operations = Math.max(OPERATIONS / 4, clients * 200)
+  const point = xaddPoint(operations, (port, n) => benchmark(port, n, clients, 1, ['XADD', 'stream', '*', ...ENTRY]))
+  return curve('xadd-by-clients', 'clients', clients, 'XADD, pipeline 1', point)
 }
 
 function xaddOf(bytes: number): Row {
-  return curve('xadd-by-value-bytes', 'bytes of the value', bytes, 'XADD of one field, 50 clients, pipeline 1', {
-    unit: 'XADD',
-    operations: Math.min(OPERATIONS / 4, Math.ceil(VALUE_VOLUME_BYTES / bytes)),
-    warmUp: warmXadd,
-    measure: (port, n) => benchmark(port, n, 50, 1, ['XADD', 'stream', '*', 'field', 'x'.repeat(bytes)]),
-  })
+  const operations = Math.min(OPERATIONS / 4, Math.ceil(VALUE_VOLUME_BYTES / bytes))
+  const command = ['XADD', 'stream', '*', 'field', 'x'.repeat(bytes)]
+  const point = xaddPoint(operations, (port, n) => benchmark(port, n, 50, 1, command))
+  return curve('xadd-by-value-bytes', 'bytes of the value', bytes, 'XADD of one field, 50 clients, pipeline 1', point)
 }
 
 /** New groups read, or acknowledge, the last entries of a stream of `entries`. */

@@ -32,6 +32,8 @@ export interface Row {
   readonly operations: number
   /** It waits for the device, whose speed changes more than the processor's, or lies within the noise of its budget. */
   readonly needsManyTurns?: boolean
+  /** Its preparation leaves Millrace far more to write than its turns do, and those last until a checkpoint is due. */
+  readonly needsCheckpoint?: boolean
   /** The row is one point of a curve: how cost grows with `x`. Left out of the table. */
   readonly curve?: { readonly name: string; readonly x: number; readonly xName: string }
   /** @param operations of all turns together */

@@ -194,6 +194,7 @@ export function xautoclaim(busy: number): Row {
     unit: 'loop',
     fsync: 'everysec',
     operations: Math.min(2000, 4e7 / busy),
+    needsCheckpoint: true,
     async prepare(port) {
       await fill(port, 1, busy + IDLE)
       const client = await WireClient.connect(port)

@@ -11,7 +11,7 @@ import { ownCpuSeconds, Peer, stolenSeconds } from './peer.js'
 import type { PeerName } from './peer.js'
 import { pendingRows } from './pending-rows.js'
 import { rows } from './rows.js'
-import { target } from './wire-client.js'
+import { encode, sendAll, target } from './wire-client.js'
 
 export interface SampleRequest {
   readonly row: string
@@ -55,6 +55,7 @@ async function makeReady(row: Row, server: Peer, operations: number, warmUpShare
   // It keeps nothing, compiles nothing and understands no pipeline.
   if (server.name !== 'floor') {
     await row.prepare?.(server.port, operations)
+    if (row.needsCheckpoint === true && server.name === 'millrace') await sendAll(server.port, [encode('SAVE')])
     await row.warmUp(server.port, warmUpShare)
   }
   await server.settle()
