@@ -29,7 +29,7 @@ const program = new Command('npm run bench:floor --').option('--rounds <n>', 'ro
 const { rounds } = program.parse().opts<{ rounds: number }>()
 const lines: string[][] = []
 for (const row of rows.filter(({ name }) => ROWS.includes(name))) {
-  const { samples } = await sampleAll(row, SERVERS, rounds, FULL)
+  const [{ samples }] = await sampleAll([row], SERVERS, rounds, FULL)
   const [redis, , floor] = samples
   for (const [i, server] of SERVERS.entries()) lines.push([row.name, server, ...cells(samples[i], redis, floor)])
 }

@@ -15,7 +15,7 @@ import { measureDirectoryStart, measureRestart, restartTable } from './restart.j
 import type { Restart } from './restart.js'
 import { pendingRows } from './pending-rows.js'
 import { rows } from './rows.js'
-import { FULL, measure, QUICK } from './sampling.js'
+import { FULL, measure, QUICK, setsOf } from './sampling.js'
 import type { Result } from './sampling.js'
 
 const ROUNDS = 5
@@ -96,11 +96,11 @@ function progress(text: string): void {
 }
 
 async function measureAll(options: Options, peer: PeerName, rounds: number): Promise<Result[]> {
-  const chosen = chosenRows(options)
+  const sets = setsOf(chosenRows(options), peer)
   const results: Result[] = []
-  for (const [i, row] of chosen.entries()) {
-    progress(`[${i + 1}/${chosen.length}] ${row.name}`)
-    results.push(await measure(row, peer, rounds, effortOf(options)))
+  for (const [i, set] of sets.entries()) {
+    progress(`[${i + 1}/${sets.length}] ${set.length === 1 ? set[0].name : set[0].curve!.name}`)
+    results.push(...(await measure(set, peer, rounds, effortOf(options))))
     // A run of half an hour that is cut short keeps what it has.
     report(options, conditions(peer, rounds), results)
   }
@@ -181,9 +181,10 @@ async function main(): Promise<void> {
       ? []
       : [restartTable(restarts), await measureDirectoryStart(Math.ceil(restarts[0].entries / 10))]
   process.stdout.write(report(options, conditions(peer, rounds), results, restarts, starts))
-  const runAgain = (row: Row) => {
+  const runAgain = async (row: Row) => {
     progress(`again: ${row.name}`)
-    return measure(row, peer, rounds, effortOf(options)).finally(() => progress(''))
+    const [result] = await measure([row], peer, rounds, effortOf(options)).finally(() => progress(''))
+    return result
   }
   if (baseline !== undefined) tell(await worsened(baseline, results, runAgain))
   if (options.keep) await keepAll(results, runAgain)

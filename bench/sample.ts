@@ -1,5 +1,6 @@
-// The samples of one row, in a process of its own so that no row is measured by a client that the rows before it have
-// warmed or worn. Started by sampling.ts with a SampleRequest as its argument; prints each server's as JSON.
+// The samples of one row, or of the points of one curve, in a process of its own so that no row is measured by a client
+// that the rows before it have warmed or worn. Started by sampling.ts with a SampleRequest as its argument; prints each
+// server's as JSON.
 //
 // A shared machine changes its speed within seconds, so the servers take turns several times in a round. One whose
 // turn it is not is stopped: its checkpoint or rewrite neither disturbs another nor gets time for nothing.
@@ -14,13 +15,13 @@ import { rows } from './rows.js'
 import { encode, sendAll, target } from './wire-client.js'
 
 export interface SampleRequest {
-  readonly row: string
+  /** Each with the operations of a turn, and with servers of its own. */
+  readonly rows: readonly { readonly name: string; readonly operations: number }[]
   /** Each with its share of the usual warm-up. */
   readonly servers: readonly { readonly name: PeerName; readonly warmUp: number }[]
   readonly rounds: number
-  /** Of each server in a round, and the operations in each. */
+  /** Of each server in a round. */
   readonly turns: number
-  readonly operations: number
 }
 
 export interface Sample extends Measured {
@@ -33,6 +34,17 @@ export interface Sample extends Measured {
   /** After the measurement. */
   readonly rssAnonBytes: number
   readonly diskBytes: number
+}
+
+/** One server of one row. */
+interface Side {
+  readonly row: Row
+  readonly server: Peer
+  /** Of a turn. */
+  readonly operations: number
+  readonly warmUpShare: number
+  /** A sample for each turn so far. */
+  readonly taken: Sample[]
 }
 
 /** After so long a stop all that goes by the clock is due at once, such as a checkpoint: that is no cost of a turn. */
@@ -49,12 +61,12 @@ async function goOn(server: Peer): Promise<void> {
   if (performance.now() - stoppedAtMs.get(server)! > LONG_STOP_MS) await server.settle()
 }
 
-async function makeReady(row: Row, server: Peer, operations: number, warmUpShare: number): Promise<void> {
+async function makeReady({ row, server, operations, warmUpShare }: Side, turns: number): Promise<void> {
   target.host = server.host
   await server.start()
   // It keeps nothing, compiles nothing and understands no pipeline.
   if (server.name !== 'floor') {
-    await row.prepare?.(server.port, operations)
+    await row.prepare?.(server.port, turns * operations)
     if (row.needsCheckpoint === true && server.name === 'millrace') await sendAll(server.port, [encode('SAVE')])
     await row.warmUp(server.port, warmUpShare)
   }
@@ -62,7 +74,8 @@ async function makeReady(row: Row, server: Peer, operations: number, warmUpShare
   stop(server)
 }
 
-async function takeTurn(row: Row, server: Peer, operations: number, done: number): Promise<Sample> {
+async function takeTurn({ row, server, operations, taken }: Side): Promise<void> {
+  const done = taken.length * operations
   target.host = server.host
   await goOn(server)
   await row.beforeTurn?.(server.port, operations, done)
@@ -71,38 +84,45 @@ async function takeTurn(row: Row, server: Peer, operations: number, done: number
   const stolenBefore = stolenSeconds()
   const measured = await row.measure(server.port, operations, done)
   stop(server)
-  return {
+  taken.push({
     ...measured,
     cpuSeconds: server.cpuSeconds() - before,
     loadCpuSeconds: ownCpuSeconds() - loadBefore,
     stolenSeconds: stolenSeconds() - stolenBefore,
     rssAnonBytes: server.rssAnonBytes(),
     diskBytes: server.diskBytes(),
-  }
+  })
 }
 
-/** For each server a sample for each round. */
-async function takeSamples(row: Row, request: SampleRequest): Promise<Sample[][]> {
-  const { rounds, turns, operations } = request
-  const servers = request.servers.map(({ name }) => new Peer(name, row.fsync))
-  const taken = servers.map((): Sample[] => [])
+function rowNamed(name: string): Row {
+  const row = [...rows, ...pendingRows, ...growthRows].find(row => row.name === name)
+  if (row === undefined) throw new Error(`there is no row ${name}`)
+  return row
+}
+
+/** For each row and server a sample for each round. */
+async function takeSamples(request: SampleRequest): Promise<Sample[][][]> {
+  const { servers, rounds, turns } = request
+  const byRow = request.rows.map(({ name, operations }) => {
+    const row = rowNamed(name)
+    return servers.map(({ name, warmUp }): Side => {
+      return { row, server: new Peer(name, row.fsync), operations, warmUpShare: warmUp, taken: [] }
+    })
+  })
+  // The points of one server follow each other: a single turn of Redis may take longer than the machine keeps a speed.
+  const order = servers.flatMap((_, i) => byRow.map(sides => sides[i]))
   try {
-    const ready = (server: Peer, side: number) =>
-      makeReady(row, server, rounds * turns * operations, request.servers[side].warmUp)
-    // Clients know one host at a time.
-    if (servers[0].foreign) for (const [side, server] of servers.entries()) await ready(server, side)
-    else await Promise.all(servers.map(ready))
-    const order = [...servers.keys()]
-    for (let turn = 0; turn < rounds * turns; turn++, order.reverse()) {
-      for (const side of order) taken[side].push(await takeTurn(row, servers[side], operations, turn * operations))
+    for (const sides of byRow) {
+      // Clients know one host at a time.
+      if (sides[0].server.foreign) for (const side of sides) await makeReady(side, rounds * turns)
+      else await Promise.all(sides.map(side => makeReady(side, rounds * turns)))
     }
+    for (let turn = 0; turn < rounds * turns; turn++, order.reverse()) for (const side of order) await takeTurn(side)
   } finally {
-    for (const server of servers) await server.remove()
+    for (const { server } of order) await server.remove()
   }
-  return taken.map(all => Array.from({ length: rounds }, () => joined(all.splice(0, turns))))
+  const roundsOf = ({ taken }: Side) => Array.from({ length: rounds }, () => joined(taken.splice(0, turns)))
+  return byRow.map(sides => sides.map(roundsOf))
 }
 
-const request = JSON.parse(process.argv[2]) as SampleRequest
-const row = [...rows, ...pendingRows, ...growthRows].find(({ name }) => name === request.row)
-if (row === undefined) throw new Error(`there is no row ${request.row}`)
-process.stdout.write(JSON.stringify(await takeSamples(row, request)))
+process.stdout.write(JSON.stringify(await takeSamples(JSON.parse(process.argv[2]) as SampleRequest)))

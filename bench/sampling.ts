@@ -1,4 +1,4 @@
-// Runs a row in a process of its own (sample.ts). Used by: run, floor.
+// Runs a row, or the points of a curve, in a process of its own (sample.ts). Used by: run, floor.
 
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -41,17 +41,32 @@ const TURNS = 20
 const SAMPLE_PROGRAM = fileURLToPath(new URL('sample.ts', import.meta.url))
 const run = promisify(execFile)
 
-/** For each of the servers a sample for each round, and the operations of a round. */
-export async function sampleAll(row: Row, names: readonly PeerName[], rounds: number, effort: Effort) {
-  const turns = row.operations < TURNS ? 1 : row.needsManyTurns === true ? effort.manyTurns : effort.turns
-  const operations = Math.ceil((row.operations * effort.share) / TURNS)
-  const servers = names.map(name => ({ name, warmUp: name === 'redis' ? effort.redisWarmUp : effort.warmUp }))
-  const request: SampleRequest = { row: row.name, servers, rounds, turns, operations }
-  const { stdout } = await run(process.execPath, ['--import', 'tsx', SAMPLE_PROGRAM, JSON.stringify(request)])
-  return { samples: JSON.parse(stdout) as Sample[][], operations: turns * operations }
+/**
+ * The rows in the sets that are measured together. The points of a curve are compared with each other, so they take
+ * turns as the servers do; but somebody else's server can hold the data of one row only.
+ */
+export function setsOf(rows: readonly Row[], peer: PeerName): Row[][] {
+  const sets = new Map<string | Row, Row[]>()
+  for (const row of rows) {
+    const key = peer === 'redis' ? (row.curve?.name ?? row) : row
+    sets.set(key, [...(sets.get(key) ?? []), row])
+  }
+  return [...sets.values()]
 }
 
-export async function measure(row: Row, peer: PeerName, rounds: number, effort: Effort): Promise<Result> {
-  const { samples, operations } = await sampleAll(row, [peer, 'millrace'], rounds, effort)
-  return { row, operations, peer: samples[0], millrace: samples[1] }
+/** For each of the rows: for each of the servers a sample for each round, and the operations of a round. */
+export async function sampleAll(set: readonly Row[], names: readonly PeerName[], rounds: number, effort: Effort) {
+  const turnsOf = (row: Row) =>
+    row.operations < TURNS ? 1 : row.needsManyTurns === true ? effort.manyTurns : effort.turns
+  const turns = Math.max(...set.map(turnsOf))
+  const rows = set.map(row => ({ name: row.name, operations: Math.ceil((row.operations * effort.share) / TURNS) }))
+  const servers = names.map(name => ({ name, warmUp: name === 'redis' ? effort.redisWarmUp : effort.warmUp }))
+  const request: SampleRequest = { rows, servers, rounds, turns }
+  const { stdout } = await run(process.execPath, ['--import', 'tsx', SAMPLE_PROGRAM, JSON.stringify(request)])
+  return (JSON.parse(stdout) as Sample[][][]).map((samples, i) => ({ samples, operations: turns * rows[i].operations }))
+}
+
+export async function measure(set: readonly Row[], peer: PeerName, rounds: number, effort: Effort): Promise<Result[]> {
+  const all = await sampleAll(set, [peer, 'millrace'], rounds, effort)
+  return all.map(({ samples, operations }, i) => ({ row: set[i], operations, peer: samples[0], millrace: samples[1] }))
 }
