@@ -48,6 +48,7 @@ function xaddOnto(entries: number): Row {
   return curve('xadd-by-entries', 'entries in the stream before', entries, 'XADD, 50 clients, pipeline 16', {
     unit: 'XADD',
     operations: OPERATIONS,
+    needsManyTurns: true,
     prepare: port => fill(port, 1, entries),
     warmUp: warmXadd,
     measure: (port, n) => benchmark(port, n, 50, 16, ['XADD', 'stream', '*', ...ENTRY]),
@@ -58,6 +59,7 @@ function xaddOver(streams: number): Row {
   return curve('xadd-by-streams', 'streams', streams, 'XADD, 50 clients, pipeline 16', {
     unit: 'XADD',
     operations: OPERATIONS,
+    needsManyTurns: true,
     warmUp: async port => {
       await warmXadd(port)
       await benchmark(
@@ -111,6 +113,7 @@ function groupOn(entries: number, step: 'XREADGROUP' | 'XACK'): Row {
   return curve(`${step.toLowerCase()}-by-entries`, 'entries in the stream', entries, `${step} of ${READ_COUNT}`, {
     unit: 'entry',
     operations: OPERATIONS,
+    needsManyTurns: true,
     prepare: port => fill(port, 1, entries),
     warmUp: port => beforeTurn(port, OPERATIONS, -1).then(() => measure(port, OPERATIONS, -1)),
     beforeTurn,
@@ -123,6 +126,7 @@ function scriptOn(entries: number): Row {
   return curve('evalsha-by-entries', 'entries in the stream before', entries, 'EVALSHA of XADD and XLEN', {
     unit: 'EVALSHA',
     operations: OPERATIONS / 2,
+    needsManyTurns: true,
     prepare: port => fill(port, 1, entries),
     async warmUp(port) {
       await sendAll(port, [encode('SCRIPT', 'LOAD', APPEND)])

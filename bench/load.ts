@@ -30,7 +30,10 @@ export interface Row {
   readonly fsync: Fsync
   /** Of a whole run of five rounds; a turn is a twentieth. */
   readonly operations: number
-  /** It waits for the device, whose speed changes more than the processor's, or lies within the noise of its budget. */
+  /**
+   * It waits for the device, whose speed changes more than the processor's, or lies within the noise of its budget, or
+   * its turns are so short that one compilation would decide several rounds.
+   */
   readonly needsManyTurns?: boolean
   /** Its preparation leaves Millrace far more to write than its turns do, and those last until a checkpoint is due. */
   readonly needsCheckpoint?: boolean
