@@ -1,11 +1,11 @@
 // The load of a mailbox service: records with one fresh recipient each, as the commands a materializer sends. Used by:
 // mailbox-rows, mailbox-ladder.
 
-import { encodeBody, encodeMember } from '../src/mailbox/event-body.js'
-import { DAY_S } from '../src/mailbox/event-group.js'
-import { MailboxKeys } from '../src/mailbox/mailbox-keys.js'
-import { MailboxScripts } from '../src/mailbox/mailbox-scripts.js'
-import { formatSeq, mailboxSeq } from '../src/mailbox/mailbox-seq.js'
+import { encodeBody, encodeMember } from '../src/sdk/mailbox/event-body.js'
+import { DAY_S } from '../src/sdk/mailbox/event-group.js'
+import { MailboxKeys } from '../src/sdk/mailbox/mailbox-keys.js'
+import { MailboxScripts } from '../src/sdk/mailbox/mailbox-scripts.js'
+import { formatSeq, mailboxSeq } from '../src/sdk/mailbox/mailbox-seq.js'
 import { encode, WireClient } from './wire-client.js'
 
 export const SHARDS = 8

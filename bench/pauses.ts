@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { build as buildHistogram } from 'hdr-histogram-js'
 import type { Histogram } from 'hdr-histogram-js'
-import { LoopDelay } from '../src/exec/loop-delay.js'
+import { LoopDelay } from '../src/metrics/loop-delay.js'
 import { Peer, type PeerName } from './peer.js'
 import { encode, WireClient } from './wire-client.js'
 

@@ -4,8 +4,8 @@
 // measured. A process serves several runs, so that the first of them warms it as the servers are warmed.
 
 import { once } from 'node:events'
-import type { MessageQueue } from '../src/queue/index.js'
-import { MessageStorage, RedisBackend } from '../src/queue/index.js'
+import type { MessageQueue } from '../src/sdk/queue/index.js'
+import { MessageStorage, RedisBackend } from '../src/sdk/queue/index.js'
 
 /** How messages are published, fetched and confirmed. */
 export type QueueMode = 'batched' | 'each' | 'work' | 'single'

@@ -2,7 +2,7 @@
 // entries that are there already are worked off by WORKERS workers, then as many come at RATE per second. Answers both.
 
 import { Redis } from 'ioredis'
-import { RedisAuthority, Worker } from '../src/worker/index.js'
+import { RedisAuthority, Worker } from '../src/sdk/worker/index.js'
 
 export interface WorkerSample {
   readonly perS: number

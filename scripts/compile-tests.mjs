@@ -9,7 +9,7 @@ import { transform } from 'esbuild'
 
 const FOLDERS = ['bench', 'examples', 'scripts', 'src', 'test']
 /** Looks for its thread's module beside itself. All others find their files from where their source lies. */
-const AT_HOME = 'src/store/checkpoint-thread.ts'
+const AT_HOME = 'src/storage/checkpoint/checkpoint-thread.ts'
 
 /** Fills `folder`, which lies inside `root`; returns a function from a source's relative path to its module. */
 export async function compileTests(root, folder) {

@@ -5,13 +5,13 @@
 //   …
 //   await server.close()
 
-import { Config } from './base/config.js'
-import type { ConfigValues } from './base/config.js'
+import { Config } from './config/config.js'
+import type { ConfigValues } from './config/config.js'
 import { silentLog } from './base/log.js'
 import type { Log } from './base/log.js'
-import { MillraceServer } from './server.js'
+import { MillraceServer } from './server/server.js'
 
-export type { ConfigValues } from './base/config.js'
+export type { ConfigValues } from './config/config.js'
 export { CorruptionError, UsageError } from './base/errors.js'
 export { createLog } from './base/log.js'
 export type { Log, LogDestination, LogLevel } from './base/log.js'

@@ -8,10 +8,10 @@ import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
 import * as errors from './base/errors.js'
-import * as tools from './tools.js'
+import * as tools from './cli/tools.js'
 
 /** Subcommands are loaded when they are asked for, and throw errors that the program must know by their classes. */
-const APART: Readonly<Record<string, unknown>> = { './base/errors.js': errors, './tools.js': tools }
+const APART: Readonly<Record<string, unknown>> = { './base/errors.js': errors, './cli/tools.js': tools }
 
 type Program = (require: (name: string) => unknown, programUrl: string) => void
 

@@ -76,7 +76,7 @@ t.test('no import cycle', async t => {
 })
 
 t.test('every source file is imported by another or is an entry', async t => {
-  const entries = new Set(['src/millrace.ts', 'src/main.ts', 'src/index.ts'])
+  const entries = new Set(['src/millrace.ts', 'src/cli/main.ts', 'src/index.ts'])
   const imported = new Set([...source, ...filesIn('test', ['.ts'])].flatMap(path => importsOf(path).files))
   const byUrl = source.map(textOf).join('\n')
   for (const path of source) {

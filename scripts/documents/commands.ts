@@ -1,8 +1,8 @@
 // Renders docs/commands.md from the table of commands. Used by: scripts/docs.mjs, test/tidy.test.ts.
 
 import { commandTable } from '../../src/commands/all-commands.js'
-import { Flag } from '../../src/commands/spec.js'
-import type { CommandGroup, CommandSpec, KeySpec } from '../../src/commands/spec.js'
+import { Flag } from '../../src/commands/table/spec.js'
+import type { CommandGroup, CommandSpec, KeySpec } from '../../src/commands/table/spec.js'
 
 const HEAD = `# Commands
 

@@ -1,8 +1,8 @@
 // Renders docs/configuration.md from the tables of options. Used by: scripts/docs.mjs, test/tidy.test.ts.
 
-import { INERT_PARTS } from '../../src/base/config-inert.js'
-import { OPTION_PARTS } from '../../src/base/config-options.js'
-import type { Option } from '../../src/base/config-options.js'
+import { INERT_PARTS } from '../../src/config/config-inert.js'
+import { OPTION_PARTS } from '../../src/config/config-options.js'
+import type { Option } from '../../src/config/config-options.js'
 
 const HEAD = `# Configuration
 

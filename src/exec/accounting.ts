@@ -1,13 +1,13 @@
 // What the running of a command leaves in the counters of INFO, in LATENCY and in SLOWLOG. Used by: executor.
 
-import { Flag } from '../commands/spec.js'
-import type { TableRow } from '../commands/table.js'
+import { Flag } from '../commands/table/spec.js'
+import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
-import type { WaitingCommand } from './blocked-clients.js'
-import type { Latency } from './latency.js'
-import type { ClientSession } from './session.js'
-import type { SlowlogList } from './slowlog.js'
-import type { ServerStats } from './stats.js'
+import type { WaitingCommand } from './clients/blocked-clients.js'
+import type { Latency } from '../metrics/latency.js'
+import type { ClientSession } from './clients/session.js'
+import type { SlowlogList } from '../metrics/slowlog.js'
+import type { ServerStats } from '../metrics/stats.js'
 
 export class Accounting {
   /** latency-tracking. */

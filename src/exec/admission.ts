@@ -2,13 +2,13 @@
 // executor, which looks up the row and does what is said here.
 
 import { replyErrors } from '../base/errors.js'
-import { denialText, logDenial } from '../commands/acl-log.js'
-import type { Server } from '../commands/server.js'
-import { Flag } from '../commands/spec.js'
-import type { TableRow } from '../commands/table.js'
+import { denialText, logDenial } from '../commands/acl/acl-log.js'
+import type { Server } from '../commands/table/server.js'
+import { Flag } from '../commands/table/spec.js'
+import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
-import type { Pause } from './pause.js'
-import type { ClientSession } from './session.js'
+import type { Pause } from './clients/pause.js'
+import type { ClientSession } from './clients/session.js'
 
 /** What the checks depend on beside the client and the row. */
 export interface AdmissionState {

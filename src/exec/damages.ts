@@ -4,8 +4,8 @@
 
 import type { CorruptionError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
-import { keysOf } from '../commands/table.js'
-import type { CommandTable } from '../commands/table.js'
+import { keysOf } from '../commands/table/table.js'
+import type { CommandTable } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 
 /** More pieces than these are counted no further: they would only fill the memory. */

@@ -4,9 +4,9 @@
 import { isAllocationFailure } from '../base/allocation.js'
 import { CorruptionError, ReplyError, replyErrors } from '../base/errors.js'
 import type { Request } from '../resp/request.js'
-import type { Keyspace } from '../types/keyspace.js'
+import type { Keyspace } from '../keyspace/keyspace.js'
 import type { ExecutorParts } from './executor-parts.js'
-import type { ClientSession } from './session.js'
+import type { ClientSession } from './clients/session.js'
 
 export interface FailureHost {
   /** Its rows know whether the running command has changed anything. */

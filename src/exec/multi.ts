@@ -3,7 +3,7 @@
 
 import { isAllocationFailure } from '../base/allocation.js'
 import { replyErrors } from '../base/errors.js'
-import type { TableRow } from '../commands/table.js'
+import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 
 export interface QueuedCommand {

@@ -1,8 +1,8 @@
 // The keys that a command names, each with its database, and which of them it may change. Used by: quarantine,
 // admin/lost-effects.
 
-import { keysOf } from '../commands/table.js'
-import type { TableRow } from '../commands/table.js'
+import { keysOf } from '../commands/table/table.js'
+import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 
 export interface NamedKey {

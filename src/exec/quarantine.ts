@@ -6,13 +6,13 @@
 
 import { CorruptionError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
-import type { TableRow } from '../commands/table.js'
+import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
-import { QUARANTINED } from '../types/key-entry.js'
-import type { Keyspace } from '../types/keyspace.js'
+import { QUARANTINED } from '../keyspace/key-entry.js'
+import type { Keyspace } from '../keyspace/keyspace.js'
 import { shownKey } from './damages.js'
 import { namedKeys } from './named-keys.js'
-import type { SetAside } from './set-aside.js'
+import type { SetAside } from '../recovery/set-aside.js'
 
 /** Their outcome depends on nothing of the key. Of one in quarantine not even whether it exists is known. */
 const REMOVALS = new Set(['del', 'unlink'])

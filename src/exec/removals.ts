@@ -1,9 +1,9 @@
 // Keys and fields that go without a command that names them: their time has come, or memory is short. Each becomes an
 // effect of its own in the journal, and is told to whoever watches. Used by: executor, eviction.
 
-import type { Database } from '../types/keyspace.js'
+import type { Database } from '../keyspace/keyspace.js'
 import type { ExecContext } from './context.js'
-import type { ServerStats } from './stats.js'
+import type { ServerStats } from '../metrics/stats.js'
 
 /** What this needs of the executor. */
 export interface RemovalHost {

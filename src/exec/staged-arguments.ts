@@ -2,7 +2,7 @@
 // Neighbour: large-requests, which writes them.
 
 import { PIECE_BYTES } from '../base/allocation.js'
-import { STAGED_COMMAND } from '../commands/staged.js'
+import { STAGED_COMMAND } from '../commands/server/staged.js'
 import { LargeArgument } from '../resp/large-argument.js'
 import type { StagedMark } from '../resp/large-argument.js'
 import { LargeRequest } from '../resp/large-request.js'

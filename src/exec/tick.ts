@@ -5,7 +5,7 @@
 // replies of a client leave in order, see ClientSession.release.
 
 import type { Clock } from '../base/clock.js'
-import type { ClientSession, SealedOutput } from './session.js'
+import type { ClientSession, SealedOutput } from './clients/session.js'
 
 /**
  * Writes what was executed until now; `done` is called when it is as durable as the policy says, at once when nothing

@@ -2,18 +2,18 @@
 // after another inside its own: one frozen clock, one journal record, and nobody is served in between.
 
 import { ReplyError } from '../base/errors.js'
-import { logDenial } from '../commands/acl-log.js'
-import { Denied } from '../commands/acl-selector.js'
-import type { Transaction } from '../commands/context.js'
-import type { Server, Stats } from '../commands/server.js'
-import type { TableRow } from '../commands/table.js'
+import { logDenial } from '../commands/acl/acl-log.js'
+import { Denied } from '../commands/acl/acl-selector.js'
+import type { Transaction } from '../commands/table/context.js'
+import type { Server, Stats } from '../commands/table/server.js'
+import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
-import type { Keyspace } from '../types/keyspace.js'
+import type { Keyspace } from '../keyspace/keyspace.js'
 import type { ExecContext } from './context.js'
 import { TransactionQueue } from './multi.js'
 import type { QueuedCommand } from './multi.js'
-import type { ClientSession } from './session.js'
-import type { WatchedKeys } from './watched-keys.js'
+import type { ClientSession } from './clients/session.js'
+import type { WatchedKeys } from './clients/watched-keys.js'
 
 export interface TransactionHost {
   readonly server: Server

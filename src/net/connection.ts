@@ -6,7 +6,7 @@
 // error of the socket leaves this file; (3) the parser is fed before, never during, the handling of a request.
 
 import { isAllocationFailure } from '../base/allocation.js'
-import type { ClientHandler, ParserLimits, Transport } from '../exec/transport.js'
+import type { ClientHandler, ParserLimits, Transport } from '../exec/clients/transport.js'
 import { Watch, type Reactor, type SocketUser } from '../native/reactor.js'
 import { receiveNow } from '../native/socket-now.js'
 import { sendRange, shutDown } from '../native/socket-send.js'

@@ -6,9 +6,9 @@
 // item.
 
 import { CorruptionError, unlessDamaged } from '../base/errors.js'
-import type { Inspection } from '../pages/inspection.js'
-import { idKey, Row, StoreObject, Table } from '../store/row.js'
-import type { Evictable, Rows } from '../store/rows.js'
+import type { Inspection } from '../storage/btree/inspection.js'
+import { idKey, Row, StoreObject, Table } from '../storage/row.js'
+import type { Evictable, Rows } from '../storage/rows.js'
 import type { KeyValue, TypeName } from './key-value.js'
 
 /** Row: version, form, then what the form's encode() gives. */

@@ -1,8 +1,8 @@
 // What every value of a key has in common.
 
-import type { Inspection } from '../pages/inspection.js'
-import type { Rows } from '../store/rows.js'
-import type { StoreObject } from '../store/row.js'
+import type { Inspection } from '../storage/btree/inspection.js'
+import type { Rows } from '../storage/rows.js'
+import type { StoreObject } from '../storage/row.js'
 
 export type TypeName = 'string' | 'list' | 'set' | 'zset' | 'hash' | 'stream'
 

@@ -2,8 +2,8 @@
 // moment it was begun. Made by the values (`longRead`); what a page's items are to a reader is said by a visitor of the
 // type. Used by: commands/long-reply.
 
-import type { Page } from '../pages/page.js'
-import type { TreeSnapshot } from '../pages/tree-snapshot.js'
+import type { Page } from '../storage/pages/page.js'
+import type { TreeSnapshot } from '../storage/btree/tree-snapshot.js'
 
 export interface LongRead<V> {
   /** What must be waited for before next(); undefined when it can be called now. */

@@ -2,8 +2,8 @@
 // read like everything else. DUMP's own bytes are compared in test/types/rdb: Redis compresses them.
 
 import { idOf } from '../../src/base/stream-id.js'
-import { MemoryRows } from '../../src/store/memory-rows.js'
-import { dumpOf } from '../../src/types/rdb/dump-payload.js'
+import { MemoryRows } from '../support/memory-rows.js'
+import { dumpOf } from '../../src/rdb/dump-payload.js'
 import { HashValue } from '../../src/types/hash/hash-value.js'
 import { ListValue } from '../../src/types/list/list-value.js'
 import { SetValue } from '../../src/types/set/set-value.js'

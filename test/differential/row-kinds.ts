@@ -3,7 +3,7 @@
 // commands inside: transactions, scripts, COMMAND GETKEYS.
 
 import { commandTable } from '../../src/commands/all-commands.js'
-import type { TableRow } from '../../src/commands/table.js'
+import type { TableRow } from '../../src/commands/table/table.js'
 import { LATER, UNSENT } from '../matrix/exceptions.js'
 import { requestOfRow } from '../support/row-request.js'
 import type { Argument, Command, Generator, Kind } from './generator.js'

@@ -1,9 +1,9 @@
 // Commands for tests of the executor's parts: a name, an arity, flags, and what it does with its words.
 
-import type { Args } from '../../src/commands/args.js'
-import type { CommandContext } from '../../src/commands/context.js'
-import { defineCommand } from '../../src/commands/spec.js'
-import type { CommandSpec } from '../../src/commands/spec.js'
+import type { Args } from '../../src/commands/table/args.js'
+import type { CommandContext } from '../../src/commands/table/context.js'
+import { defineCommand } from '../../src/commands/table/spec.js'
+import type { CommandSpec } from '../../src/commands/table/spec.js'
 
 export type Run = (ctx: CommandContext, words: string[]) => void
 

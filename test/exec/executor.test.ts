@@ -1,9 +1,9 @@
 import t from 'tap'
 import { CorruptionError, ReplyError } from '../../src/base/errors.js'
-import type { Args } from '../../src/commands/args.js'
-import type { CommandContext } from '../../src/commands/context.js'
-import { defineCommand, Flag } from '../../src/commands/spec.js'
-import type { CommandSpec } from '../../src/commands/spec.js'
+import type { Args } from '../../src/commands/table/args.js'
+import type { CommandContext } from '../../src/commands/table/context.js'
+import { defineCommand, Flag } from '../../src/commands/table/spec.js'
+import type { CommandSpec } from '../../src/commands/table/spec.js'
 import { ExecHarness } from '../support/exec-harness.js'
 
 type Run = (ctx: CommandContext, args: string[]) => void

@@ -2,7 +2,7 @@ import t from 'tap'
 import { CorruptionError, ReplyError } from '../../src/base/errors.js'
 import { Failures } from '../../src/exec/failures.js'
 import { NO_REQUEST } from '../../src/exec/context.js'
-import { ServerStats } from '../../src/exec/stats.js'
+import { ServerStats } from '../../src/metrics/stats.js'
 import { ExecHarness } from '../support/exec-harness.js'
 
 function setUp() {

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { Flag } from '../../src/commands/spec.js'
-import { CommandTable } from '../../src/commands/table.js'
+import { Flag } from '../../src/commands/table/spec.js'
+import { CommandTable } from '../../src/commands/table/table.js'
 import { TransactionQueue } from '../../src/exec/multi.js'
 import { requestOf } from '../../src/resp/request.js'
 import { command } from './command-fixture.js'

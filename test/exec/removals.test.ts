@@ -1,8 +1,8 @@
 import t from 'tap'
-import type { Database } from '../../src/types/keyspace.js'
+import type { Database } from '../../src/keyspace/keyspace.js'
 import type { ExecContext } from '../../src/exec/context.js'
 import { Removals } from '../../src/exec/removals.js'
-import { ServerStats } from '../../src/exec/stats.js'
+import { ServerStats } from '../../src/metrics/stats.js'
 
 /** Removals whose context writes down what it is told. */
 function watched(running: boolean) {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { FakeClock } from '../../src/base/clock.js'
-import type { ClientSession } from '../../src/exec/session.js'
+import type { ClientSession } from '../../src/exec/clients/session.js'
 import { Tick } from '../../src/exec/tick.js'
 import type { Commit } from '../../src/exec/tick.js'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import type { Args } from '../../src/commands/args.js'
-import { defineCommand, Flag } from '../../src/commands/spec.js'
+import type { Args } from '../../src/commands/table/args.js'
+import { defineCommand, Flag } from '../../src/commands/table/spec.js'
 import { ReplyError } from '../../src/base/errors.js'
 import { ExecHarness } from '../support/exec-harness.js'
 

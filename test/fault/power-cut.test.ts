@@ -6,7 +6,7 @@
 import { mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { BLOCKING_US_MAX } from '../../src/store/sync-group.js'
+import { BLOCKING_US_MAX } from '../../src/storage/wal/sync-group.js'
 import { startInProcess } from '../support/in-process.js'
 import { seeded } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'

@@ -6,9 +6,9 @@
 
 import { copyFileSync, existsSync, mkdirSync, writeFileSync, writeSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { systemFiles, ZEROS_BYTES } from '../../src/store/journal-segment.js'
-import type { JournalFiles } from '../../src/store/journal-segment.js'
-import { encodeSyncMark, SYNC_MARK_NAME } from '../../src/store/sync-mark.js'
+import { systemFiles, ZEROS_BYTES } from '../../src/storage/wal/journal-segment.js'
+import type { JournalFiles } from '../../src/storage/wal/journal-segment.js'
+import { encodeSyncMark, SYNC_MARK_NAME } from '../../src/storage/wal/sync-mark.js'
 import type { Seeded } from '../support/seeded.js'
 
 const EIO = -5

@@ -3,7 +3,7 @@
 
 import t, { type Test } from 'tap'
 import RedisParser from 'redis-parser'
-import { checkFolder } from '../../src/admin/folder-check.js'
+import { checkFolder } from '../../src/cli/admin/folder-check.js'
 import { systemClock } from '../../src/base/clock.js'
 import { RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'

@@ -4,7 +4,7 @@
 
 import t from 'tap'
 import { commandTable } from '../../src/commands/all-commands.js'
-import { Flag } from '../../src/commands/spec.js'
+import { Flag } from '../../src/commands/table/spec.js'
 import { startInProcess } from '../support/in-process.js'
 import { RespClient } from '../support/resp-client.js'
 import { tempDir } from '../support/temp-dir.js'

@@ -1,6 +1,6 @@
 // The odd states in which every command of the table is tried. Each builds the batch of a row.
 
-import type { CommandTable, TableRow } from '../../src/commands/table.js'
+import type { CommandTable, TableRow } from '../../src/commands/table/table.js'
 import { requestOfRow } from '../support/row-request.js'
 import type { Batch, Words } from './batch.js'
 import { UNSENT } from './exceptions.js'

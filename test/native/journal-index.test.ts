@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { INDEXED, indexRecords } from '../../src/native/journal-index.js'
-import { listSegments, SEGMENT, segmentEnd } from '../../src/store/journal-segment.js'
-import { committed, openJournal, temporaryFolder } from '../store/journal-fixture.js'
+import { listSegments, SEGMENT, segmentEnd } from '../../src/storage/wal/journal-segment.js'
+import { committed, openJournal, temporaryFolder } from '../storage/wal/journal-fixture.js'
 
 const column = (index: Uint32Array, word: number) => [...index].filter((_, i) => i % INDEXED.WORDS === word)
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { gatherItems, placeItems } from '../../src/native/page-items.js'
-import { commonKeyBytes, itemEnd, prefixAt, putItem } from '../../src/pages/item-bytes.js'
+import { commonKeyBytes, itemEnd, prefixAt, putItem } from '../../src/storage/pages/item-bytes.js'
 
 const EINVAL = -22
 

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { addon } from '../../src/native/addon.js'
 import { TurnMeter } from '../../src/native/turn-meter.js'
-import { COUNTERS, LatencyHistogram } from '../../src/exec/latency-histogram.js'
+import { COUNTERS, LatencyHistogram } from '../../src/metrics/latency-histogram.js'
 
 const longestUs = (meter: TurnMeter) => LatencyHistogram.of(meter.counts).percentile(100) ?? 0
 const turn = () => new Promise(resolve => setTimeout(resolve, 2))

@@ -2,7 +2,7 @@
 // of ours: one command at a time, no time that passes.
 
 import type { Test } from 'tap'
-import type { CommandSpec } from '../../src/commands/spec.js'
+import type { CommandSpec } from '../../src/commands/table/spec.js'
 import { FakeContext } from './fake-context.js'
 import type { FakeArgument } from './fake-context.js'
 import { findRedisServer, startRedisServer } from './redis-server.js'

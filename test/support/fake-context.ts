@@ -2,22 +2,22 @@
 // still. What a command did beside its reply is kept in lists.
 
 import { FakeClock } from '../../src/base/clock.js'
-import { Config } from '../../src/base/config.js'
+import { Config } from '../../src/config/config.js'
 import { ReplyError } from '../../src/base/errors.js'
 import { formatId } from '../../src/base/stream-id.js'
 import type { StreamId } from '../../src/base/stream-id.js'
-import { Args } from '../../src/commands/args.js'
-import type { CommandContext, Transaction, Wait } from '../../src/commands/context.js'
-import type { Server, Session } from '../../src/commands/server.js'
-import type { CommandSpec } from '../../src/commands/spec.js'
-import { CommandTable } from '../../src/commands/table.js'
+import { Args } from '../../src/commands/table/args.js'
+import type { CommandContext, Transaction, Wait } from '../../src/commands/table/context.js'
+import type { Server, Session } from '../../src/commands/table/server.js'
+import type { CommandSpec } from '../../src/commands/table/spec.js'
+import { CommandTable } from '../../src/commands/table/table.js'
 import { requestOf } from '../../src/resp/request.js'
-import type { LongReply } from '../../src/commands/long-reply.js'
+import type { LongReply } from '../../src/commands/shared/long-reply.js'
 import type { Request } from '../../src/resp/request.js'
 import { ReplyWriter } from '../../src/resp/reply-writer.js'
-import { MemoryRows } from '../../src/store/memory-rows.js'
-import { Keyspace } from '../../src/types/keyspace.js'
-import type { Database } from '../../src/types/keyspace.js'
+import { MemoryRows } from './memory-rows.js'
+import { Keyspace } from '../../src/keyspace/keyspace.js'
+import type { Database } from '../../src/keyspace/keyspace.js'
 
 export type FakeArgument = Buffer | string | number | bigint
 

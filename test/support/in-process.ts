@@ -2,10 +2,10 @@
 
 import type { LogDestination } from '../../src/base/log.js'
 import { createLog } from '../../src/base/log.js'
-import { Config } from '../../src/base/config.js'
-import type { ConfigValues } from '../../src/base/config.js'
-import { MillraceServer } from '../../src/server.js'
-import type { ServerOptions } from '../../src/server.js'
+import { Config } from '../../src/config/config.js'
+import type { ConfigValues } from '../../src/config/config.js'
+import { MillraceServer } from '../../src/server/server.js'
+import type { ServerOptions } from '../../src/server/server.js'
 import { RespClient } from './resp-client.js'
 import type { Teardown } from './temp-dir.js'
 

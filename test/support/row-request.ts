@@ -1,10 +1,10 @@
 // A sound request for every row of the command table: the least arguments its arity allows, keys where its key
 // specifications say, '1' elsewhere; where '1' is no sound argument the words below say what is.
 
-import type { CommandSpec, KeySpec } from '../../src/commands/spec.js'
-import type { TableRow } from '../../src/commands/table.js'
-import { MemoryRows } from '../../src/store/memory-rows.js'
-import { dumpOf } from '../../src/types/rdb/dump-payload.js'
+import type { CommandSpec, KeySpec } from '../../src/commands/table/spec.js'
+import type { TableRow } from '../../src/commands/table/table.js'
+import { MemoryRows } from './memory-rows.js'
+import { dumpOf } from '../../src/rdb/dump-payload.js'
 import { StringValue } from '../../src/types/string/string-value.js'
 
 export interface RowRequest {

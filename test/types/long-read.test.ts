@@ -1,6 +1,6 @@
 import t from 'tap'
 import { ListValue } from '../../src/types/list/list-value.js'
-import { MemoryRows } from '../../src/store/memory-rows.js'
+import { MemoryRows } from '../support/memory-rows.js'
 import { ZsetValue } from '../../src/types/zset/zset-value.js'
 
 t.test('a long read shows the items of its moment, a page at a time', t => {

@@ -4,11 +4,11 @@
 // Invariants: (1) every field with an expiry is one of the fields; (2) expiries are packed exactly while fields are.
 
 import { CorruptionError } from '../../base/errors.js'
-import { ByteReader } from '../../pages/byte-reader.js'
-import { ByteWriter } from '../../pages/byte-writer.js'
-import type { Inspection } from '../../pages/inspection.js'
-import type { StoreObject } from '../../store/row.js'
-import type { Rows } from '../../store/rows.js'
+import { ByteReader } from '../../storage/pages/byte-reader.js'
+import { ByteWriter } from '../../storage/pages/byte-writer.js'
+import type { Inspection } from '../../storage/btree/inspection.js'
+import type { StoreObject } from '../../storage/row.js'
+import type { Rows } from '../../storage/rows.js'
 import type { Trees } from '../collection-value.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import { FORM } from '../hashed/fields.js'

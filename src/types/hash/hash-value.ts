@@ -3,7 +3,7 @@
 // of them, once a field was given an expiry, to the same with expiries.
 
 import { CorruptionError } from '../../base/errors.js'
-import type { Rows } from '../../store/rows.js'
+import type { Rows } from '../../storage/rows.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import { FORM } from '../hashed/fields.js'
 import type { Content, Fields, Form } from '../hashed/fields.js'

@@ -2,7 +2,7 @@
 // each tree, so that nobody can prepare names that share a place, and stored with it: the order on the disk depends on
 // it. The function is frozen with it (docs/format/hash.md).
 
-import { KeyBuffer } from '../../pages/key-buffer.js'
+import { KeyBuffer } from '../../storage/pages/key-buffer.js'
 
 export const SEED_BYTES = 8
 /** Bytes of the hash before the name in a tree's key. */

@@ -3,8 +3,8 @@
 // cost more. Used by: fields-value.
 
 import { CorruptionError } from '../../base/errors.js'
-import { ByteReader } from '../../pages/byte-reader.js'
-import { ByteWriter } from '../../pages/byte-writer.js'
+import { ByteReader } from '../../storage/pages/byte-reader.js'
+import { ByteWriter } from '../../storage/pages/byte-writer.js'
 import { FORM } from './fields.js'
 import type { Content, Fields } from './fields.js'
 import { TextMap } from './text-map.js'

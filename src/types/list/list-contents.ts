@@ -1,7 +1,7 @@
 // What the forms of a list have in common. Implemented by packed-list (small) and list-tree (large).
 // Used by: list-value.
 
-import type { ElementPage } from '../../pages/element-page.js'
+import type { ElementPage } from '../../storage/pages/element-page.js'
 import type { Contents } from '../collection-value.js'
 
 /** Forms on disk. Frozen: add, never change. */

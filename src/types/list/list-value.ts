@@ -2,8 +2,8 @@
 // Its form changes in one direction only: packed while it is small, then a tree. OBJECT ENCODING does not show it.
 
 import { CorruptionError } from '../../base/errors.js'
-import { ElementPage } from '../../pages/element-page.js'
-import type { Rows } from '../../store/rows.js'
+import { ElementPage } from '../../storage/pages/element-page.js'
+import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
 import type { TypeSpec } from '../key-value.js'
 import { LIST_FORM } from './list-contents.js'

@@ -1,7 +1,7 @@
 // The small form of a list: one page of elements, all of it in the head row. Used by: list-value.
 
 import { CorruptionError } from '../../base/errors.js'
-import { elementBytes, ElementPage } from '../../pages/element-page.js'
+import { elementBytes, ElementPage } from '../../storage/pages/element-page.js'
 import { LIST_FORM } from './list-contents.js'
 import type { ListContents, PieceVisitor } from './list-contents.js'
 

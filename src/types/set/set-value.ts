@@ -3,7 +3,7 @@
 
 import { CorruptionError } from '../../base/errors.js'
 import { int64Of } from '../../base/numbers.js'
-import type { Rows } from '../../store/rows.js'
+import type { Rows } from '../../storage/rows.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import { FORM } from '../hashed/fields.js'
 import type { Fields } from '../hashed/fields.js'

@@ -1,7 +1,7 @@
 // The stream as the parts of its head see it. Implemented by: stream. Used by: entries, macro-nodes.
 
-import type { StoreObject } from '../../store/row.js'
-import type { Rows } from '../../store/rows.js'
+import type { StoreObject } from '../../storage/row.js'
+import type { Rows } from '../../storage/rows.js'
 
 export interface HeadRow {
   readonly rows: Rows

@@ -11,9 +11,9 @@
 import { createHash } from 'node:crypto'
 import { CorruptionError } from '../../base/errors.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { Table } from '../../store/row.js'
-import type { StoreObject } from '../../store/row.js'
-import type { Rows } from '../../store/rows.js'
+import { Table } from '../../storage/row.js'
+import type { StoreObject } from '../../storage/row.js'
+import type { Rows } from '../../storage/rows.js'
 import { getCount, putCount } from './count.js'
 import { DIGEST_BYTES, Producer } from './producer.js'
 

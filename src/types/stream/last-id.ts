@@ -4,7 +4,7 @@
 
 import { idOf, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { differenceBytes } from './listpack-size.js'
+import { differenceBytes } from './trim/listpack-size.js'
 
 const TWO_32 = 4294967296
 

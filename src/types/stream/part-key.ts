@@ -1,8 +1,8 @@
 // Keys of the rows in Table.Parts: the object they belong to, a letter for their kind, and what tells them apart. Used
 // by: consumer, group, producer. Frozen, see docs/format/stream.md.
 
-import { putU48 } from '../../store/row.js'
-import type { StoreObject } from '../../store/row.js'
+import { putU48 } from '../../storage/row.js'
+import type { StoreObject } from '../../storage/row.js'
 
 export const PART = { consumer: 0x63, group: 0x67, producer: 0x70 } as const
 export type PartLetter = (typeof PART)[keyof typeof PART]

@@ -1,7 +1,7 @@
 // What a stream keeps for replay, and what for deliveries. Used by: stream, exec/capacity-survey.
 
-import type { Entries } from './entries.js'
-import type { ConsumerGroup } from './group.js'
+import type { Entries } from './entries/entries.js'
+import type { ConsumerGroup } from './groups/group.js'
 
 /** Bytes are those of encoded pages and records, whether they are in memory or on the disk. */
 export interface StreamCapacity {

@@ -2,7 +2,7 @@
 // macro nodes they lie in. Used by: stream.
 
 import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
-import type { ConsumerGroup } from './group.js'
+import type { ConsumerGroup } from './groups/group.js'
 import type { Idempotence } from './idempotence.js'
 import type { Stream } from './stream.js'
 

@@ -1,7 +1,7 @@
 // Copying a tree page by page, for COPY.
 
-import type { OrderedPages } from '../../pages/ordered-pages.js'
-import type { Page, PageCodec } from '../../pages/page.js'
+import type { OrderedPages } from '../../storage/btree/ordered-pages.js'
+import type { Page, PageCodec } from '../../storage/pages/page.js'
 
 /** Fills `target`, an empty tree, with copies of the pages of `source`. */
 export function copyPages<K, P extends Page<K>>(

@@ -1,8 +1,8 @@
 // Cutting items off the front of a tree: what every trim comes down to.
 
 import { assert } from '../../base/assert.js'
-import type { OrderedPages } from '../../pages/ordered-pages.js'
-import type { Page } from '../../pages/page.js'
+import type { OrderedPages } from '../../storage/btree/ordered-pages.js'
+import type { Page } from '../../storage/pages/page.js'
 
 /** Removes the first `count` items; whole pages without reading them, so that at most one page is read. */
 export function dropFirstItems<K, P extends Page<K>>(tree: OrderedPages<K, P>, count: number): void {

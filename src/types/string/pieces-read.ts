@@ -4,8 +4,8 @@
 //
 // Invariants: (1) pieces that were not in memory were clean, so the view has them; (2) after close() nothing is read.
 
-import { numberedKey, Table } from '../../store/row.js'
-import type { RowsView } from '../../store/rows.js'
+import { numberedKey, Table } from '../../storage/row.js'
+import type { RowsView } from '../../storage/rows.js'
 import type { LongRead } from '../long-read.js'
 import { checkedPiece } from './string-head.js'
 import type { StringShape } from './string-head.js'

@@ -2,7 +2,7 @@
 // Used by: pieced-string, pieces-read. Frozen: add a version, never change one.
 
 import { CorruptionError } from '../../base/errors.js'
-import { getU48, putU48 } from '../../store/row.js'
+import { getU48, putU48 } from '../../storage/row.js'
 
 /** Head of a string in pieces, version 1. Numbers are big-endian. */
 export const STRING_HEAD = { VERSION: 0, PIECE_BYTES: 1, LENGTH: 5, TREE: 11, BYTES: 17 } as const

@@ -2,7 +2,7 @@
 // gets is of the moment it ends, since parts whose bytes others changed meanwhile are done again then.
 // Used by: pieced-string (copies), commands/bit-values. Uses: store/page-misses.
 
-import type { PageMisses } from '../../store/page-misses.js'
+import type { PageMisses } from '../../storage/cache/page-misses.js'
 
 /** A mebibyte, of pieces of the usual size. */
 export const PIECES_PER_PART = 16

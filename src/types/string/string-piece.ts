@@ -4,9 +4,9 @@
 // them, everything else copies first; (2) the cache counts the piece either as held or as an item of its own.
 
 import { allocate } from '../../base/allocation.js'
-import { numberedKey, Row, Table } from '../../store/row.js'
-import type { StoreObject } from '../../store/row.js'
-import type { Evictable, Rows } from '../../store/rows.js'
+import { numberedKey, Row, Table } from '../../storage/row.js'
+import type { StoreObject } from '../../storage/row.js'
+import type { Evictable, Rows } from '../../storage/rows.js'
 
 /** Objects around the bytes in memory, about. */
 export const PIECE_OBJECT_BYTES = 260

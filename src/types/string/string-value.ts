@@ -9,9 +9,9 @@ import { allocate } from '../../base/allocation.js'
 import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessDamaged } from '../../base/errors.js'
 import { int64Of } from '../../base/numbers.js'
-import type { Inspection } from '../../pages/inspection.js'
-import { idKey, Row, StoreObject, Table } from '../../store/row.js'
-import type { Evictable, Rows } from '../../store/rows.js'
+import type { Inspection } from '../../storage/btree/inspection.js'
+import { idKey, Row, StoreObject, Table } from '../../storage/row.js'
+import type { Evictable, Rows } from '../../storage/rows.js'
 import type { KeyValue, TypeName, TypeSpec } from '../key-value.js'
 
 /** Content up to this length is a latin1 string. */

@@ -3,8 +3,8 @@
 // Used by: zset-value.
 
 import { CorruptionError } from '../../base/errors.js'
-import { ByteReader } from '../../pages/byte-reader.js'
-import { ByteWriter } from '../../pages/byte-writer.js'
+import { ByteReader } from '../../storage/pages/byte-reader.js'
+import { ByteWriter } from '../../storage/pages/byte-writer.js'
 import { ZSET_FORM } from './scored-members.js'
 import type { ScoredMembers, VisitMember } from './scored-members.js'
 

@@ -1,7 +1,7 @@
 // Keys of a sorted set's tree by score: the score in eight bytes whose order is that of the numbers, then the member.
 // Frozen (docs/format/zset.md). Minus zero lies where zero does: the two are equal, and members decide between them.
 
-import type { KeyBuffer } from '../../pages/key-buffer.js'
+import type { KeyBuffer } from '../../storage/pages/key-buffer.js'
 
 export const SCORE_BYTES = 8
 /** Up to so many characters a loop costs less than the call of a native function. */

@@ -3,7 +3,7 @@
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
-import type { Rows } from '../../store/rows.js'
+import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
 import type { TypeSpec } from '../key-value.js'
 import type { LongRead } from '../long-read.js'

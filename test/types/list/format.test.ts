@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { ELEMENT_BODY_BYTES_MAX, ElementPage } from '../../../src/pages/element-page.js'
-import { PAGE_KIND } from '../../../src/pages/page.js'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
+import { ELEMENT_BODY_BYTES_MAX, ElementPage } from '../../../src/storage/pages/element-page.js'
+import { PAGE_KIND } from '../../../src/storage/pages/page.js'
+import { MemoryRows } from '../../support/memory-rows.js'
 import { ListValue } from '../../../src/types/list/list-value.js'
 
 const text = readFileSync(new URL('../../../docs/format/list.md', import.meta.url), 'utf8')

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { CorruptionError } from '../../../src/base/errors.js'
-import { ElementPage } from '../../../src/pages/element-page.js'
+import { ElementPage } from '../../../src/storage/pages/element-page.js'
 import { PackedList } from '../../../src/types/list/packed-list.js'
 import { seeded } from '../../support/seeded.js'
 import { changeAtRandom, sameAs } from './contents-model.js'

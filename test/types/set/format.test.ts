@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
+import { MemoryRows } from '../../support/memory-rows.js'
 import { SetValue } from '../../../src/types/set/set-value.js'
 
 const text = readFileSync(new URL('../../../docs/format/set.md', import.meta.url), 'utf8')

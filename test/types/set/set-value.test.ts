@@ -1,5 +1,5 @@
 import t from 'tap'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
+import { MemoryRows } from '../../support/memory-rows.js'
 import { SetValue } from '../../../src/types/set/set-value.js'
 import { Seeded } from '../../support/seeded.js'
 

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { CorruptionError } from '../../../src/base/errors.js'
 import { formatId, idOf } from '../../../src/base/stream-id.js'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
+import { MemoryRows } from '../../support/memory-rows.js'
 import { digestOfId, digestOfPairs } from '../../../src/types/stream/idempotence.js'
 import { Stream } from '../../../src/types/stream/stream.js'
 import { seeded } from '../../support/seeded.js'

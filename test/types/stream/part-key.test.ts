@@ -1,5 +1,5 @@
 import t from 'tap'
-import { StoreObject } from '../../../src/store/row.js'
+import { StoreObject } from '../../../src/storage/row.js'
 import { numberedPartKey, objectPartKey, PART, partNumberOf, partPrefix } from '../../../src/types/stream/part-key.js'
 
 const object = new StoreObject(0x0102030405)

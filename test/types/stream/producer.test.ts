@@ -1,8 +1,8 @@
 import t from 'tap'
 import { CorruptionError } from '../../../src/base/errors.js'
 import { ID_MAX, idOf } from '../../../src/base/stream-id.js'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
-import { StoreObject, Table } from '../../../src/store/row.js'
+import { MemoryRows } from '../../support/memory-rows.js'
+import { StoreObject, Table } from '../../../src/storage/row.js'
 import { Producer } from '../../../src/types/stream/producer.js'
 
 const digest = (n: number) => String.fromCharCode(n).repeat(16)

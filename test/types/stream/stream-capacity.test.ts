@@ -1,6 +1,6 @@
 import t from 'tap'
 import { idOf } from '../../../src/base/stream-id.js'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
+import { MemoryRows } from '../../support/memory-rows.js'
 import { Stream } from '../../../src/types/stream/stream.js'
 import { append, entryWire } from './stream-fixture.js'
 

@@ -2,10 +2,10 @@
 
 import { compareIds, formatId } from '../../../src/base/stream-id.js'
 import type { StreamId } from '../../../src/base/stream-id.js'
-import type { Trim } from '../../../src/types/stream/trim.js'
-import type { ConsumerGroup } from '../../../src/types/stream/group.js'
+import type { Trim } from '../../../src/types/stream/trim/trim.js'
+import type { ConsumerGroup } from '../../../src/types/stream/groups/group.js'
 import type { Stream } from '../../../src/types/stream/stream.js'
-import type { Pending } from '../../../src/types/stream/pending.js'
+import type { Pending } from '../../../src/types/stream/pel/pending.js'
 import { ID_MAX, ID_MIN } from '../../../src/base/stream-id.js'
 import { entryWire, textOf } from './stream-fixture.js'
 import type { Fields } from './stream-fixture.js'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { idOf } from '../../../src/base/stream-id.js'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
+import { MemoryRows } from '../../support/memory-rows.js'
 import { copyPages } from '../../../src/types/stream/tree-copy.js'
 import { codec, emptyTree, filledTree, numbersIn } from './tree-fixture.js'
 

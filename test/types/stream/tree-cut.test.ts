@@ -1,7 +1,7 @@
 import t from 'tap'
 import { InvariantError } from '../../../src/base/assert.js'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
-import { Table } from '../../../src/store/row.js'
+import { MemoryRows } from '../../support/memory-rows.js'
+import { Table } from '../../../src/storage/row.js'
 import { dropFirstItems } from '../../../src/types/stream/tree-cut.js'
 import { filledTree, numbersIn } from './tree-fixture.js'
 

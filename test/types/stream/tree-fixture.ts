@@ -2,11 +2,11 @@
 
 import { compareIds, formatId, idOf } from '../../../src/base/stream-id.js'
 import type { StreamId } from '../../../src/base/stream-id.js'
-import { OrderedPages } from '../../../src/pages/ordered-pages.js'
-import type { RecordPage } from '../../../src/pages/record-page.js'
-import type { MemoryRows } from '../../../src/store/memory-rows.js'
-import { StoreObject } from '../../../src/store/row.js'
-import { ownedCodec } from '../../../src/types/stream/pel-record.js'
+import { OrderedPages } from '../../../src/storage/btree/ordered-pages.js'
+import type { RecordPage } from '../../../src/storage/pages/record-page.js'
+import type { MemoryRows } from '../../support/memory-rows.js'
+import { StoreObject } from '../../../src/storage/row.js'
+import { ownedCodec } from '../../../src/types/stream/pel/pel-record.js'
 
 export type IdTree = OrderedPages<StreamId, RecordPage>
 /** Some 50 IDs a page. */

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { CorruptionError } from '../../../src/base/errors.js'
-import { Inspection } from '../../../src/pages/inspection.js'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
-import { idKey, numberedKey, Table } from '../../../src/store/row.js'
+import { Inspection } from '../../../src/storage/btree/inspection.js'
+import { MemoryRows } from '../../support/memory-rows.js'
+import { idKey, numberedKey, Table } from '../../../src/storage/row.js'
 import { cut, PiecedString, piecedStringType } from '../../../src/types/string/pieced-string.js'
 import { outputOfLimited } from '../../support/limited-process.js'
 import { seeded } from '../../support/seeded.js'
@@ -161,7 +161,7 @@ t.test('a change that gets no memory changes nothing', async t => {
   const output = outputOfLimited(
     t,
     `const { PiecedString } = await load('src/types/string/pieced-string.ts')
-    const { MemoryRows } = await load('src/store/memory-rows.ts')
+    const { MemoryRows } = await load('test/support/memory-rows.ts')
     const long = PiecedString.zeros(new MemoryRows(), 300_000_000, 65536 - 64)
     const bytes = Buffer.alloc(255_000_000, 1)
     let reply = 'done'

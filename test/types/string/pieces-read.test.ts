@@ -1,6 +1,6 @@
 import t from 'tap'
 import { CorruptionError } from '../../../src/base/errors.js'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
+import { MemoryRows } from '../../support/memory-rows.js'
 import { PiecedString } from '../../../src/types/string/pieced-string.js'
 import { PiecesRead } from '../../../src/types/string/pieces-read.js'
 import { seeded } from '../../support/seeded.js'

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { CorruptionError } from '../../../src/base/errors.js'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
-import { Table } from '../../../src/store/row.js'
+import { MemoryRows } from '../../support/memory-rows.js'
+import { Table } from '../../../src/storage/row.js'
 import { StringValue, stringType, TEXT_BYTES_MAX } from '../../../src/types/string/string-value.js'
 import { seeded } from '../../support/seeded.js'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
+import { MemoryRows } from '../../support/memory-rows.js'
 import { Leftovers } from '../../../src/types/zset/leftovers.js'
 import { ZSET_FORM } from '../../../src/types/zset/scored-members.js'
 import { ZsetValue } from '../../../src/types/zset/zset-value.js'

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { ByteReader } from '../../../src/pages/byte-reader.js'
-import { ByteWriter } from '../../../src/pages/byte-writer.js'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
-import { StoreObject } from '../../../src/store/row.js'
+import { ByteReader } from '../../../src/storage/pages/byte-reader.js'
+import { ByteWriter } from '../../../src/storage/pages/byte-writer.js'
+import { MemoryRows } from '../../support/memory-rows.js'
+import { StoreObject } from '../../../src/storage/row.js'
 import { ScoreTree } from '../../../src/types/zset/score-tree.js'
 
 const nothing = () => undefined

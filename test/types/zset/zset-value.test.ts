@@ -1,5 +1,5 @@
 import t from 'tap'
-import { MemoryRows } from '../../../src/store/memory-rows.js'
+import { MemoryRows } from '../../support/memory-rows.js'
 import { ZsetValue } from '../../../src/types/zset/zset-value.js'
 import type { ZsetLimits } from '../../../src/types/zset/zset-value.js'
 import { seeded } from '../../support/seeded.js'

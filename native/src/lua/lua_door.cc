@@ -1,0 +1,97 @@
+#include "lua/lua_door.h"
+
+#include <new>
+
+#include "door.h"
+#include "lua/lua_host.h"
+#include "lua/lua_interrupt.h"
+#include "lua/lua_jobs.h"
+#include "runtime/quick_call.h"
+
+namespace millrace {
+namespace {
+
+// For 200 calls from C inside each other and a value of 8,000 tables inside each other, on a debug build too. Only what
+// was touched is memory.
+constexpr size_t kStackBytes = 16 * 1024 * 1024;
+
+Bytes BytesOf(napi_env env, napi_value value) {
+  void* data = nullptr;
+  size_t length = 0;
+  if (napi_get_buffer_info(env, value, &data, &length) != napi_ok) return {};
+  return {static_cast<uint8_t*>(data), length};
+}
+
+void Close(napi_env, void* data, void*) {
+  LuaHost* host = static_cast<LuaHost*>(data);
+  host->watchdog.Stop();
+  // Finalizers may still call the API, and TypeScript's memory has gone.
+  Board nobody = {};
+  host->board = &nobody;
+  host->wire_capacity = 0;
+  if (host->state != nullptr) CloseState(host, host->state);
+  delete host;
+}
+
+// door(buffer?): lets the interpreter go on, with what stands on the board, until it has written something there itself
+napi_value Door(napi_env env, napi_callback_info info) {
+  size_t count = 0;
+  napi_value buffer = nullptr;
+  void* data = nullptr;
+  // Counted first: few calls bring a buffer, and N-API would make an `undefined` for the others.
+  if (napi_get_cb_info(env, info, &count, nullptr, nullptr, &data) != napi_ok) return nullptr;
+  LuaHost* host = static_cast<LuaHost*>(data);
+  const bool is_given = count == 1 && napi_get_cb_info(env, info, &count, &buffer, nullptr, nullptr) == napi_ok;
+  host->given = is_given ? BytesOf(env, buffer) : Bytes{};
+  host->fiber.Enter();
+  return nullptr;
+}
+
+// door.quick(door.address): as door(). Whoever calls it keeps the door alive.
+void Quick(double address) {
+  LuaHost* host = reinterpret_cast<LuaHost*>(static_cast<intptr_t>(address));
+  host->given = {};
+  host->fiber.Enter();
+}
+
+void AddQuick(napi_env env, napi_value door, LuaHost* host) {
+  const napi_value quick = MakeQuickCall(Quick);
+  if (quick == nullptr) return;
+  napi_set_named_property(env, door, "address", Number(env, reinterpret_cast<intptr_t>(host)));
+  napi_set_named_property(env, door, "quick", quick);
+}
+
+// luaOpen(board, reply, memoryBytesMax, deprecated): its door, or undefined when there is no memory. The first order
+// must bring a wire.
+napi_value Open(napi_env env, napi_callback_info info) {
+  size_t count = 4;
+  napi_value args[4] = {};
+  int64_t memory_max = 0;
+  if (napi_get_cb_info(env, info, &count, args, nullptr, nullptr) != napi_ok) return nullptr;
+  const Bytes board = BytesOf(env, args[0]);
+  LuaHost* host = board.length == sizeof(Board) ? new (std::nothrow) LuaHost() : nullptr;
+  if (host == nullptr) return nullptr;
+  host->board = reinterpret_cast<Board*>(board.data);
+  host->reply = BytesOf(env, args[1]);
+  napi_get_value_int64(env, args[2], &memory_max);
+  host->memory.bytes_max = static_cast<size_t>(memory_max);
+  napi_get_value_bool(env, args[3], &host->deprecated);
+  host->state = OpenState(host);
+  napi_value door = nullptr;
+  if (host->state == nullptr || lua_cpcall(host->state, PrepareJobs, nullptr) != 0 ||
+      !host->fiber.Open(kStackBytes, DoJobs, host) ||
+      napi_create_function(env, "luaDoor", NAPI_AUTO_LENGTH, Door, host, &door) != napi_ok ||
+      napi_add_finalizer(env, door, host, Close, nullptr, nullptr) != napi_ok) {
+    Close(env, host, nullptr);
+    return nullptr;
+  }
+  AddQuick(env, door, host);
+  host->watchdog.Start(host->state, Interrupt);
+  return door;
+}
+
+}  // namespace
+
+bool ExportLua(napi_env env, napi_value exports) { return Export(env, exports, "luaOpen", Open); }
+
+}  // namespace millrace

@@ -1,0 +1,103 @@
+#include "lua/lua_host.h"
+
+#include <charconv>
+#include <cstring>
+
+#include "lua/lua_reach.h"
+#include "lua/lua_sandbox.h"
+
+namespace millrace {
+namespace {
+
+// Below LuaJIT's 200, so that small scripts hold about 100 KiB with their garbage, as they do in Redis.
+constexpr int kPausePercent = 175;
+
+// Its user is the host, so that HostOf() finds it.
+void* Allocate(void* user, void* block, size_t old_bytes, size_t new_bytes) {
+  return static_cast<LuaHost*>(user)->memory.Resize(block, old_bytes, new_bytes);
+}
+
+int OpenProtected(lua_State* L) {
+  OpenReach(L);
+  // After that: opening LuaJIT's library of itself turns the compiler on.
+  luaJIT_setmode(L, 0, LUAJIT_MODE_ENGINE | LUAJIT_MODE_OFF);
+  OpenSandbox(L);
+  MakePlainGlobals(L);
+  HostOf(L)->atoms.Reset(L);
+  lua_gc(L, LUA_GCSETPAUSE, kPausePercent);
+  return 0;
+}
+
+constexpr size_t kLineBytesMax = 32;
+
+[[gnu::noinline]] char* PutLong(char* out, int64_t value) { return std::to_chars(out, out + kLineBytesMax, value).ptr; }
+
+// Writes `type` and `value`, with room behind them for `more` bytes and two line ends; returns where they end.
+inline char* BeginLine(lua_State* L, LuaHost* host, char type, int64_t value, size_t more) {
+  WireRoom(L, host, kLineBytesMax + more);
+  char* out = reinterpret_cast<char*>(host->wire) + host->wire_used;
+  *out = type;
+  if (value >= 0 && value < 10) {
+    out[1] = static_cast<char>('0' + value);
+    return out + 2;
+  }
+  return PutLong(out + 1, value);
+}
+
+inline char* EndLine(LuaHost* host, char* out) {
+  *out++ = '\r';
+  *out++ = '\n';
+  host->wire_used = static_cast<size_t>(out - reinterpret_cast<char*>(host->wire));
+  return out;
+}
+
+}  // namespace
+
+LuaHost* HostOf(lua_State* L) {
+  void* user = nullptr;
+  lua_getallocf(L, &user);
+  return static_cast<LuaHost*>(user);
+}
+
+lua_State* OpenState(LuaHost* host) {
+  lua_State* L = luaL_newstate();
+  if (L == nullptr) return nullptr;
+  host->memory.Attach(L, Allocate, host);
+  if (lua_cpcall(L, OpenProtected, nullptr) == 0) return L;
+  CloseState(host, L);
+  return nullptr;
+}
+
+void CloseState(LuaHost* host, lua_State* L) {
+  // Finalizers find the host through the allocator: where there may be some it stays, and its arena is not given back.
+  if (!host->deprecated) host->memory.Detach(L);
+  lua_close(L);
+}
+
+void AdoptWire(LuaHost* host) {
+  host->wire = host->given.data;
+  host->wire_capacity = host->given.length;
+}
+
+[[gnu::noinline]] void GrowWire(lua_State* L, LuaHost* host, size_t needed) {
+  if (needed > UINT32_MAX || !Ask(host, kServiceRoom, needed)) luaL_error(L, "not enough memory");
+  AdoptWire(host);
+}
+
+void WireBytes(lua_State* L, LuaHost* host, const void* bytes, size_t length) {
+  WireRoom(L, host, length);
+  memcpy(host->wire + host->wire_used, bytes, length);
+  host->wire_used += length;
+}
+
+void WireHeader(lua_State* L, LuaHost* host, char type, int64_t value) {
+  EndLine(host, BeginLine(L, host, type, value, 0));
+}
+
+void WireBulk(lua_State* L, LuaHost* host, const char* bytes, size_t length) {
+  char* out = EndLine(host, BeginLine(L, host, '$', static_cast<int64_t>(length), length));
+  memcpy(out, bytes, length);
+  EndLine(host, out + length);
+}
+
+}  // namespace millrace

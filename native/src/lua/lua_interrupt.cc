@@ -1,0 +1,26 @@
+#include "lua/lua_interrupt.h"
+
+#include "lua/lua_host.h"
+#include "lua/lua_redis_api.h"
+
+namespace millrace {
+
+void Interrupt(lua_State* L, lua_Debug*) {
+  LuaHost* host = HostOf(L);
+  if (host->killed == nullptr) {
+    const uint32_t verdict = Ask(host, kServiceBusy, 0) ? host->board->number : 1;
+    if (verdict == 0) return host->watchdog.Rest();
+    host->killed = verdict == 1 ? "Script killed by user with SCRIPT KILL..." : "FUNCTION LOAD timeout";
+    host->watchdog.Insist();
+  }
+  RaiseIfKilled(L);
+}
+
+void RaiseIfKilled(lua_State* L) {
+  const char* killed = HostOf(L)->killed;
+  if (killed == nullptr) return;
+  PushError(L, killed);
+  lua_error(L);
+}
+
+}  // namespace millrace

@@ -1,0 +1,274 @@
+#include "lua/lua_jobs.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "argument_reader.h"
+#include "lua/lua_reach.h"
+#include "lua/lua_redis_api.h"
+#include "lua/lua_resp.h"
+#include "lua/lua_sandbox.h"
+
+namespace millrace {
+namespace {
+
+// Of Perform: lua_setfield would look these names up anew for each run.
+constexpr int kKeysName = lua_upvalueindex(1);
+constexpr int kArgvName = lua_upvalueindex(2);
+constexpr int kHandler = lua_upvalueindex(3);
+constexpr int kPlainGlobals = lua_upvalueindex(4);
+constexpr int kErrName = lua_upvalueindex(5);
+
+// When a collection gives back less, no other follows.
+constexpr size_t kShrunkBytesMin = 512;
+
+// Pushes a table with `count` of the arguments that follow.
+void PushArguments(lua_State* L, ArgumentReader* reader, int64_t count) {
+  lua_createtable(L, static_cast<int>(count), 0);
+  const char* bytes = nullptr;
+  size_t length = 0;
+  for (int64_t i = 1; i <= count && reader->Next(&bytes, &length); i++) {
+    lua_pushlstring(L, bytes, length);
+    lua_rawseti(L, -2, static_cast<int>(i));
+  }
+}
+
+bool IsErrorTable(lua_State* L) {
+  if (!lua_istable(L, -1)) return false;
+  lua_pushvalue(L, kErrName);
+  lua_rawget(L, -2);
+  const bool error = lua_type(L, -1) == LUA_TSTRING;
+  lua_pop(L, 1);
+  return error;
+}
+
+// On the wire: the text, the place, and how it came about: 'r' returned or 'e' raised, in capitals when the error was
+// counted already; a line each.
+void WireFailure(lua_State* L, LuaHost* host, bool returned) {
+  host->wire_used = 0;
+  const bool table = lua_istable(L, -1);
+  size_t length = 0;
+  const char* text = nullptr;
+  if (table) {
+    lua_getfield(L, -1, "err");
+    text = lua_tolstring(L, -1, &length);
+  } else {
+    text = lua_tolstring(L, -1, &length);
+    WireBytes(L, host, "ERR ", 4);
+  }
+  if (text == nullptr) WireBytes(L, host, "ERR unknown error", 17);
+  else WireBytes(L, host, text, strlen(text));
+  WireBytes(L, host, "\n", 1);
+  if (table) {
+    lua_getfield(L, -2, "source");
+    lua_getfield(L, -3, "line");
+    const char* source = lua_tostring(L, -2);
+    if (source != nullptr && lua_isnumber(L, -1) != 0) {
+      lua_pushfstring(L, "%s:%d", source, static_cast<int>(lua_tointeger(L, -1)));
+      const char* place = lua_tolstring(L, -1, &length);
+      WireBytes(L, host, place, length);
+      lua_pop(L, 1);
+    }
+    lua_getfield(L, -4, "ignore_error_stats_update");
+    const bool counted = lua_toboolean(L, -1) != 0;
+    if (returned) WireBytes(L, host, counted ? "\nR" : "\nr", 2);
+    else WireBytes(L, host, counted ? "\nE" : "\ne", 2);
+  } else {
+    WireBytes(L, host, "\ne", 2);
+  }
+}
+
+// Calls the function at index 2 with what lies above it; the handler lies at 1. True when it returned a value.
+bool CallScript(lua_State* L, LuaHost* host) {
+  const int status = lua_pcall(L, lua_gettop(L) - 2, 1, 1);
+  host->memory.limited = false;
+  host->wire_used = 0;
+  // Until the order is done: a finalizer that calls a command would write over what it has put on the wire.
+  if (host->deprecated) lua_gc(L, LUA_GCSTOP, 0);
+  return status == 0;
+}
+
+// Sets KEYS and ARGV of the table on the top, which it takes.
+void SetArguments(lua_State* L, ArgumentReader* reader, int64_t keys, int64_t others) {
+  lua_pushvalue(L, kKeysName);
+  PushArguments(L, reader, keys);
+  lua_rawset(L, -3);
+  lua_pushvalue(L, kArgvName);
+  PushArguments(L, reader, others);
+  lua_rawset(L, -3);
+  lua_settop(L, 2);
+}
+
+// Functions read the guarded globals too, and must not find what another client gave to a script.
+void ForgetArguments(lua_State* L, LuaHost* host) {
+  lua_rawgeti(L, LUA_REGISTRYINDEX, host->globals_ref);
+  for (const int name : {kKeysName, kArgvName}) {
+    lua_pushvalue(L, name);
+    lua_pushnil(L);
+    lua_rawset(L, -3);
+  }
+  lua_pop(L, 1);
+}
+
+// Pushes the environment of the function at 2, and says whether that is the plain globals.
+bool IsPlain(lua_State* L) {
+  lua_getfenv(L, 2);
+  return lua_rawequal(L, -1, kPlainGlobals) != 0;
+}
+
+bool Run(lua_State* L, LuaHost* host) {
+  const Board& board = *host->board;
+  if (board.to < board.from || board.to > host->input.length) luaL_error(L, "no request");
+  host->client_protocol = (board.flags & kFlagResp3) != 0 ? 3 : 2;
+  host->script_protocol = 2;
+  ArgumentReader reader(host->input.data + board.from, board.to - board.from);
+  const int64_t keys = board.keys;
+  const int64_t others = std::max<int64_t>(reader.Count() - board.skip - keys, 0);
+  const char* bytes = nullptr;
+  size_t length = 0;
+  for (uint32_t i = 0; i < board.skip && reader.Next(&bytes, &length);) i++;
+  bool is_guarded = false;
+  if ((board.flags & kFlagLibrary) != 0) {
+    PushArguments(L, &reader, keys);
+    PushArguments(L, &reader, others);
+  } else {
+    is_guarded = !IsPlain(L);
+    if (is_guarded) lua_rawgeti(L, LUA_REGISTRYINDEX, host->globals_ref);
+    SetArguments(L, &reader, keys, others);
+  }
+  const bool returned = CallScript(L, host);
+  if (is_guarded) ForgetArguments(L, host);
+  if (returned && !IsErrorTable(L)) {
+    WireResult(L, host);
+    return true;
+  }
+  WireFailure(L, host, returned);
+  return false;
+}
+
+bool Compile(lua_State* L, LuaHost* host) {
+  const char* source = reinterpret_cast<const char*>(host->given.data);
+  if (CompileText(L, source == nullptr ? "" : source, host->given.length, host->chunk_name) != 0) {
+    size_t length = 0;
+    const char* text = lua_tolstring(L, -1, &length);
+    WireBytes(L, host, text, length);
+    return false;
+  }
+  if (NeedsNoProxies(L)) {
+    lua_pushvalue(L, kPlainGlobals);
+    lua_setfenv(L, -2);
+  }
+  host->board->reference = static_cast<uint32_t>(luaL_ref(L, LUA_REGISTRYINDEX));
+  return true;
+}
+
+// Runs a library's code, which registers functions.
+bool Load(lua_State* L, LuaHost* host) {
+  const int reference = static_cast<int>(host->board->reference);
+  const bool is_plain = IsPlain(L);
+  lua_settop(L, 2);
+  PushLibraryEnvironment(L);
+  lua_setfenv(L, 2);
+  host->loading_library = true;
+  if (!CallScript(L, host)) {
+    WireFailure(L, host, false);
+    return false;
+  }
+  lua_rawgeti(L, LUA_REGISTRYINDEX, reference);
+  lua_getfenv(L, -1);
+  ShowGlobals(L, lua_gettop(L));
+  if (is_plain) CopyGlobals(L);
+  return true;
+}
+
+// Carries out the order on the board; returns whether that went well.
+int Perform(lua_State* L) {
+  LuaHost* host = HostOf(L);
+  // It lies among the scripts, where a wrong reference may find it.
+  if (host->memory.limited) return 0;
+  const uint32_t order = host->board->message;
+  host->memory.limited = true;
+  lua_pushvalue(L, kHandler);
+  if (order != kOrderCompile) lua_rawgeti(L, LUA_REGISTRYINDEX, static_cast<int>(host->board->reference));
+  lua_pushboolean(L, order == kOrderRun ? Run(L, host) : order == kOrderLoad ? Load(L, host) : Compile(L, host));
+  return 1;
+}
+
+int Collect(lua_State* L) {
+  HostOf(L)->atoms.Reset(L);
+  // A collection only halves the table of strings, the stack and the buffer that a large script has left.
+  const LuaMemory& memory = HostOf(L)->memory;
+  for (size_t before = SIZE_MAX; memory.UsedBytes() + kShrunkBytesMin < before;) {
+    before = memory.UsedBytes();
+    lua_gc(L, LUA_GCCOLLECT, 0);
+  }
+  HostOf(L)->memory.Trim();
+  return 0;
+}
+
+int Drop(lua_State* L) {
+  luaL_unref(L, LUA_REGISTRYINDEX, static_cast<int>(HostOf(L)->board->reference));
+  return 0;
+}
+
+void CallQuietly(lua_State* L, lua_CFunction function) {
+  lua_cpcall(L, function, nullptr);
+  lua_settop(L, 0);
+}
+
+// What went wrong outside of the script's own protection is said on the wire too.
+bool PerformProtected(LuaHost* host) {
+  lua_State* L = host->state;
+  host->chunk_name = (host->board->flags & kFlagLibrary) != 0 ? "@user_function" : "@user_script";
+  host->killed = nullptr;
+  host->depth = 1;
+  host->watchdog.SetThreshold(host->board->threshold_ms);
+  host->watchdog.Begin();
+  lua_rawgeti(L, LUA_REGISTRYINDEX, host->perform_ref);
+  const int status = lua_pcall(L, 0, 1, 0);
+  host->watchdog.End();
+  if (host->deprecated) lua_gc(L, LUA_GCRESTART, 0);
+  host->memory.limited = host->loading_library = false;
+  const bool is_done = status == 0 && lua_toboolean(L, -1) != 0;
+  lua_settop(L, 0);
+  // The next one would find no memory either: LuaJIT does not collect because of a refusal.
+  if (host->memory.refused) CallQuietly(L, Collect);
+  host->memory.refused = false;
+  if (status != 0) {
+    constexpr char kText[] = "ERR not enough memory\n\ne";
+    memcpy(host->wire, kText, sizeof(kText) - 1);
+    host->wire_used = sizeof(kText) - 1;
+  }
+  return is_done;
+}
+
+}  // namespace
+
+int PrepareJobs(lua_State* L) {
+  LuaHost* host = HostOf(L);
+  lua_pushliteral(L, "KEYS");
+  lua_pushliteral(L, "ARGV");
+  lua_pushcfunction(L, ErrorHandler);
+  lua_rawgeti(L, LUA_REGISTRYINDEX, host->plain_globals_ref);
+  lua_pushliteral(L, "err");
+  lua_pushcclosure(L, Perform, 5);
+  host->perform_ref = luaL_ref(L, LUA_REGISTRYINDEX);
+  return 0;
+}
+
+void DoJobs(void* user) {
+  LuaHost* host = static_cast<LuaHost*>(user);
+  for (;;) {
+    const uint32_t order = host->board->message;
+    bool is_done = true;
+    host->wire_used = 0;
+    if (order == kOrderRun && host->given.data != nullptr) host->input = host->given;
+    if (order == kOrderWire) AdoptWire(host);
+    else if (order == kOrderDrop) CallQuietly(host->state, Drop);
+    else if (order == kOrderCollect) CallQuietly(host->state, Collect);
+    else is_done = PerformProtected(host);
+    Tell(host, is_done ? kServiceDone : kServiceFailed, host->wire_used);
+  }
+}
+
+}  // namespace millrace

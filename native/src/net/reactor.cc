@@ -1,0 +1,203 @@
+#include "net/reactor.h"
+
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <cstdlib>
+
+namespace millrace {
+namespace {
+
+// What one socket may bring in a turn, so that one that sends without end leaves room for the others.
+constexpr size_t kReceiveBytesMax = 64 * 1024;
+// With less room than this a socket waits for the next turn: many tiny receives cost more.
+constexpr size_t kReceiveBytesMin = 16 * 1024;
+// What a turn is to take: its replies wait for its end, and so does all else on the loop.
+constexpr uint64_t kTurnNs = 1000 * 1000;
+// Between two looks at the clock. What a byte will cost is not known before: after a cut, far more than usual.
+constexpr size_t kBatchBytes = 2 * 1024;
+// Sockets that the kernel is asked for at once. It names them by turns, so a turn costs no more among thousands.
+constexpr int kPolledMax = 128;
+
+// 0 when it cannot be had.
+int OptionOf(int fd, int name) {
+  int value = 0;
+  socklen_t length = sizeof(value);
+  getsockopt(fd, SOL_SOCKET, name, &value, &length);
+  return value;
+}
+
+}  // namespace
+
+Reactor::Reactor(uint8_t* input, size_t input_bytes, ReactorEvent* events, size_t events_max, Turn turn, void* context)
+    : input_(input),
+      input_bytes_(input_bytes),
+      events_(events),
+      events_max_(events_max),
+      turn_(turn),
+      context_(context) {}
+
+int Reactor::Start(uv_loop_t* loop) {
+  epoll_fd_ = epoll_create1(EPOLL_CLOEXEC);
+  if (epoll_fd_ < 0) return -errno;
+  const int status = uv_poll_init(loop, &poll_, epoll_fd_);
+  if (status != 0) return status;
+  uv_check_init(loop, &check_);
+  uv_idle_init(loop, &idle_);
+  poll_.data = check_.data = idle_.data = this;
+  // Only sockets keep the process alive.
+  uv_unref(reinterpret_cast<uv_handle_t*>(&poll_));
+  uv_unref(reinterpret_cast<uv_handle_t*>(&check_));
+  uv_unref(reinterpret_cast<uv_handle_t*>(&idle_));
+  uv_check_start(&check_, OnCheck);
+  return uv_poll_start(&poll_, UV_READABLE,
+                       [](uv_poll_t* poll, int, int) { static_cast<Reactor*>(poll->data)->ready_ = true; });
+}
+
+int Reactor::Add(int fd) {
+  if (OptionOf(fd, SO_TYPE) != SOCK_STREAM) {
+    close(fd);
+    return -ENOTSOCK;
+  }
+  if (free_slots_.empty()) {
+    free_slots_.push_back(sockets_.size());
+    sockets_.emplace_back();
+  }
+  const size_t slot = free_slots_.back();
+  free_slots_.pop_back();
+  sockets_[slot].fd = fd;
+  sockets_[slot].stops_short = false;
+  return static_cast<int>(slot);
+}
+
+void Reactor::Watch(size_t slot, int watched) {
+  if (slot >= sockets_.size() || sockets_[slot].fd < 0 || sockets_[slot].watched == watched) return;
+  Socket& socket = sockets_[slot];
+  // One that stayed in the set would be named for ever once its peer has gone.
+  const int operation = watched == 0 ? EPOLL_CTL_DEL : socket.watched == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
+  socket.watched = watched;
+  Register(slot, operation);
+  if (operation == EPOLL_CTL_ADD && watched_count_++ == 0) uv_ref(reinterpret_cast<uv_handle_t*>(&poll_));
+  if (operation == EPOLL_CTL_DEL && --watched_count_ == 0) uv_unref(reinterpret_cast<uv_handle_t*>(&poll_));
+}
+
+void Reactor::Register(size_t slot, int operation) {
+  const Socket& socket = sockets_[slot];
+  epoll_event event = {};
+  if ((socket.watched & kWatchRead) != 0) event.events |= EPOLLIN | EPOLLRDHUP;
+  // Named once for each arrival: else the kernel would look at all that wait in queue_ again in each turn.
+  event.events |= (socket.watched & kWatchWrite) != 0 ? uint32_t{EPOLLOUT} : uint32_t{EPOLLET | EPOLLPRI};
+  event.data.u64 = slot;
+  if (epoll_ctl(epoll_fd_, operation, socket.fd, &event) != 0) {
+    perror("millrace: the kernel refuses to watch a socket");
+    abort();
+  }
+}
+
+void Reactor::Close(size_t slot) {
+  if (slot >= sockets_.size() || sockets_[slot].fd < 0) return;
+  Watch(slot, 0);
+  close(sockets_[slot].fd);
+  sockets_[slot].fd = -1;
+  closed_slots_.push_back(slot);
+}
+
+void Reactor::Stop() {
+  const auto closed = [](uv_handle_t* handle) {
+    auto* reactor = static_cast<Reactor*>(handle->data);
+    if (--reactor->handles_ > 0) return;
+    close(reactor->epoll_fd_);
+    delete reactor;
+  };
+  uv_close(reinterpret_cast<uv_handle_t*>(&check_), closed);
+  uv_close(reinterpret_cast<uv_handle_t*>(&idle_), closed);
+  uv_close(reinterpret_cast<uv_handle_t*>(&poll_), closed);
+}
+
+void Reactor::Poll() {
+  epoll_event ready[kPolledMax];
+  const int count = epoll_wait(epoll_fd_, ready, kPolledMax, 0);
+  for (int i = 0; i < count && count_ < events_max_; i++) {
+    const size_t slot = ready[i].data.u64;
+    const uint32_t events = ready[i].events;
+    Socket& socket = sockets_[slot];
+    if ((events & EPOLLERR) != 0) {
+      const int reason = OptionOf(socket.fd, SO_ERROR);
+      Watch(slot, 0);
+      Report(slot, reason > 0 ? -reason : -ECONNRESET, 0);
+      continue;
+    }
+    if ((events & (EPOLLOUT | EPOLLHUP)) != 0 && (socket.watched & kWatchWrite) != 0) Report(slot, kWritable, 0);
+    if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLPRI)) != 0) socket.stops_short = true;
+    // Whoever found no room in the turn before keeps its place.
+    if ((events & (EPOLLIN | EPOLLHUP)) == 0 || socket.queued) continue;
+    socket.queued = true;
+    queue_.push_back(slot);
+  }
+}
+
+void Reactor::ReceiveQueued() {
+  const size_t enough = used_ + kBatchBytes;
+  while (!queue_.empty() && used_ < enough && input_bytes_ - used_ >= kReceiveBytesMin && count_ < events_max_) {
+    const size_t slot = queue_.front();
+    queue_.pop_front();
+    sockets_[slot].queued = false;
+    if ((sockets_[slot].watched & kWatchRead) != 0) Receive(slot);
+  }
+}
+
+void Reactor::Receive(size_t slot) {
+  const size_t room = std::min(input_bytes_ - used_, kReceiveBytesMax);
+  ssize_t received;
+  do {
+    // Not recv(), for the reason in socket_send.cc.
+    received = syscall(SYS_recvfrom, sockets_[slot].fd, input_ + used_, room, MSG_DONTWAIT, nullptr, nullptr);
+  } while (received < 0 && errno == EINTR);
+  if (received > 0) {
+    Report(slot, static_cast<int32_t>(received), used_);
+    used_ += static_cast<size_t>(received);
+    // What has arrived already would not be named again.
+    if (static_cast<size_t>(received) == room || sockets_[slot].stops_short) Register(slot, EPOLL_CTL_MOD);
+    return;
+  }
+  if (received < 0 && errno == EAGAIN) return;
+  Report(slot, received == 0 ? 0 : -errno, 0);
+  // An end stays readable for ever.
+  Watch(slot, sockets_[slot].watched & ~kWatchRead);
+}
+
+void Reactor::Report(size_t slot, int32_t result, size_t offset) {
+  events_[count_++] = ReactorEvent{static_cast<int32_t>(slot), result, static_cast<int32_t>(offset)};
+}
+
+void Reactor::OnCheck(uv_check_t* check) {
+  auto* reactor = static_cast<Reactor*>(check->data);
+  if (reactor->ready_ || !reactor->queue_.empty()) reactor->RunTurn();
+  if (reactor->queue_.empty() || uv_is_closing(reinterpret_cast<uv_handle_t*>(check))) uv_idle_stop(&reactor->idle_);
+  else uv_idle_start(&reactor->idle_, [](uv_idle_t*) {});
+  for (const size_t slot : reactor->closed_slots_) reactor->free_slots_.push_back(slot);
+  reactor->closed_slots_.clear();
+}
+
+size_t Reactor::ReceiveMore() {
+  if (!queue_.empty() && uv_hrtime() < turn_over_ns_) ReceiveQueued();
+  return count_;
+}
+
+void Reactor::RunTurn() {
+  if (ready_ && queue_.size() < kPolledMax) Poll();
+  ready_ = false;
+  ReceiveQueued();
+  if (count_ == 0) return;
+  turn_over_ns_ = uv_hrtime() + kTurnNs;
+  turn_(context_, count_);
+  count_ = 0;
+  used_ = 0;
+}
+
+}  // namespace millrace

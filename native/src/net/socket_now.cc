@@ -1,0 +1,72 @@
+#include "net/socket_now.h"
+
+#include <arpa/inet.h>
+#include <fcntl.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+
+namespace millrace {
+
+int64_t ReceiveNow(int fd, uint8_t* bytes, size_t length) {
+  for (;;) {
+    const ssize_t received = recv(fd, bytes, length, MSG_DONTWAIT);
+    if (received >= 0) return received;
+    if (errno != EINTR) return -errno;
+  }
+}
+
+int64_t AcceptNow(int fd) {
+  for (;;) {
+#ifdef __linux__
+    const int accepted = accept4(fd, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (accepted >= 0) return accepted;
+#else
+    const int accepted = accept(fd, nullptr, nullptr);
+    if (accepted >= 0) {
+      fcntl(accepted, F_SETFD, FD_CLOEXEC);
+      fcntl(accepted, F_SETFL, O_NONBLOCK);
+      return accepted;
+    }
+#endif
+    if (errno != EINTR) return -errno;
+  }
+}
+
+void TuneSocket(int fd, int keep_alive_s) {
+  constexpr int kProbes = 3;
+  // Linux refuses more, and would then wait its own two hours.
+  constexpr int kIdleSecondsMax = 32767;
+  const auto set = [fd](int level, int name, int value) { setsockopt(fd, level, name, &value, sizeof(value)); };
+  set(IPPROTO_TCP, TCP_NODELAY, 1);
+  if (keep_alive_s <= 0) return;
+  const int idle_s = std::min(keep_alive_s, kIdleSecondsMax);
+  // As in Redis, a peer that has gone is given up after twice that time.
+  set(IPPROTO_TCP, TCP_KEEPIDLE, idle_s);
+  set(IPPROTO_TCP, TCP_KEEPINTVL, std::max(idle_s / kProbes, 1));
+  set(IPPROTO_TCP, TCP_KEEPCNT, kProbes);
+  set(SOL_SOCKET, SO_KEEPALIVE, 1);
+}
+
+std::string SocketAddress(int fd, bool of_peer) {
+  union {
+    sockaddr any;
+    sockaddr_in v4;
+    sockaddr_in6 v6;
+  } address = {};
+  socklen_t length = sizeof(address);
+  char ip[INET6_ADDRSTRLEN] = {};
+  if ((of_peer ? getpeername : getsockname)(fd, &address.any, &length) != 0) return "?:0";
+  if (address.any.sa_family == AF_INET) {
+    inet_ntop(AF_INET, &address.v4.sin_addr, ip, sizeof(ip));
+    return std::string(ip) + ":" + std::to_string(ntohs(address.v4.sin_port));
+  }
+  if (address.any.sa_family != AF_INET6) return "?:0";
+  inet_ntop(AF_INET6, &address.v6.sin6_addr, ip, sizeof(ip));
+  return "[" + std::string(ip) + "]:" + std::to_string(ntohs(address.v6.sin6_port));
+}
+
+}  // namespace millrace

@@ -1,0 +1,130 @@
+// Bits of string values, whole or in pieces: what the bitmap commands ask of a value. Uses: types/string/bits, which
+// knows one Buffer. Used by: bitmap.
+// What goes through a long string throws PageMiss between its parts (string-parts).
+
+import { combineBits, countBits, findBit } from '../../types/string/bits.js'
+import type { BitOperation } from '../../types/string/bits.js'
+import { PiecedString } from '../../types/string/pieced-string.js'
+import { inParts, PIECES_PER_PART } from '../../types/string/string-parts.js'
+import type { AnyString } from './string-store.js'
+
+const EMPTY: Buffer = Buffer.alloc(0)
+
+/** The byte at `at`; 0 behind the end. */
+export function bitByteAt(value: AnyString, at: number): number {
+  return value instanceof PiecedString ? value.byteAt(at) : (value.bytes()[at] ?? 0)
+}
+
+/** Bits [from, to) of a value, in runs: bits [first, end) of `bytes`, the first of which is bit `at` of the value. */
+function eachRun(
+  value: AnyString,
+  from: number,
+  to: number,
+  visit: (bytes: Buffer, first: number, end: number, at: number) => boolean,
+): void {
+  if (from >= to) return
+  if (!(value instanceof PiecedString)) return void visit(value.bytes(), from, to, from)
+  value.visit(Math.floor(from / 8), Math.ceil(to / 8), (bytes, byteFrom) => {
+    const begin = byteFrom * 8
+    const first = Math.max(from - begin, 0)
+    return visit(bytes, first, Math.min(to - begin, bytes.length * 8), begin + first)
+  })
+}
+
+/** What `work` gives for the parts of bits [from, to), up to the first that `isLast`. */
+function ofParts(
+  value: AnyString,
+  from: number,
+  to: number,
+  work: (from: number, to: number) => number,
+  isLast?: (result: number) => boolean,
+): number[] {
+  if (!(value instanceof PiecedString)) return [work(from, to)]
+  const bitsOf = (first: number, end: number) => [Math.max(first * 8, from), Math.min(end * 8, to)] as const
+  return inParts(value.rows.misses, {
+    from: Math.floor(from / 8),
+    to: Math.ceil(to / 8),
+    partBytes: PIECES_PER_PART * value.pieceBytes,
+    stateOf: (first, end) => `${bitsOf(first, end).join()} ${value.stateOf(first, end)}`,
+    work: (first, end) => work(...bitsOf(first, end)),
+    isLast,
+  })
+}
+
+/** Number of ones among bits [from, to). */
+export function countIn(value: AnyString, from: number, to: number): number {
+  return ofParts(value, from, to, (first, end) => countInPart(value, first, end)).reduce((sum, n) => sum + n, 0)
+}
+
+function countInPart(value: AnyString, from: number, to: number): number {
+  let count = 0
+  eachRun(value, from, to, (bytes, first, end) => {
+    count += countBits(bytes, first, end)
+    return false
+  })
+  return count
+}
+
+/** Number of the first bit equal to `bit` among bits [from, to), or -1. */
+export function findIn(value: AnyString, bit: number, from: number, to: number): number {
+  const find = (first: number, end: number): number => findInPart(value, bit, first, end)
+  return ofParts(value, from, to, find, position => position >= 0).at(-1) ?? -1
+}
+
+function findInPart(value: AnyString, bit: number, from: number, to: number): number {
+  let position = -1
+  eachRun(value, from, to, (bytes, first, end, at) => {
+    const found = findBit(bytes, bit, first, end)
+    if (found >= 0) position = at - first + found
+    return found >= 0
+  })
+  return position
+}
+
+/** All bytes of a value; of one in pieces a copy. */
+export function bytesOf(value: AnyString | undefined): Buffer {
+  return value === undefined ? EMPTY : value.bytes()
+}
+
+/**
+ * The values combined byte by byte, as if all were `length` long, which the longest is; in pieces of `pieceBytes`.
+ * @throws ReplyError when there is no memory
+ */
+export function combinedPieces(
+  operation: BitOperation,
+  values: readonly (AnyString | undefined)[],
+  length: number,
+  pieceBytes: number,
+): Buffer[] {
+  const wholes = values.map(value => (value instanceof PiecedString ? value : bytesOf(value)))
+  const work = (from: number, to: number): Buffer[] => {
+    const pieces: Buffer[] = []
+    for (let at = from; at < to; at += pieceBytes) {
+      const parts = wholes.map(whole => partOf(whole, at, Math.min(at + pieceBytes, to)))
+      pieces.push(combineBits(operation, parts))
+    }
+    return pieces
+  }
+  const stateOf = (from: number, to: number): string | undefined => {
+    // Short strings do not count their changes.
+    if (wholes.some(whole => Buffer.isBuffer(whole) && whole.length > from)) return undefined
+    return [pieceBytes, ...wholes.map(whole => (Buffer.isBuffer(whole) ? '' : whole.stateOf(from, to)))].join()
+  }
+  const long = wholes.find(whole => whole instanceof PiecedString)
+  if (long === undefined) return work(0, length)
+  const partBytes = PIECES_PER_PART * pieceBytes
+  return inParts(long.rows.misses, { from: 0, to: length, partBytes, stateOf, work }).flat()
+}
+
+/** Bytes [from, to) as far as there are any, for reading. */
+function partOf(whole: PiecedString | Buffer, from: number, to: number): Buffer {
+  if (!(whole instanceof PiecedString)) return whole.subarray(from, to)
+  const end = Math.min(to, whole.length)
+  if (from >= end) return EMPTY
+  let part: Buffer = EMPTY
+  whole.visit(from, end, bytes => {
+    part = bytes
+    return true
+  })
+  return part.length === end - from ? part : whole.bytes(from, end)
+}

@@ -1,0 +1,212 @@
+// The key directory: every key of every database, in memory, with its type, expiry and object; persisted row by row in
+// Table.Directory. Used by: exec, commands. Uses: database (keys of one number), slot (what SWAPDB and FLUSHDB move),
+// database-map (the row that says which slot is whose), lazy-free (what is left of flushed databases, and of values
+// that take long to drop).
+
+import { assert } from '../base/assert.js'
+import type { Clock } from '../base/clock.js'
+import { LongList } from '../base/long-list.js'
+import { getU48, Table } from '../storage/row.js'
+import type { BorrowedRow, Rows } from '../storage/rows.js'
+import { stampOf } from './access.js'
+import type { Frequencies, Stamped } from './access.js'
+import { DatabaseMap } from './database-map.js'
+import { Database } from './database.js'
+import { damaged, decodeBorrowed, DIRECTORY_KEY, DIRECTORY_VALUE, directoryPrefix, isPlain } from './directory-row.js'
+import { KeyEntry } from './key-entry.js'
+import type { KeyValue } from '../types/key-value.js'
+import { LazyFree } from './lazy-free.js'
+import { Libraries } from './libraries.js'
+import { PackedKeys } from './packed-keys.js'
+import { Slot } from './slot.js'
+import { specOf, typeByCode } from '../types/types.js'
+
+export { Database } from './database.js'
+export { KeyEntry } from './key-entry.js'
+
+/** Keys between two steps of a load. */
+const LOAD_KEYS_PER_STEP = 512
+
+export interface KeyspaceHooks {
+  /** A key was found expired and has been removed: journal a DEL, notify 'expired', count it. */
+  onExpired(db: Database, key: string): void
+  /**
+   * Fields of a hash were found expired and have been removed, with the key when they were its last: journal an HDEL,
+   * notify 'hexpired', count them.
+   */
+  onFieldsExpired?(db: Database, key: string, fields: readonly string[], emptied: boolean): void
+  /** A key appeared; for the 'new' notification. */
+  onCreated?(db: Database, key: string): void
+  /** find() met no key; for the 'keymiss' notification. */
+  onMissed?(db: Database, key: string): void
+}
+
+export class Keyspace {
+  hooks: KeyspaceHooks = { onExpired: () => undefined }
+  /** The frozen clock of the running command; the executor sets it. */
+  nowMs: number
+  /** True during CLIENT PAUSE: what has expired is not seen, but not removed either. */
+  expiryHeld = false
+  /** True at replay: nothing expires by itself. */
+  replaying = false
+  /** False until a key is quarantined: till then no command is asked for its keys. */
+  hasQuarantined = false
+  readonly databases: readonly Database[]
+  /** False while an access shall leave no trace in access times (CLIENT NO-TOUCH). */
+  notesAccess = true
+  /** Set under the LFU policies: then it is counted how often keys are used, instead of noted when. */
+  frequencies: Frequencies | undefined = undefined
+  /** Look-ups by find() and typed() that met a key, and that met none; for INFO. */
+  hits = 0
+  misses = 0
+
+  /** Where values are made: `StringValue.create(keyspace.rows, …)`. */
+  readonly rows: Rows
+  /** The function libraries, which belong to no database. */
+  readonly libraries: Libraries
+  /** The last stamp of an access and its time: making one is a division. */
+  #stamp = 0
+  #stampedMs = NaN
+  readonly #map: DatabaseMap
+  readonly #lazyFree: LazyFree
+
+  constructor(options: { rows: Rows; databases: number; clock: Clock }) {
+    this.rows = options.rows
+    this.libraries = new Libraries(options.rows)
+    this.nowMs = options.clock.nowMs()
+    this.#map = new DatabaseMap(options.rows, options.databases)
+    this.#lazyFree = new LazyFree(slot => this.#map.buried(slot.number))
+    const databases: Database[] = []
+    for (let i = 0; i < options.databases; i++) {
+      databases.push(new Database(this, i, new Slot(this.#map.slotOf(i), options.rows)))
+    }
+    this.databases = databases
+  }
+
+  /** The index must be one of the configured databases' (asserted). */
+  database(index: number): Database {
+    const db = this.databases[index]
+    assert(db !== undefined, 'the database exists')
+    return db
+  }
+
+  noteAccess(entry: KeyEntry): void {
+    if (this.frequencies === undefined) entry.stamp = this.#stampOfNow()
+    else this.frequencies.count(entry, this.nowMs)
+  }
+
+  #stampOfNow(): number {
+    if (this.nowMs !== this.#stampedMs) this.#stamp = stampOf((this.#stampedMs = this.nowMs))
+    return this.#stamp
+  }
+
+  noteCreation(entry: Stamped): void {
+    if (this.frequencies === undefined) entry.stamp = this.#stampOfNow()
+    else this.frequencies.begin(entry, this.nowMs)
+  }
+
+  /** Another value under the same key, which stays as frequent as it was. */
+  noteReplacement(entry: KeyEntry): void {
+    if (this.frequencies === undefined) entry.stamp = this.#stampOfNow()
+  }
+
+  /** SWAPDB. O(1). */
+  swap(a: number, b: number): void {
+    if (a === b) return
+    this.#map.swap(a, b)
+    this.database(a).exchangeSlots(this.database(b))
+  }
+
+  /** As loading(), in one go. */
+  load(): void {
+    for (const keys of this.loading()) void keys
+  }
+
+  /**
+   * Reads the directory from the store, a few keys in each step; a step gives the number of keys so far.
+   * @throws CorruptionError when a row contradicts itself or names a type that this version does not know
+   */
+  *loading(): Generator<number, void, undefined> {
+    this.#map.load(this.databases.length)
+    this.libraries.load()
+    let keys = 0
+    for (const db of this.databases) {
+      const slot = new Slot(this.#map.slotOf(db.index), this.rows)
+      db.reset(slot)
+      keys = yield* this.#loadSlot(slot, keys, db)
+    }
+    for (const number of this.#map.deadSlots) {
+      const slot = new Slot(number, this.rows)
+      keys = yield* this.#loadSlot(slot, keys)
+      this.#lazyFree.add(slot)
+    }
+  }
+
+  /**
+   * All keys are read before the first goes into the table. Then its size is known; and V8 moves new objects that are
+   * named from all over a large table at several times the cost of those in a list.
+   * @param db undefined for a dead slot
+   */
+  *#loadSlot(slot: Slot, keysBefore: number, db?: Database): Generator<number, number, undefined> {
+    const packed = new PackedKeys(slot)
+    const entries = new LongList<KeyEntry>()
+    this.noteCreation(packed)
+    let keys = keysBefore
+    for (const row of this.rows.scanBorrowed(Table.Directory, directoryPrefix(slot.number))) {
+      if (!pack(row, packed)) entries.push(entryOf(row, slot, db))
+      if (++keys % LOAD_KEYS_PER_STEP === 0) yield keys
+    }
+    for (const steps = slot.keys.reserving(packed.count + entries.length); steps.next().done !== true;) yield keys
+    for (const steps = packed.entering(); steps.next().done !== true;) yield keys
+    for (let entry = entries.pop(); entry !== undefined; entry = entries.pop()) {
+      slot.keys.insert(entry)
+      if (slot.keys.size % LOAD_KEYS_PER_STEP === 0) yield keys
+    }
+    return keys
+  }
+
+  /** For Database.flush: a fresh slot for the database; the old one is worked off by lazyFreeSome. */
+  renewSlot(index: number, old: Slot): Slot {
+    const slot = new Slot(this.#map.renew(index), this.rows)
+    this.#lazyFree.add(old)
+    return slot
+  }
+
+  /** What becomes of a value that no key names any more and that takes long to drop: a dead slot of its own. */
+  bury(value: KeyValue): void {
+    const slot = new Slot(this.#map.grave(), this.rows)
+    const entry = new KeyEntry(slot, String(value.object.id), specOf(value), value)
+    this.rows.touch(entry)
+    slot.keys.insert(entry)
+    this.#lazyFree.add(slot)
+  }
+
+  /** Objects dropped by flush() or buried whose slices are still to be worked off. */
+  get lazyFreePending(): number {
+    return this.#lazyFree.pending
+  }
+
+  /** Works off a bounded slice of it; true while there is more. */
+  lazyFreeSome(max: number): boolean {
+    return this.#lazyFree.some(max)
+  }
+}
+
+/** False when the key needs its entry from the start. */
+function pack(row: BorrowedRow, packed: PackedKeys): boolean {
+  const { key, keyFrom, keyTo, value } = row
+  const typeCode = value[DIRECTORY_VALUE.TYPE]
+  if (!isPlain(row) || typeByCode(typeCode) === undefined) return false
+  packed.add(key, keyFrom + DIRECTORY_KEY.NAME, keyTo, typeCode, getU48(value, DIRECTORY_VALUE.OBJECT))
+  return true
+}
+
+/** @throws CorruptionError */
+function entryOf(borrowed: BorrowedRow, slot: Slot, db: Database | undefined): KeyEntry {
+  const row = decodeBorrowed(borrowed)
+  const spec = typeByCode(row.typeCode)
+  if (spec === undefined) throw damaged(borrowed, `type code ${row.typeCode} is unknown`)
+  const entry = new KeyEntry(slot, row.name, spec, row.objectId)
+  db?.adopt(entry, row)
+  return entry
+}

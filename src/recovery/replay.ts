@@ -1,0 +1,131 @@
+// Runs the journal's effects again after a start: each is a command, looked up in the same table, run with the clock of
+// its record, with nobody waiting and replies going nowhere. What was journaled succeeded once, so a command that is
+// unknown or fails now means a journal this version cannot read, and the start is refused. One that meets
+// damaged data goes to the quarantine.
+
+import { CorruptionError, ReplyError } from '../base/errors.js'
+import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
+import type { CommandTable } from '../commands/table/table.js'
+import { parseOne } from '../resp/request-parser.js'
+import { Request } from '../resp/request.js'
+import type { Keyspace } from '../keyspace/keyspace.js'
+import type { ExecContext } from '../exec/context.js'
+import { meetsQuarantine } from '../exec/quarantine.js'
+import type { Quarantine } from '../exec/quarantine.js'
+import type { ClientSession } from '../exec/clients/session.js'
+import { SinkReply } from './sink-reply.js'
+import { StagedArguments } from '../exec/staged-arguments.js'
+
+export interface ReplayRecord {
+  readonly sequence: number
+  readonly nowMs: number
+  readonly effects: readonly { readonly database: number; readonly bytes: Buffer }[]
+}
+
+export class Replay {
+  readonly #context: ExecContext
+  readonly #table: CommandTable
+  readonly #keyspace: Keyspace
+  readonly #session: ClientSession
+  readonly #quarantine: Pick<Quarantine, 'take'>
+  readonly #reply = new SinkReply()
+  readonly #request = new Request()
+  readonly #staged = new StagedArguments()
+  /** Effects run so far. */
+  effects = 0
+  /** Called after each that names no key, such as SWAPDB. */
+  onKeyless: (() => void) | undefined
+
+  /** @param session an internal one; it belongs to the replay until end() */
+  constructor(
+    context: ExecContext,
+    table: CommandTable,
+    keyspace: Keyspace,
+    session: ClientSession,
+    quarantine: Pick<Quarantine, 'take'>,
+  ) {
+    this.#quarantine = quarantine
+    this.#context = context
+    this.#table = table
+    this.#keyspace = keyspace
+    this.#session = session
+    context.replaying = true
+    keyspace.replaying = true
+  }
+
+  /**
+   * @param movedTo the database that has the record's key by now
+   * @throws CorruptionError naming the record
+   */
+  run(record: ReplayRecord, movedTo?: number): void {
+    this.#context.nowMs = record.nowMs
+    this.#keyspace.nowMs = record.nowMs
+    for (const { database, bytes } of record.effects) this.#runEffect(record.sequence, movedTo ?? database, bytes)
+  }
+
+  /** Back to ordinary work. */
+  end(): void {
+    this.#context.replaying = false
+    this.#keyspace.replaying = false
+  }
+
+  #runEffect(sequence: number, database: number, bytes: Buffer): void {
+    const request = this.#request
+    if (!viewCommand(request, bytes)) throw refused(sequence, 'is not a command')
+    if (request.is(0, STAGE_COMMAND)) {
+      if (!this.#staged.take(request)) throw refused(sequence, 'goes on with bytes that did not begin')
+      return
+    }
+    if (!request.is(0, STAGED_COMMAND)) return this.#run(sequence, database, request)
+    const command = this.#staged.command(request)
+    if (command === undefined) throw refused(sequence, 'refers to bytes that did not come before')
+    this.#run(sequence, database, command)
+  }
+
+  #run(sequence: number, database: number, request: Request): void {
+    if (database >= this.#keyspace.databases.length) throw refused(sequence, `is for database ${database}`)
+    const row = this.#table.lookup(request)
+    if (row === undefined) throw refused(sequence, `holds a command this version does not know: ${request.text(0)}`)
+    if (!row.takes(request.argc)) throw refused(sequence, `holds a ${row.name} of ${request.argc} arguments`)
+    if (meetsQuarantine(this.#keyspace, row, request, database)) {
+      return this.#quarantine.take(row, request, database, `Journal record ${sequence} (${row.name}) needs such a key.`)
+    }
+    const context = this.#context
+    context.session = this.#session
+    context.reply = this.#reply
+    context.db = this.#keyspace.database(database)
+    context.request = request
+    context.mayBlock = false
+    this.#session.databaseIndex = database
+    this.#reply.clear()
+    context.begin()
+    try {
+      row.perform(context, request)
+    } catch (error) {
+      if (error instanceof CorruptionError && row.spec.keys.length > 0) {
+        const why = `Journal record ${sequence} (${row.name}) needs damaged data: ${error.message}`
+        return this.#quarantine.take(row, request, database, why)
+      }
+      if (!(error instanceof ReplyError)) throw error
+      this.#reply.error(error.message)
+    }
+    if (this.#reply.failure !== undefined) {
+      throw refused(sequence, `(${row.name}) cannot be done again: ${this.#reply.failure}`)
+    }
+    context.settle(false)
+    this.effects++
+    if (row.spec.keys.length === 0) this.onKeyless?.()
+  }
+}
+
+function refused(sequence: number, what: string): CorruptionError {
+  return new CorruptionError(
+    `Journal record ${sequence} ${what}. The journal was written by another version, or data and journal do not ` +
+      'belong together.',
+  )
+}
+
+/** Makes `request` a view of one complete RESP array of bulk strings; false when `bytes` is not exactly that. */
+export function viewCommand(request: Request, bytes: Buffer): boolean {
+  return parseOne(bytes, 0, request) === bytes.length
+}

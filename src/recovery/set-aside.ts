@@ -1,0 +1,39 @@
+// The file of effects that could not be done again, as commands that `redis-cli --pipe` takes
+// (docs/format/journal.md). Used by: quarantine, admin/repair.
+//
+// It is named after the checkpoint that the journal follows: a second replay of that journal writes it anew, and once
+// the journal is gone nobody writes it again.
+
+import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { requestOf } from '../resp/request.js'
+import type { Request } from '../resp/request.js'
+import { syncPath } from '../storage/data-folder.js'
+import { argumentsOf, journaledForm } from '../exec/staged-arguments.js'
+
+export class SetAside {
+  readonly path: string
+  #fd: number | undefined
+  #database = -1
+
+  /** Makes no file yet. @param checkpoints how many the folder has had */
+  constructor(folder: string, checkpoints: number) {
+    this.path = join(folder, `set-aside-${checkpoints}.resp`)
+  }
+
+  /** @throws what the system says */
+  add(request: Request, database: number): void {
+    this.#fd ??= openSync(this.path, 'w', 0o640)
+    if (database !== this.#database) writeFileSync(this.#fd, requestOf(['SELECT', database]).buffer)
+    this.#database = database
+    writeFileSync(this.#fd, requestOf(journaledForm(argumentsOf(request), undefined)).buffer)
+  }
+
+  /** After the last one, and before the journal may go. @throws what the system says */
+  finish(): void {
+    if (this.#fd === undefined) return
+    fsyncSync(this.#fd)
+    closeSync(this.#fd)
+    syncPath(dirname(this.path))
+  }
+}

@@ -1,0 +1,297 @@
+// What a running script asks for: commands, and the services of the `redis` table. Each request lies in the wire buffer
+// as RESP, the answer is written into the reply buffer as RESP. Used by: script-host.
+//
+// Invariants: (1) nothing is thrown across this edge; (2) a command runs here as it would for a client, through the
+// executor, inside the record of the script.
+
+import { createHash } from 'node:crypto'
+import { ReplyError, replyErrors } from '../base/errors.js'
+import type { Log } from '../base/log.js'
+import { logDenial } from '../commands/acl/acl-log.js'
+import { Denied } from '../commands/acl/acl-selector.js'
+import { ScriptFlag } from '../commands/table/scripts.js'
+import type { LibraryFunction } from '../commands/table/scripts.js'
+import type { Server } from '../commands/table/server.js'
+import { Flag } from '../commands/table/spec.js'
+import type { CommandTable, TableRow } from '../commands/table/table.js'
+import { Service, Verdict } from '../native/lua.js'
+import type { LuaState } from '../native/lua.js'
+import { Atoms } from '../resp/atoms.js'
+import { Request } from '../resp/request.js'
+import { parseOne } from '../resp/request-parser.js'
+import type { Accounting } from '../exec/accounting.js'
+import type { ClientReply } from '../exec/clients/client-reply.js'
+import { LOADING } from '../exec/admission.js'
+import { flagOf } from './script-shebang.js'
+import type { ClientSession } from '../exec/clients/session.js'
+
+/** What the calls need of the executor. */
+export interface CallHost {
+  readonly executor: {
+    readonly loading: boolean
+    readonly server: Server
+    readonly accounting: Accounting
+    readonly context: { readonly nowMs: number }
+    callUntimed(row: TableRow, session: ClientSession, request: Request): boolean
+  }
+  readonly table: CommandTable
+  readonly log: Log | undefined
+  /** Why writes are refused at present, or undefined. */
+  writeFault(): string | undefined
+  /** Counts a command that was refused. */
+  rejected(row: TableRow): void
+  /** The script has been running for longer than busy-reply-threshold; asked again and again. */
+  busy(): number
+}
+
+/** The script that runs. */
+export interface CallRules {
+  /** Flags of the script; undefined for one without a shebang. */
+  flags: number | undefined
+  readOnly: boolean
+  /** Memory was short when it began. */
+  outOfMemory: boolean
+}
+
+export interface Registered extends LibraryFunction {
+  readonly kind: 'function'
+  readonly reference: number
+}
+
+const UNKNOWN = 'ERR Unknown Redis command called from script'
+const WRONG_ARITY = 'ERR Wrong number of args calling Redis command from script'
+const NOT_ALLOWED = 'ERR This Redis command is not allowed from script'
+const READ_ONLY = 'ERR Write commands are not allowed from read-only scripts.'
+const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'."
+const INVALID_CHECK = 'ERR Invalid command passed to redis.acl_check_cmd()'
+
+const DENIED_TO_SCRIPT: Record<number, string> = {
+  [Denied.Command]: "ERR The user executing the script can't run this command or subcommand",
+  [Denied.Key]:
+    "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments",
+  [Denied.Channel]: "ERR The user executing the script can't publish to the channel mentioned in the command",
+}
+
+export class ScriptCalls {
+  /** Set for the time of a run. */
+  readonly rules: CallRules = { flags: undefined, readOnly: false, outOfMemory: false }
+  /** See Scripts. */
+  mayCallAll = false
+  /** A write command was called since the run began. */
+  wrote = false
+  /** Takes what a library registers while it is loaded. @throws ReplyError */
+  register: ((one: Registered) => void) | undefined
+
+  readonly session: ClientSession
+  /** The client that runs the script; its rules are the script's. */
+  #caller: ClientSession | undefined
+  readonly #host: CallHost
+  /** Its places are the interpreter's. */
+  readonly #placed = new Request()
+  /** That, or one with more arguments. */
+  #request = this.#placed
+  readonly #reply: ClientReply
+  #state!: LuaState
+  /** The last command, until its time is known: the interpreter takes that, without the script's own. */
+  #uncounted: TableRow | undefined = undefined
+  #hasFailed = false
+
+  constructor(host: CallHost, session: ClientSession) {
+    this.#host = host
+    this.session = session
+    this.#reply = session.reply
+  }
+
+  /** A run begins. */
+  set caller(caller: ClientSession) {
+    this.#caller = caller
+    this.session.account = caller.account
+    this.#state.slowUs = this.#host.executor.accounting.slowUs
+  }
+
+  attach(state: LuaState): void {
+    this.#state = state
+    const { starts, lengths, atoms, knownAtoms } = state.places
+    Object.assign(this.#placed, { starts, lengths, atoms: new Atoms(atoms, knownAtoms) })
+  }
+
+  /** See native/lua Serve. */
+  serve(service: number, used: number): number | Buffer {
+    if (service === Service.Slow) return this.#noteSlow()
+    this.#count()
+    if (service === Service.Busy) return this.#busy()
+    const reply = this.#reply
+    reply.restartIn(this.#state.reply)
+    try {
+      this.#readRequest(used)
+      if (service === Service.Command) this.#command()
+      else this.#serve(service)
+    } catch (error) {
+      this.#answerError(error)
+    }
+    const bytes = reply.contiguousBytes
+    return bytes > 0 ? bytes : this.#oddAnswer(bytes)
+  }
+
+  #answerError(error: unknown): void {
+    const reply = this.#reply
+    reply.restartIn(this.#state.reply)
+    if (error instanceof ReplyError) reply.error(error.message)
+    else reply.error(`ERR internal error: ${error instanceof Error ? error.message : String(error)}`)
+  }
+
+  #oddAnswer(contiguousBytes: number): number | Buffer {
+    if (contiguousBytes < 0) return Buffer.concat(this.#reply.take())
+    // The server is stopping over a defect: what the script gets no longer matters, but it must be a reply.
+    this.#reply.error('ERR internal error')
+    return this.#reply.contiguousBytes
+  }
+
+  /** A run is over, and its result has been taken: forgets what was large. */
+  end(): void {
+    this.#count()
+    this.#state.tidy()
+    this.#request = this.#placed
+    this.#placed.buffer = this.#state.wire
+  }
+
+  #count(): void {
+    if (this.#uncounted === undefined) return
+    this.#host.executor.accounting.called(this.#uncounted, this.#state.commandUs, this.#hasFailed)
+    this.#uncounted = undefined
+  }
+
+  #noteSlow(): number {
+    const { accounting, context } = this.#host.executor
+    const row = this.#uncounted
+    if (row !== undefined) accounting.noteIfSlow(row, this.session, this.#request, this.#state.commandUs, context.nowMs)
+    return 0
+  }
+
+  #readRequest(bytes: number): void {
+    const { argc, wire } = this.#state
+    const request = argc > this.#placed.starts.length ? new Request(argc) : this.#placed
+    this.#request = request
+    if (request !== this.#placed) return void parseOne(wire, 0, request, bytes)
+    request.argc = argc
+    request.buffer = wire
+    request.to = bytes
+  }
+
+  #busy(): number {
+    try {
+      return this.#host.busy()
+    } catch {
+      return Verdict.Kill
+    }
+  }
+
+  #command(): void {
+    const request = this.#request
+    const row = this.#lookUp(request)
+    const refusal = this.#refusal(row)
+    if (refusal !== undefined) {
+      if (row !== undefined) this.#host.rejected(row)
+      this.#reply.error(refusal)
+      return
+    }
+    if ((row!.flags & Flag.Write) !== 0) this.wrote = true
+    this.#hasFailed = this.#host.executor.callUntimed(row!, this.session, request)
+    this.#uncounted = row
+  }
+
+  #lookUp(request: Request): TableRow | undefined {
+    const name = request.atom(0)
+    if (name?.row !== undefined) return name.row as TableRow
+    const row = this.#host.table.lookup(request)
+    if (name !== undefined && row?.parent === undefined && row?.children === undefined) name.row = row
+    return row
+  }
+
+  #refusal(row: TableRow | undefined): string | undefined {
+    const host = this.#host
+    const rules = this.rules
+    if (row === undefined || (row.flags & Flag.Internal) !== 0) return UNKNOWN
+    if (!row.takes(this.#request.argc)) return WRONG_ARITY
+    const flags = row.flags
+    if ((flags & Flag.NoScript) !== 0 && !this.mayCallAll) return NOT_ALLOWED
+    const denied = this.#denied(row)
+    if (denied !== undefined) return denied
+    if (host.executor.loading && (flags & Flag.Loading) === 0) return LOADING
+    if ((flags & Flag.Write) !== 0) {
+      if (rules.readOnly) return READ_ONLY
+      const fault = host.writeFault()
+      if (fault !== undefined) return fault
+    } else if (rules.readOnly && (flags & Flag.MayReplicate) !== 0) return READ_ONLY
+    // What has begun to write may finish, so that nothing is left half done.
+    const mayGrow = !rules.outOfMemory || this.wrote || ((rules.flags ?? 0) & ScriptFlag.AllowOom) !== 0
+    if (!mayGrow && (flags & Flag.DenyOom) !== 0) return OUT_OF_MEMORY
+    return undefined
+  }
+
+  #denied(row: TableRow): string | undefined {
+    const { account } = this.session
+    if (account.unrestricted) return undefined
+    const request = this.#request
+    const denial = account.check(row, request)
+    if (denial === undefined) return undefined
+    const what = { denial, row, request, username: account.name }
+    logDenial(this.#host.executor.server, this.#caller ?? this.session, 'lua', what)
+    return DENIED_TO_SCRIPT[denial.reason]
+  }
+
+  #serve(service: number): void {
+    const request = this.#request
+    const reply = this.#reply
+    switch (service) {
+      case Service.Sha1:
+        reply.latin1(createHash('sha1').update(request.bytes(0)).digest('hex'))
+        return
+      case Service.Log:
+        this.#log(request.text(0), request.text(1))
+        reply.ok()
+        return
+      case Service.Protocol:
+        this.session.protocol = request.text(0) === '3' ? 3 : 2
+        reply.ok()
+        return
+      case Service.AclCheck:
+        this.#checkAcl()
+        return
+      case Service.Register:
+        this.#register()
+        return
+      default:
+        throw new ReplyError(replyErrors.syntax)
+    }
+  }
+
+  #log(level: string, text: string): void {
+    const log = this.#host.log
+    if (level === '3') log?.warning(text)
+    else if (level === '2') log?.notice(text)
+    else log?.debug(text)
+  }
+
+  /** Whether the script may call the command; nothing is noted in ACL LOG. */
+  #checkAcl(): void {
+    const row = this.#host.table.lookup(this.#request)
+    if (row === undefined || (row.flags & Flag.Internal) !== 0) throw new ReplyError(INVALID_CHECK)
+    if (this.session.account.check(row, this.#request) === undefined) this.#reply.integer(1)
+    else this.#reply.nullBulk()
+  }
+
+  #register(): void {
+    const request = this.#request
+    let flags = 0
+    for (let i = 4; i < request.argc; i++) {
+      const flag = flagOf(request.text(i))
+      if (flag === undefined) throw new ReplyError('ERR unknown flag given')
+      flags |= flag
+    }
+    const name = request.text(0)
+    const description = request.text(2) === '1' ? request.text(3) : undefined
+    this.register?.({ kind: 'function', name, reference: Number(request.text(1)), description, flags })
+    this.#reply.ok()
+  }
+}

@@ -1,0 +1,164 @@
+// A node: the descriptor of one page, the Row of that page, and its place in the page cache. Part of a DescriptorBlock.
+// Its fields are changed by its tree only.
+// Invariants: (1) dirty implies resident, unless removed; (2) resident implies known to the page cache and that the
+// block holds its body; (3) count, bodyBytes and the sums above them agree except between willChange() and changed().
+
+import { assert } from '../../base/assert.js'
+import { CorruptionError } from '../../base/errors.js'
+import { numberedKey, Row, Table, type StoreObject } from '../row.js'
+import type { Evictable, PageCache } from '../rows.js'
+import type { ByteReader } from '../pages/byte-reader.js'
+import type { ByteWriter } from '../pages/byte-writer.js'
+import type { BlockBody, DescriptorBlock } from './descriptor-block.js'
+import type { Page, PageCodec } from '../pages/page.js'
+import type { PagePin } from './page-pin.js'
+import { newPageRow, PAGE_HEADER, PageImage } from '../pages/page-row.js'
+
+/** Page and block numbers are 32 bits of a row's key. */
+export const PAGE_NO_MAX = 0xffffffff
+
+/** What the rows of a tree have in common. The owner changes when the tree is cleared: see OrderedPages.clear(). */
+export interface TreeIdentity<K, P extends Page<K>> {
+  readonly id: number
+  readonly codec: PageCodec<K, P>
+  owner: StoreObject
+  /** The encoded descriptors of a block that is dirty and has no body, as in a young tree. */
+  descriptorsOf?(block: DescriptorBlock<K, P>): Buffer
+}
+
+export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
+  // What every visit looks at comes first, to lie together.
+  usedTick = 0
+  /** The page when it is resident. */
+  resident: P | undefined = undefined
+  /** Place in body.nodes. */
+  index = -1
+  body: BlockBody<K, P> | undefined = undefined
+  /** Set while a reply holds the page as it is: it is copied before a change. */
+  pin: PagePin<P> | undefined = undefined
+  count = 0
+  bodyBytes = 0
+  cachedBytes = 0
+  summary = 0
+  /** The page's visibleSummary, in memory only: what is stored is `summary`, a looser bound. */
+  visibleSummary = 0
+  cacheSlot = -1
+
+  constructor(
+    readonly tree: TreeIdentity<K, P>,
+    readonly pageNo: number,
+    /** Separator: <= every key of this page, > every key of the page before. Stays when the first item is removed. */
+    public firstKey: K,
+  ) {
+    super()
+  }
+
+  get table(): Table {
+    return Table.Pages
+  }
+
+  get owner(): StoreObject {
+    return this.tree.owner
+  }
+
+  /** Makes a removed node, or a new one, that of a page to come. It has been touched. */
+  reuse(firstKey: K): void {
+    this.removed = false
+    this.firstKey = firstKey
+    this.count = 0
+    this.bodyBytes = 0
+    this.summary = 0
+    this.visibleSummary = 0
+  }
+
+  /** `page` is its page from now on, and in the cache. */
+  admit(page: P, cache: PageCache): void {
+    this.resident = page
+    this.cachedBytes = page.memoryBytes
+    cache.admit(this)
+  }
+
+  /** Tells the cache what its page, which is resident, takes after a change. */
+  resized(cache: PageCache): void {
+    const delta = this.resident!.memoryBytes - this.cachedBytes
+    if (delta === 0) return
+    this.cachedBytes += delta
+    cache.resized(this, delta)
+  }
+
+  /** For errors. */
+  get what(): string {
+    return `page ${this.pageNo} of tree ${this.tree.id}`
+  }
+
+  rowKey(): Buffer {
+    return numberedKey(this.tree.id, this.pageNo)
+  }
+
+  encodeRow(): Buffer {
+    const image = this.imageRow()
+    return image instanceof PageImage ? image.whole() : image
+  }
+
+  override imageRow(): Buffer | PageImage {
+    const page = this.resident
+    assert(page !== undefined, 'a dirty page is resident')
+    const { kind } = this.tree.codec
+    if (page.lendImage !== undefined) return page.lendImage(kind)
+    if (page.putBody === undefined) return new PageImage(kind, page.count, page.encodeBody(), 0, page.bodyBytes)
+    const value = newPageRow(kind, page.count, page.bodyBytes)
+    page.putBody(value, PAGE_HEADER.BODY)
+    return value
+  }
+
+  rowBytes(): number {
+    return this.bodyBytes
+  }
+
+  evict(): boolean {
+    if (this.dirtyEpoch !== 0) return false
+    this.releasePage(true)
+    this.resident = undefined
+    return true
+  }
+
+  override onClean(): void {
+    this.resident?.arena?.cleaned(this)
+  }
+
+  /** Its tree needs the page no more. Where replies have pinned it, the last of them releases it. */
+  releasePage(isClean = false): void {
+    if (this.pin === undefined) this.resident?.release?.(isClean)
+    this.pin = undefined
+  }
+}
+
+// Descriptor: varints page number, items, body bytes, summary; then the separator with its length.
+
+export const DESCRIPTOR_BYTES_EXPECTED = 40
+
+export function writeDescriptor<K, P extends Page<K>>(writer: ByteWriter, node: PageNode<K, P>): void {
+  // The last page of a stream may be ahead of its node, and after a failed checkpoint its block comes before the root.
+  const { count, bodyBytes } = node.dirtyEpoch === 0 ? node : (node.resident ?? node)
+  writer.varint(node.pageNo)
+  writer.varint(count)
+  writer.varint(bodyBytes)
+  writer.varint(node.summary)
+  writer.sized(node.tree.codec.encodeKey(node.firstKey))
+}
+
+/** @throws CorruptionError */
+export function readDescriptor<K, P extends Page<K>>(reader: ByteReader, tree: TreeIdentity<K, P>): PageNode<K, P> {
+  const pageNo = reader.varint()
+  const count = reader.varint()
+  const bodyBytes = reader.varint()
+  const summary = reader.varint()
+  if (pageNo === 0 || pageNo > PAGE_NO_MAX) throw new CorruptionError(`${reader.what} names page ${pageNo}`)
+  const node = new PageNode(tree, pageNo, tree.codec.decodeKey(reader.sized()))
+  if (count === 0) throw new CorruptionError(`${reader.what} describes page ${pageNo} as empty`)
+  node.count = count
+  node.bodyBytes = bodyBytes
+  node.summary = summary
+  node.visibleSummary = summary
+  return node
+}

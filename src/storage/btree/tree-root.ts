@@ -1,0 +1,193 @@
+// The root of a tree: bytes that the owner of the tree keeps in its own head row. They hold the tree's id and counters
+// and, for each block, its number and sums; of a small tree, the descriptors themselves (docs/format/pages.md).
+
+import { CorruptionError } from '../../base/errors.js'
+import type { StoreObject } from '../row.js'
+import { ByteReader } from '../pages/byte-reader.js'
+import { ByteWriter } from '../pages/byte-writer.js'
+import {
+  bodyOf,
+  DescriptorBlock,
+  INLINE_BLOCK_NO,
+  NODES_INLINE_MAX,
+  NODES_PER_BLOCK_MAX,
+  readNodes,
+} from './descriptor-block.js'
+import { ascends, type Page, type PageCodec } from '../pages/page.js'
+import {
+  DESCRIPTOR_BYTES_EXPECTED,
+  PAGE_NO_MAX,
+  writeDescriptor,
+  type PageNode,
+  type TreeIdentity,
+} from './page-node.js'
+
+const VERSION = 1
+const FORM_INLINE = 0
+const FORM_BLOCKS = 1
+/** Of pages, and of blocks. */
+export const FIRST_NO = 1
+
+export interface Root<K, P extends Page<K>> {
+  readonly tree: TreeIdentity<K, P>
+  readonly nextPageNo: number
+  readonly nextBlockNo: number
+  readonly blocks: readonly DescriptorBlock<K, P>[]
+}
+
+export function encodeRoot<K, P extends Page<K>>(
+  tree: TreeIdentity<K, P>,
+  nextPageNo: number,
+  nextBlockNo: number,
+  blocks: readonly DescriptorBlock<K, P>[],
+): Buffer {
+  if (!blocks.every(block => block.inline)) {
+    const writer = rootWriter(tree, FORM_BLOCKS, nextPageNo, nextBlockNo, blocks.length)
+    for (const block of blocks) writeBlock(writer, block)
+    return writer.done()
+  }
+  const nodes = blocks[0]?.body?.nodes ?? []
+  const writer = inlineRootWriter(tree, nextPageNo, nextBlockNo, nodes.length)
+  for (const node of nodes) writeDescriptor(writer, node)
+  return writer.done()
+}
+
+/** Has written the root of a tree whose `descriptors` are part of it, but for those. */
+export function inlineRootWriter<K, P extends Page<K>>(
+  tree: TreeIdentity<K, P>,
+  nextPageNo: number,
+  nextBlockNo: number,
+  descriptors: number,
+): ByteWriter {
+  return rootWriter(tree, FORM_INLINE, nextPageNo, nextBlockNo, descriptors)
+}
+
+/** Has written what comes before the entries, which are descriptors or blocks. */
+function rootWriter<K, P extends Page<K>>(
+  tree: TreeIdentity<K, P>,
+  form: number,
+  nextPageNo: number,
+  nextBlockNo: number,
+  entries: number,
+): ByteWriter {
+  const writer = new ByteWriter(20 + DESCRIPTOR_BYTES_EXPECTED * entries)
+  writer.u8(VERSION)
+  writer.u8(tree.codec.kind)
+  writer.u8(form)
+  writer.u48(tree.id)
+  writer.varint(nextPageNo)
+  writer.varint(nextBlockNo)
+  writer.varint(entries)
+  return writer
+}
+
+/** @throws CorruptionError */
+export function decodeRoot<K, P extends Page<K>>(
+  bytes: Buffer,
+  codec: PageCodec<K, P>,
+  owner: StoreObject,
+): Root<K, P> {
+  const reader = new ByteReader(bytes, `a tree root of object ${owner.id}`)
+  const version = reader.u8()
+  if (version !== VERSION) throw new CorruptionError(`${reader.what} has version ${version}, not ${VERSION}`)
+  const kind = reader.u8()
+  if (kind !== codec.kind) throw new CorruptionError(`${reader.what} has pages of kind ${kind}, not ${codec.kind}`)
+  const form = reader.u8()
+  if (form > FORM_BLOCKS) throw new CorruptionError(`${reader.what} has the unknown form ${form}`)
+  const tree: TreeIdentity<K, P> = { id: reader.u48(), codec, owner }
+  const nextPageNo = reader.varint()
+  const nextBlockNo = reader.varint()
+  const entries = reader.varint()
+  const blocks = form === FORM_INLINE ? readInline(reader, tree, entries) : readBlocks(reader, tree, entries)
+  reader.end()
+  const root = { tree, nextPageNo, nextBlockNo, blocks }
+  checkNumbers(root, reader.what)
+  return root
+}
+
+/** The id of the tree whose root this is, the rest of which is not looked at. @throws CorruptionError */
+export function treeIdOfRoot(bytes: Buffer): number {
+  const reader = new ByteReader(bytes, 'a tree root')
+  const version = reader.u8()
+  if (version !== VERSION) throw new CorruptionError(`${reader.what} has version ${version}, not ${VERSION}`)
+  reader.u8()
+  reader.u8()
+  return reader.u48()
+}
+
+// Block: varints number, pages, items, body bytes, lower bound of the summaries; then the separator with its length.
+
+function writeBlock<K, P extends Page<K>>(writer: ByteWriter, block: DescriptorBlock<K, P>): void {
+  writer.varint(block.number)
+  writer.varint(block.nodeCount)
+  writer.varint(block.count)
+  writer.varint(block.bodyBytes)
+  writer.varint(block.summaryMin)
+  writer.sized(block.tree.codec.encodeKey(block.firstKey))
+}
+
+function readBlocks<K, P extends Page<K>>(
+  reader: ByteReader,
+  tree: TreeIdentity<K, P>,
+  entries: number,
+): DescriptorBlock<K, P>[] {
+  const blocks: DescriptorBlock<K, P>[] = []
+  for (let i = 0; i < entries; i++) {
+    const number = reader.varint()
+    const nodeCount = reader.varint()
+    const count = reader.varint()
+    const bodyBytes = reader.varint()
+    const summaryMin = reader.varint()
+    const block = new DescriptorBlock(tree, number, tree.codec.decodeKey(reader.sized()))
+    block.nodeCount = nodeCount
+    block.count = count
+    block.bodyBytes = bodyBytes
+    block.summaryMin = summaryMin
+    block.visibleMin = summaryMin
+    if (number === INLINE_BLOCK_NO || number > PAGE_NO_MAX) {
+      throw new CorruptionError(`${reader.what} names block ${number}`)
+    }
+    if (nodeCount === 0 || nodeCount > NODES_PER_BLOCK_MAX) {
+      throw new CorruptionError(`${reader.what} gives block ${number} ${nodeCount} pages`)
+    }
+    if (i > 0 && !ascends(tree.codec, blocks[i - 1].firstKey, block.firstKey)) {
+      throw new CorruptionError(`${reader.what} has blocks out of order`)
+    }
+    blocks.push(block)
+  }
+  return blocks
+}
+
+function readInline<K, P extends Page<K>>(
+  reader: ByteReader,
+  tree: TreeIdentity<K, P>,
+  entries: number,
+): DescriptorBlock<K, P>[] {
+  if (entries > NODES_INLINE_MAX) throw new CorruptionError(`${reader.what} describes ${entries} pages inline`)
+  return inlineBlocks(tree, readNodes(reader, tree, entries))
+}
+
+/** The blocks of a tree with these nodes, which are few: one, or none. */
+export function inlineBlocks<K, P extends Page<K>>(
+  tree: TreeIdentity<K, P>,
+  nodes: readonly PageNode<K, P>[],
+): DescriptorBlock<K, P>[] {
+  if (nodes.length === 0) return []
+  const block = new DescriptorBlock(tree, INLINE_BLOCK_NO, nodes[0].firstKey)
+  block.body = bodyOf(block, nodes)
+  block.sumUp(nodes)
+  return [block]
+}
+
+function checkNumbers<K, P extends Page<K>>(root: Root<K, P>, what: string): void {
+  const seen = new Set<number>()
+  for (const block of root.blocks) {
+    if (!block.inline && (block.number >= root.nextBlockNo || seen.has(block.number))) {
+      throw new CorruptionError(`${what} names block ${block.number} twice or too early`)
+    }
+    seen.add(block.number)
+    for (const node of block.body?.nodes ?? []) {
+      if (node.pageNo >= root.nextPageNo) throw new CorruptionError(`${what} names page ${node.pageNo} too early`)
+    }
+  }
+}

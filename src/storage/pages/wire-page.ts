@@ -1,0 +1,283 @@
+// A page of stream entries kept as the RESP bytes a reader receives, so that a read is a slice and no work.
+// bytes[start, used) holds the entries; behind `used` is room for more.
+// Invariant, on which replies rest that hold slices of `bytes`: bytes in [0, used) of a buffer never change once they
+// were written. Appends go into the room behind; removal from the front moves `start`; every other change makes a new
+// buffer; removal from the end gives up the room behind.
+// A page that was only appended to and checkpointed lies in a block of the arena, which is used again. Whatever else is
+// asked of it moves it to a buffer of its own first.
+// Used by: types/stream. Uses: wire-entry (bytes of an entry), wire-index (offsets and IDs, derived when needed).
+
+import { assert } from '../../base/assert.js'
+import { copyBytes, copyIntoView } from '../../base/copy-bytes.js'
+import { CorruptionError } from '../../base/errors.js'
+import { putId, type StreamId } from '../../base/stream-id.js'
+import type { PageArena, Slab } from '../cache/page-arena.js'
+import { PAGE_KIND, type Page, type PageCodec } from './page.js'
+import { bodyBytesFilling, PageImage } from './page-row.js'
+import { streamIdKey } from './stream-id-key.js'
+import { ENTRY_HEADER_BYTES_MAX, putEntryHeader } from './wire-entry.js'
+import { WireIndex } from './wire-index.js'
+
+/** Four pages of LMDB: large enough for LZ4 to find the repetition, small enough to copy when an entry is deleted. */
+export const WIRE_BODY_BYTES_MAX = bodyBytesFilling(4)
+/** Few sizes: among free pieces of all sizes the allocator searches for tens of milliseconds. */
+const CAPACITIES = [256, 1024, 4096, 8192, WIRE_BODY_BYTES_MAX]
+const LINE_BYTES = 64
+const OBJECT_BYTES = 200
+const RELEASED = -1
+const NO_BYTES = Buffer.alloc(0)
+
+export class WirePage implements Page<StreamId> {
+  #bytes: Buffer
+  /** Where #bytes are the arena's; then the block begins at `start`. */
+  #slab: Slab | undefined = undefined
+  /** Offset of the first entry. */
+  start = 0
+  /** Offset behind the last entry. */
+  used: number
+  /** Offset behind the room for more; RELEASED after release(). */
+  #limit: number
+  count: number
+  #index: WireIndex | undefined = undefined
+
+  constructor(bytes: Buffer, count: number) {
+    this.#bytes = bytes
+    this.used = bytes.length
+    this.#limit = bytes.length
+    this.count = count
+  }
+
+  get bytes(): Buffer {
+    this.own()
+    return this.#bytes
+  }
+
+  get arena(): PageArena | undefined {
+    return this.#slab?.arena
+  }
+
+  get bodyBytes(): number {
+    return this.used - this.start
+  }
+
+  /** The index is counted as a quarter of the capacity whether it is there or not: it comes and goes with reads. */
+  get memoryBytes(): number {
+    const capacity = this.#slab === undefined ? this.#bytes.length : this.#limit - this.start
+    return capacity + (capacity >>> 2) + OBJECT_BYTES
+  }
+
+  get summary(): number {
+    return 0
+  }
+
+  get visibleSummary(): number {
+    return 0
+  }
+
+  /** Whether an entry whose fields take `fieldBytes` fits without the page growing over its maximum. */
+  fits(fieldBytes: number): boolean {
+    return this.used - this.start + ENTRY_HEADER_BYTES_MAX + fieldBytes <= WIRE_BODY_BYTES_MAX
+  }
+
+  /** Whether it also fits without the page taking more memory. */
+  hasRoom(fieldBytes: number): boolean {
+    return this.used + ENTRY_HEADER_BYTES_MAX + fieldBytes <= this.#limit && this.fits(fieldBytes)
+  }
+
+  /** Brings the place of the next entry into the processor's cache. Returns any number. */
+  prefetch(): number {
+    const bytes = this.#bytes
+    const at = this.used
+    return at + 2 * LINE_BYTES < this.#limit ? bytes[at] ^ bytes[at + LINE_BYTES] ^ bytes[at + 2 * LINE_BYTES] : 0
+  }
+
+  /** Makes room for a body of `bytes` at once, so that it is not copied from buffer to buffer while it grows. */
+  reserve(arena?: PageArena, bytes = WIRE_BODY_BYTES_MAX): void {
+    if (this.#limit - this.start < bytes) this.#grow(bytes - this.bodyBytes, arena)
+  }
+
+  /**
+   * Adds an entry behind all others; its ID must be above theirs. `fields[from, to)` is the RESP of its fields and
+   * values ('$1\r\nf\r\n$1\r\nv\r\n…'), copied.
+   * @param arena where it may find more room; then release() must be called at its end
+   */
+  append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number, arena?: PageArena): void {
+    const needed = ENTRY_HEADER_BYTES_MAX + to - from
+    if (this.used + needed > this.#limit) this.#grow(needed, arena)
+    const bytes = this.#bytes
+    const slab = this.#slab
+    const at = putEntryHeader(bytes, this.used, id, pairs, slab?.view)
+    if (this.#index !== undefined) this.#index.push(this.used, id)
+    if (slab === undefined) this.used = copyBytes(fields, from, to, bytes, at)
+    else this.used = copyIntoView(fields, from, to, bytes, slab.view, at)
+    this.count++
+  }
+
+  lowerBound(id: StreamId): number {
+    return this.index().lowerBound(id)
+  }
+
+  keyAt(index: number): StreamId {
+    return this.index().keyAt(index)
+  }
+
+  isAt(index: number, id: StreamId): boolean {
+    return this.compareAt(index, id) === 0
+  }
+
+  /** Sign of (the ID of entry `index`) minus `id`. */
+  compareAt(index: number, id: StreamId): number {
+    return this.index().compareAt(index, id)
+  }
+
+  /** Where entry `index` begins in `bytes`; `used` for the count. */
+  offsetOf(index: number): number {
+    this.own()
+    if (index === 0) return this.start // asked for by every read of whole pages, which need no index
+    return index < this.count ? this.index().offsetAt(index) : this.used
+  }
+
+  /** Where entry `index` ends in `bytes`. */
+  endOf(index: number): number {
+    return this.offsetOf(index + 1)
+  }
+
+  /** Writes the ID of entry `index` as 16 bytes. */
+  idBytesAt(index: number, target: Uint8Array, at: number): void {
+    putId(target, at, this.index().keyAt(index))
+  }
+
+  /** @throws CorruptionError when the page was read from disk and its bytes are no entries */
+  index(): WireIndex {
+    return (this.#index ??= WireIndex.scan(this.bytes, this.start, this.used, this.count))
+  }
+
+  indexAtBytes(bytes: number): number {
+    this.own()
+    const limit = this.start + bytes
+    return this.used <= limit ? this.count : Math.max(0, this.index().indexAtOffset(limit + 1) - 1)
+  }
+
+  removeRange(from: number, to: number): void {
+    assert(from >= 0 && to <= this.count, 'the entries to remove are there')
+    if (from >= to) return
+    this.own()
+    const removed = to - from
+    if (from === 0) {
+      this.start = this.offsetOf(to)
+      this.#index?.dropFirst(removed)
+    } else if (to === this.count) {
+      this.used = this.offsetOf(from)
+      this.#limit = this.used
+      this.#index?.dropLast(removed)
+    } else {
+      this.#cut(from, to)
+    }
+    this.count -= removed
+    if (this.count === 0) this.#empty()
+  }
+
+  splitOff(at: number): WirePage {
+    const offset = this.offsetOf(at)
+    const right = new WirePage(copyOf(this.#bytes, offset, this.used), this.count - at)
+    right.#index = this.#index?.slice(at, this.count, -offset)
+    this.removeRange(at, this.count)
+    return right
+  }
+
+  absorb(next: WirePage): void {
+    const index = this.#index !== undefined ? next.index() : undefined
+    if (this.used + next.bodyBytes > this.#limit) this.#grow(next.bodyBytes)
+    next.bytes.copy(this.#bytes, this.used, next.start, next.used)
+    if (index !== undefined) this.#index?.append(index, this.used - next.start)
+    this.used += next.bodyBytes
+    this.count += next.count
+  }
+
+  encodeBody(): Buffer {
+    return this.bytes.subarray(this.start, this.used)
+  }
+
+  lendImage(kind: number): PageImage {
+    return new PageImage(kind, this.count, this.#bytes, this.start, this.used)
+  }
+
+  own(): void {
+    if (this.#slab === undefined) return
+    assert(this.#limit !== RELEASED, 'a page that is read was not released')
+    this.#moveTo(Buffer.allocUnsafe(this.#limit - this.start))
+  }
+
+  /** Unless it is clean, its bytes stay as they are for a checkpoint that is being encoded. */
+  release(isClean = false): void {
+    const slab = this.#slab
+    if (slab === undefined) return
+    assert(this.#limit !== RELEASED, 'a page is released once')
+    slab.arena.free(slab, this.start, isClean)
+    this.#limit = RELEASED
+  }
+
+  /** Takes entries out of the middle. */
+  #cut(from: number, to: number): void {
+    const index = this.index()
+    const head = index.offsetAt(from)
+    const tail = index.offsetAt(to)
+    const bytes = Buffer.allocUnsafe(this.bodyBytes - (tail - head))
+    const kept = this.#bytes.copy(bytes, 0, this.start, head)
+    this.#bytes.copy(bytes, kept, tail, this.used)
+    this.#index = index.slice(0, from, -this.start)
+    this.#index.append(index.slice(to, this.count, 0), kept - tail)
+    this.#bytes = bytes
+    this.start = 0
+    this.used = bytes.length
+    this.#limit = bytes.length
+  }
+
+  #empty(): void {
+    this.#bytes = NO_BYTES
+    this.start = 0
+    this.used = 0
+    this.#limit = 0
+    this.#index = undefined
+  }
+
+  /** Moves the entries to where there is room for at least `bytes` more. One that was searched will be again. */
+  #grow(bytes: number, arena?: PageArena): void {
+    const needed = this.bodyBytes + bytes
+    if (arena === undefined || this.#index !== undefined || needed > WIRE_BODY_BYTES_MAX) {
+      return this.#moveTo(Buffer.allocUnsafe(CAPACITIES.find(size => size >= needed) ?? needed))
+    }
+    const slab = arena.slabFor(needed)
+    this.#moveTo(slab.bytes, arena.take(slab), Math.min(slab.blockBytes, WIRE_BODY_BYTES_MAX), slab)
+  }
+
+  #moveTo(bytes: Buffer, at = 0, capacity = bytes.length, slab?: Slab): void {
+    const { start, used } = this
+    if (used > start) this.#bytes.copy(bytes, at, start, used)
+    this.release()
+    if (at !== start) this.#index?.shift(at - start)
+    this.#bytes = bytes
+    this.#slab = slab
+    this.start = at
+    this.used = at + used - start
+    this.#limit = at + capacity
+  }
+}
+
+function copyOf(bytes: Buffer, from: number, to: number): Buffer {
+  const copy = Buffer.allocUnsafe(to - from)
+  bytes.copy(copy, 0, from, to)
+  return copy
+}
+
+export const wireCodec: PageCodec<StreamId, WirePage> = {
+  kind: PAGE_KIND.wire,
+  bodyBytesMax: WIRE_BODY_BYTES_MAX,
+  ...streamIdKey,
+  empty: () => new WirePage(NO_BYTES, 0),
+  /** The entries are checked when they are looked for one by one; whole pages are served as the checksum found them. */
+  decode(body, count) {
+    if (count === 0 || body.length === 0) throw new CorruptionError('wire page without entries')
+    return new WirePage(body, count)
+  },
+}

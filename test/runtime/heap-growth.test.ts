@@ -1,0 +1,32 @@
+import { execFileSync } from 'node:child_process'
+import t from 'tap'
+import { growingPercent, HeapGrowth } from '../../src/runtime/heap-growth.js'
+
+const MIB = 1024 * 1024
+
+t.test('a small heap may gather as much garbage as a larger one', async t => {
+  t.equal(growingPercent(1), 150)
+  t.equal(growingPercent(8 * MIB), 150)
+  t.equal(growingPercent(40 * MIB), 30)
+  t.equal(growingPercent(1000 * MIB), 97, 'a large one nearly as much as it holds')
+})
+
+t.test('the flag follows the heap and is set only when it changes', async t => {
+  const flags: string[] = []
+  let heapBytes = 8 * MIB
+  const growth = new HeapGrowth(
+    flag => flags.push(flag),
+    () => heapBytes,
+  )
+  growth.look()
+  growth.look()
+  heapBytes = 100 * MIB
+  growth.look()
+  t.same(flags, ['--heap-growing-percent=150', '--heap-growing-percent=68'])
+  growth.start()
+  growth.stop()
+  t.same(flags.slice(2), ['--no-incremental-marking-task'])
+  t.doesNotThrow(() => execFileSync(process.execPath, [...flags, '-e', '']), 'V8 knows them')
+  for (const bytes of [600 * MIB, 0]) growth.expect(bytes)
+  t.same(flags.slice(3), ['--heap-growing-percent=500', '--heap-growing-percent=68'], 'room for what is expected')
+})

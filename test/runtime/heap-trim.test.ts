@@ -1,0 +1,116 @@
+import { execFileSync } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import t, { type Test } from 'tap'
+import { addon } from '../../src/native/addon.js'
+
+const DOOR = fileURLToPath(new URL('../../src/runtime/heap-trim.ts', import.meta.url))
+
+t.setTimeout(120_000)
+const ADDON = fileURLToPath(new URL('../../native/build/Release/millrace.node', import.meta.url))
+const PIECES = `
+    let pieces = []
+    for (let i = 0; i < 10240; i++) pieces.push(Buffer.allocUnsafeSlow(16000).fill(1))
+    // One in thirty stays, so that the others are not at the end of the heap.
+    pieces = pieces.filter((_, i) => i % 30 === 0)
+    for (let i = 0; i < 5; i++) { gc(); await new Promise(resolve => setTimeout(resolve, 20)) }`
+
+t.test('what lies free between pieces in use goes back to the system', async t => {
+  if (addon?.trimHeap === undefined) return t.pass('the addon was not built')
+  const program = `
+    const { trimHeap } = await import(${JSON.stringify(DOOR)})
+${PIECES}
+    const before = process.memoryUsage.rss()
+    const went = trimHeap()
+    console.log(JSON.stringify([went, before, process.memoryUsage.rss(), pieces.length]))`
+  const args = ['--expose-gc', '--import', 'tsx', '--input-type=module', '-e', program]
+  const [went, before, after] = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }))
+  t.equal(went, true)
+  t.ok(after < before - 60 * 1024 * 1024, `${before} bytes resident, then ${after}`)
+})
+
+async function passInSlices(t: Test, env: NodeJS.ProcessEnv): Promise<unknown> {
+  if (addon?.trimHeapSome === undefined) return t.pass('the addon was not built')
+  const program = `
+    const { trimHeapSome } = await import(${JSON.stringify(DOOR)})
+    ${PIECES}
+    const pass = bytesMax => {
+      let slices = 1
+      while (trimHeapSome(bytesMax, 0)) if (++slices > 20_000) throw new Error('the pass does not end')
+      return [slices, process.memoryUsage.rss()]
+    }
+    const before = process.memoryUsage.rss()
+    const [half, all, again] = [pass(60e6), pass(1e12), pass(1e12)]
+    // What was given back can be had again, and what stayed is whole.
+    const more = Array.from({ length: 4096 }, () => Buffer.allocUnsafeSlow(16000).fill(2))
+    const all1 = pieces.every(piece => piece[0] === 1 && piece[8000] === 1 && piece[15999] === 1)
+    const whole = all1 && more.every(piece => piece[15999] === 2)
+    console.log(JSON.stringify({ before, half, all, again, whole }))`
+  const args = ['--expose-gc', '--import', 'tsx', '--input-type=module', '-e', program]
+  const { before, half, all, again, whole } = JSON.parse(
+    execFileSync(process.execPath, args, { encoding: 'utf8', env }),
+  )
+  t.ok(half[0] > 50 && all[0] > 50, 'a slice is a piece at least')
+  t.ok(half[1] < before - 30e6 && half[1] > before - 90e6, `${before} bytes resident, then ${half[1]}`)
+  t.ok(all[1] < before - 110e6, `and ${all[1]}`)
+  t.ok(again[1] < all[1] + 10e6)
+  return t.ok(whole)
+}
+
+t.test('a pass gives it back in slices, no more than is asked for, and can be made again', t =>
+  passInSlices(t, process.env),
+)
+
+// V8 puts its code there in about one start of a hundred.
+t.test('so it does when a mapping lies behind the program break, and the heap grows elsewhere', t => {
+  const wall = `${t.testdir()}/wall.so`
+  const input = `
+    #include <sys/mman.h>
+    #include <unistd.h>
+    void* wall = mmap((void*)(((long)sbrk(0) | 0xffff) + 1), 1, 0, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0);`
+  execFileSync('c++', ['-shared', '-fPIC', '-xc++', '-o', wall, '-'], { input })
+  return passInSlices(t, { ...process.env, LD_PRELOAD: wall })
+})
+
+t.test('a pass of another thread is its own', async t => {
+  if (addon?.trimHeapSome === undefined) return t.pass('the addon was not built')
+  const program = `
+    const { Worker } = await import('node:worker_threads')
+    const { trimHeapSome } = await import(${JSON.stringify(DOOR)})
+    ${PIECES}
+    trimHeapSome(1e12, 0)
+    const code = "import { createRequire } from 'node:module'; import { parentPort } from 'node:worker_threads';" +
+      "const { trimHeapSome } = createRequire('/')(" + JSON.stringify(${JSON.stringify(ADDON)}) + ");" +
+      "let n = 1; while (trimHeapSome(1e8, 0) === 1) n++; parentPort.postMessage(n)"
+    const slices = await new Promise(resolve => new Worker(code, { eval: true }).once('message', resolve))
+    while (trimHeapSome(1e12, 1e6));
+    console.log(JSON.stringify([slices, pieces.every(piece => piece[0] === 1)]))`
+  const args = ['--expose-gc', '--import', 'tsx', '--input-type=module', '-e', program]
+  const [slices, whole] = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }))
+  t.ok(slices > 0)
+  t.ok(whole)
+})
+
+t.test('a heap gives back its free end, also after the allocator has seen large pieces', async t => {
+  if (addon?.trimHeapEnds === undefined) return t.pass('the addon was not built')
+  const keptBytes = (before: string): number => {
+    // zlib works on a thread of the pool, in whose heap Brotli's tables come and go as a compilation's zones do.
+    const program = `
+      const { trimHeapEnds } = await import(${JSON.stringify(DOOR)})
+      const { brotliCompress } = await import('node:zlib')
+      const compress = bytes => new Promise(resolve => brotliCompress(Buffer.alloc(bytes, 'some text '), resolve))
+      const collect = async () => { for (let i = 0; i < 5; i++) { gc(); await new Promise(r => setTimeout(r, 20)) } }
+      Buffer.allocUnsafeSlow(30e6)
+      await compress(10)
+      await collect()
+      ${before}
+      const rss = process.memoryUsage.rss()
+      await compress(200_000)
+      await collect()
+      console.log(process.memoryUsage.rss() - rss)`
+    const args = ['--expose-gc', '--import', 'tsx', '--input-type=module', '-e', program]
+    const env = { ...process.env, UV_THREADPOOL_SIZE: '1' }
+    return Number(execFileSync(process.execPath, args, { encoding: 'utf8', env }))
+  }
+  const [usually, trimmed] = [keptBytes(''), keptBytes('trimHeapEnds()')]
+  return t.ok(trimmed < usually - 2e6, `${usually} bytes were kept, now ${trimmed}`)
+})

@@ -1,0 +1,46 @@
+import t from 'tap'
+import { isTriggered } from '../../../src/storage/checkpoint/checkpoint-triggers.js'
+
+const OFF = { intervalMs: 0, dirtyBytes: 0, journalBytes: 0, replayRecords: 0 }
+const rows = (count: number, bytes = 0) => ({ count, bytes })
+const OLD = { ageMs: 1000 }
+const MIB = 1 << 20
+const EMPTY = { bytesUsed: 0, bytesMax: 64 * MIB }
+
+t.test('bytes of the journal and of rows start one, large rows sooner; 0 switches off', async t => {
+  t.notOk(isTriggered(OFF, rows(1, 1e12), 1e9, 1e12, OLD, EMPTY))
+  t.same(
+    [99, 100].map(bytes => isTriggered({ ...OFF, journalBytes: 100 }, rows(1), 1, bytes, OLD, EMPTY)),
+    [false, true],
+  )
+  const byRows = { ...OFF, dirtyBytes: 1e6 }
+  t.same(
+    [4e5, 5e5].map(bytes => isTriggered(byRows, rows(1000, 5e5), 1, bytes, OLD, EMPTY)),
+    [false, true],
+  )
+  t.same(
+    [1000, 10].map(count => isTriggered(byRows, rows(count), 1, 25e4, OLD, EMPTY)),
+    [false, true],
+  )
+})
+
+t.test('records start one when they are many for their rows, and not too often', async t => {
+  const triggers = { ...OFF, replayRecords: 6000 }
+  t.ok(isTriggered(triggers, rows(200), 6000, 1, OLD, EMPTY))
+  t.notOk(isTriggered(triggers, rows(1), 5999, 1, OLD, EMPTY))
+  t.notOk(isTriggered(triggers, rows(201), 6000, 1, OLD, EMPTY))
+  t.notOk(isTriggered(triggers, rows(100), 6000, 1, { ageMs: 10 }, EMPTY))
+})
+
+t.test('a quarter of a cache that is half full starts one, unless that is little or lies in many rows', async t => {
+  const isDue = (recordMib: number, count: number, usedMib: number, maxMib: number, dirtyBytes = 1e12) => {
+    const cache = { bytesUsed: usedMib * MIB, bytesMax: maxMib * MIB }
+    return isTriggered({ ...OFF, dirtyBytes }, rows(count), 1, recordMib * MIB, { ageMs: 0 }, cache)
+  }
+  t.ok(isDue(32, 5000, 64, 128))
+  t.notOk(isDue(31, 5000, 64, 128))
+  t.notOk(isDue(32, 5000, 63, 128), 'the cache has room')
+  t.notOk(isDue(32, 20_000, 64, 128), 'the next would write the same rows')
+  t.same([isDue(15, 1, 1, 1), isDue(16, 1, 1, 1)], [false, true], 'of a tiny cache')
+  t.notOk(isDue(32, 5000, 64, 128, 0), 'switched off with the bytes of rows')
+})
