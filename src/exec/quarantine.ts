@@ -1,18 +1,11 @@
-// What a replay does with an effect that needs damaged data: the effect is set aside in a file, the keys that it would
-// have changed are quarantined, and the rest is served. Used by: replay, executor. Why: docs/decisions/0021.
-//
-// Invariant: clients and the replay are kept from such a key by one rule, meetsQuarantine(), so that what is
-// acknowledged after a start is done alike by the next replay.
+// The one rule that keeps both clients and journal replay away from quarantined keys.
 
 import { CorruptionError } from '../base/errors.js'
-import type { Log } from '../base/log.js'
 import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import { QUARANTINED } from '../keyspace/key-entry.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
-import { shownKey } from './damages.js'
 import { namedKeys } from './named-keys.js'
-import type { SetAside } from '../recovery/set-aside.js'
 
 /** Their outcome depends on nothing of the key. Of one in quarantine not even whether it exists is known. */
 const REMOVALS = new Set(['del', 'unlink'])
@@ -26,29 +19,4 @@ export function meetsQuarantine(keyspace: Keyspace, row: TableRow, request: Requ
 /** @throws CorruptionError when meetsQuarantine() */
 export function refuseQuarantined(keyspace: Keyspace, row: TableRow, request: Request, database: number): void {
   if (meetsQuarantine(keyspace, row, request, database)) throw new CorruptionError(QUARANTINED)
-}
-
-export class Quarantine {
-  readonly #keyspace: Keyspace
-  readonly #file: SetAside
-  readonly #log: Pick<Log, 'warning'>
-
-  constructor(keyspace: Keyspace, file: SetAside, log: Pick<Log, 'warning'>) {
-    this.#keyspace = keyspace
-    this.#file = file
-    this.#log = log
-  }
-
-  /** Takes an effect that cannot be done again. @param why a sentence, for the log */
-  take(row: TableRow, request: Request, database: number, why: string): void {
-    // The keys first: what was postponed of them is older than this effect.
-    for (const key of namedKeys(row, request, database)) {
-      if (!key.written || !this.#keyspace.database(key.database).quarantine(key.name)) continue
-      this.#log.warning(
-        `The key ${shownKey(key.name)} of database ${key.database} is quarantined, and its changes from here on are ` +
-          `set aside in ${this.#file.path}. ${why}`,
-      )
-    }
-    this.#file.add(request, database)
-  }
 }

@@ -10,12 +10,21 @@
 import type { Clock } from '../base/clock.js'
 import type { PageCache } from '../storage/rows.js'
 import type { Database, KeyEntry, Keyspace } from '../keyspace/keyspace.js'
-import type { ClientMemory } from '../exec/clients/client-memory.js'
 import type { Eviction } from './eviction.js'
+
+/** The memory of all clients together, and their limit. */
+export interface ClientUsage {
+  readonly bytes: number
+  bytesMax: number
+  /** Whether `bytes` is kept current after each command. */
+  active: boolean
+  noteAll(): void
+  stop(): void
+}
 
 export interface MemoryHost {
   readonly clock: Clock
-  readonly clients: ClientMemory
+  readonly clients: ClientUsage
   readonly eviction: Eviction
   keyspace(): Keyspace
   cache(): PageCache

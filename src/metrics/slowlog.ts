@@ -3,7 +3,7 @@
 
 import type { Slowlog, SlowlogEntry } from '../commands/table/server.js'
 import type { Request } from '../resp/request.js'
-import { REDACTED } from '../exec/clients/monitors.js'
+import { REDACTED } from '../commands/table/spec.js'
 
 const ARGUMENTS_MAX = 32
 const ARGUMENT_BYTES_MAX = 128

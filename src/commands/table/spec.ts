@@ -106,3 +106,6 @@ export function defineCommand<O>(spec: CommandSpec<O>): CommandSpec<never> {
 export function keysAt(flags: readonly string[], first: number, last = first, step = 1): KeySpec[] {
   return [{ flags, begin: { index: first }, find: { lastKey: last < 0 ? last : last - first, step, limit: 0 } }]
 }
+
+/** Shown in place of the arguments that `secrets` names. */
+export const REDACTED = '(redacted)'

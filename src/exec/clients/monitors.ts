@@ -2,12 +2,11 @@
 // arguments. Used by: executor. What administers the server, and what a row calls secret, is not shown.
 
 import type { Clock } from '../../base/clock.js'
-import { Flag } from '../../commands/table/spec.js'
+import { Flag, REDACTED } from '../../commands/table/spec.js'
 import type { TableRow } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 import type { ClientSession } from './session.js'
 
-export const REDACTED = '(redacted)'
 const OK_BYTES = 5
 
 export class Monitors {
