@@ -1,9 +1,10 @@
 // Redis' configuration file: lines into directives, quotes and escapes, include; and lines rewritten in place.
 // Used by: config, command-line. Words are latin1 strings, one character per byte.
 
-import { closeSync, fsyncSync, openSync, readdirSync, readFileSync, renameSync, writeSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { getSystemErrorMap } from 'node:util'
+import { writeFileAtomically } from '../base/durable-file.js'
 import { UsageError } from '../base/errors.js'
 import { globMatch } from '../base/glob.js'
 
@@ -203,13 +204,5 @@ export function rewriteText(
 
 /** Replaces a file as a whole: a crash leaves the old one or the new one. */
 export function replaceFile(path: string, text: string): void {
-  const draft = `${path}.rewrite`
-  const fd = openSync(draft, 'w', 0o644)
-  try {
-    writeSync(fd, text, null, 'latin1')
-    fsyncSync(fd)
-  } finally {
-    closeSync(fd)
-  }
-  renameSync(draft, path)
+  writeFileAtomically(path, Buffer.from(text, 'latin1'), '.rewrite')
 }
