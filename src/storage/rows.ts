@@ -8,6 +8,8 @@ import type { Row, StoreObject, Table } from './row.js'
 export interface Rows {
   /** Nothing may be changed: touch() and its like are not to be called. */
   readonly readOnly?: boolean
+  /** A checkpoint is still encoding its snapshot: not even a stored hint may change without touch(). */
+  readonly snapshotPending?: boolean
   /** A new id for an object or a tree; never given out twice in a data folder. */
   newId(): number
   /** Says that `row` is about to change. Cheap when the row is already dirty in this epoch. */

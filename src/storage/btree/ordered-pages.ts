@@ -60,6 +60,8 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     super(rows, owner, codec, root)
     this.#owner = owner
     this.#onRootChange = onRootChange
+    // Even an empty tree changes its owner's record, which gains the tree's id.
+    if (root === undefined) onRootChange()
   }
 
   /** Loads the page, marks the rows dirty, and returns the page ready to be changed. */

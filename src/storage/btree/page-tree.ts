@@ -245,7 +245,7 @@ export abstract class PageTree<K, P extends Page<K>> {
       const body = this.bodyOf(block)
       const found = body.firstWithSummaryAtMost(from, bound)
       if (found !== undefined) return found
-      if (from === 0) block.summaryMin = lowest(body.nodes, one => one.summary)
+      if (from === 0 && this.#mayTighten) block.summaryMin = lowest(body.nodes, one => one.summary)
     }
     return undefined
   }
@@ -257,15 +257,20 @@ export abstract class PageTree<K, P extends Page<K>> {
   summaryRefreshed(node: PageNode<K, P>): void {
     const page = node.resident
     if (page === undefined) return
-    if (page.summary > node.summary) this.homeOf(node).setSummary(node.index, page.summary)
+    if (page.summary > node.summary && this.#mayTighten) this.homeOf(node).setSummary(node.index, page.summary)
     if (page.visibleSummary > node.visibleSummary) node.visibleSummary = page.visibleSummary
   }
 
   /** As summaryRefreshed(), of a block: its bounds become the lowest of its nodes' bounds. */
   blockRefreshed(block: DescriptorBlock<K, P>): void {
     const { nodes } = this.bodyOf(block)
-    block.summaryMin = lowest(nodes, node => node.summary)
+    if (this.#mayTighten) block.summaryMin = lowest(nodes, node => node.summary)
     block.visibleMin = lowest(nodes, node => node.visibleSummary)
+  }
+
+  /** Stored bounds are tightened without touch(), so only while no snapshot depends on them. */
+  get #mayTighten(): boolean {
+    return this.rows.snapshotPending !== true
   }
 
   /** Lower bound of the visible summaries of all pages; O(blocks). */

@@ -66,6 +66,9 @@ export interface CheckpointHost {
   took(what: CheckpointWork, us: number): void
 }
 
+/** Where checkpoints are sent: the writer thread, or a simulated writer that is paused and failed at will. */
+export type CheckpointSink = Pick<CheckpointThread, 'warmUp' | 'begin' | 'isBehind' | 'spareMemory' | 'send' | 'close'>
+
 interface Waiter {
   readonly resolve: () => void
   readonly reject: (error: Error) => void
@@ -85,7 +88,7 @@ export class Checkpoints {
 
   readonly #host: CheckpointHost
   readonly #dirty: DirtyRows
-  readonly #thread: CheckpointThread
+  readonly #thread: CheckpointSink
   readonly #clock: Clock
   readonly #log: Log
   readonly #pack: PackBuilder
@@ -107,7 +110,7 @@ export class Checkpoints {
   #reclaimTimer: NodeJS.Timeout | undefined
   #closed = false
 
-  constructor(host: CheckpointHost, dirty: DirtyRows, thread: CheckpointThread, clock: Clock, log: Log) {
+  constructor(host: CheckpointHost, dirty: DirtyRows, thread: CheckpointSink, clock: Clock, log: Log) {
     this.#host = host
     this.#dirty = dirty
     this.#thread = thread

@@ -9,6 +9,7 @@ import { assert } from '../../base/assert.js'
 import { LongList } from '../../base/long-list.js'
 import { isDropped, LentImage, NEVER_STORED } from '../row.js'
 import type { Row, RowImage } from '../row.js'
+import { SnapshotVerifier, verifiesCheckpoints } from './snapshot-verifier.js'
 
 /** Rows that are looked through for one that is withdrawn: what a command makes, it soon unmakes or keeps. */
 const WITHDRAWN_LOOK_MAX = 16
@@ -32,6 +33,11 @@ export class DirtyRows {
 
   get count(): number {
     return this.#list.length
+  }
+
+  /** As Rows.snapshotPending. */
+  get snapshotPending(): boolean {
+    return this.#encoding !== undefined
   }
 
   touch(row: Row): void {
@@ -97,6 +103,7 @@ export class DirtyRows {
 export class Cut {
   /** Encodings of rows that were touched before their turn came; undefined for a removed row. */
   readonly #captured = new LongList<RowImage | undefined>()
+  readonly #verifier: SnapshotVerifier | undefined
   #chunk = NO_CHUNK
   #chunkUsed = 0
   #next = 0
@@ -106,7 +113,15 @@ export class Cut {
     readonly epoch: number,
     readonly rows: LongList<Row>,
     readonly bytes: number,
-  ) {}
+  ) {
+    if (!verifiesCheckpoints()) return
+    this.#verifier = new SnapshotVerifier(rows.length)
+    let index = 0
+    for (const row of rows) {
+      if (!this.isMoot(row)) this.#verifier.record(index, row)
+      index++
+    }
+  }
 
   get allEncoded(): boolean {
     return this.#next === this.rows.length
@@ -143,9 +158,13 @@ export class Cut {
     if (this.isMoot(row)) return
     const place = FIRST_IMAGE - row.capturedEpoch
     row.capturedEpoch = this.epoch
-    if (place < 0) return put(row, row.removed ? undefined : row.imageRow())
-    put(row, this.#captured.at(place))
-    this.#captured.set(place, undefined)
+    let image: RowImage | undefined
+    if (place >= 0) {
+      image = this.#captured.at(place)
+      this.#captured.set(place, undefined)
+    } else if (!row.removed) image = row.imageRow()
+    this.#verifier?.verify(this.#next - 1, row, image)
+    put(row, image)
   }
 
   /** After the commit: marks up to `max` rows clean unless they were touched again. True while there are more. */

@@ -140,12 +140,12 @@ export class Producer extends Row {
     this.rows.touch(this)
     this.removed = true
     this.release()
+    this.#entries.clear()
   }
 
-  /** It counts no more: it is removed, or the stream dropped. */
+  /** Ends its memory accounting. The entries stay: a running checkpoint may still have to encode them. */
   release(): void {
     this.rows.cache.heldBytes -= PRODUCER_BYTES + this.name.length + this.#entries.size * ENTRY_BYTES
-    this.#entries.clear()
   }
 
   copyFrom(source: Producer): void {
