@@ -12,7 +12,6 @@
 #include <string>
 
 #include "storage/bus_error.h"
-#include "runtime/core_loan.h"
 #include "storage/crc32c.h"
 #include "door.h"
 #include "storage/file_lock.h"
@@ -187,15 +186,6 @@ napi_value StandBack(napi_env env, napi_callback_info info) {
   if (!Arguments(env, info).Integer(0, &id)) return Number(env, -EINVAL);
   const int left = millrace::LeaveOneCore(static_cast<int>(id));
   return Number(env, left < 0 ? left : millrace::WaitForTurn(static_cast<int>(id)));
-}
-
-// lendCore(threadIds as the bytes of an Int32Array): 1 when it is so
-napi_value LendCore(napi_env env, napi_callback_info info) {
-  uint8_t* bytes = nullptr;
-  size_t length = 0;
-  if (!Arguments(env, info).Bytes(0, &bytes, &length)) return Number(env, -EINVAL);
-  const int* ids = reinterpret_cast<const int*>(bytes);
-  return Number(env, millrace::LendCoreInCollections({ids, ids + length / sizeof(int)}));
 }
 
 // closeScatteredRange(): 1 when it is so
@@ -444,7 +434,6 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "restorePages", RestorePages) &&
                         Export(env, exports, "makeThreadMortal", MakeThreadMortal) &&
                         Export(env, exports, "standBack", StandBack) &&
-                        Export(env, exports, "lendCore", LendCore) &&
                         Export(env, exports, "closeScatteredRange", CloseScattered) &&
                         Export(env, exports, "startGatheringHugePages", StartGathering) &&
                         Export(env, exports, "lockFile", LockFile) && millrace::ExportLua(env, exports) &&

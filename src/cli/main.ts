@@ -24,6 +24,9 @@ const UNREADABLE =
   'millrace: The file store/data.mdb of the data folder cannot be read: the device fails, or the file was cut short. ' +
   'Restore the data folder from a copy.\n'
 
+/** These open no data directory, and run without the native addon. */
+const CLIENT_TOOLS: ReadonlySet<string> = new Set(['worker', 'mailbox'])
+
 /** Half again what a key takes that has an entry from the start: V8 begins to mark before the limit. */
 const HEAP_BYTES_PER_KEY = 300
 
@@ -36,7 +39,7 @@ async function main(): Promise<void> {
     process.stdout.write(asked === 'version' ? `millrace ${MILLRACE_VERSION}\n` : USAGE + toolsUsage())
     return
   }
-  sayAtBusError(UNREADABLE)
+  if (!CLIENT_TOOLS.has(argv[0])) sayAtBusError(UNREADABLE)
   const tool = TOOLS.get(argv[0])
   if (tool !== undefined) {
     const run = await tool.load()

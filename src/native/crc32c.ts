@@ -25,6 +25,7 @@ function makeTables(): Int32Array[] {
   return tables
 }
 
+/** The same checksum in TypeScript: for a few bytes it is cheaper than a native call. */
 export const twinCrc32c: Crc32c = (bytes, from, to) => {
   const [t0, t1, t2, t3] = TABLES
   let crc = -1
@@ -37,6 +38,4 @@ export const twinCrc32c: Crc32c = (bytes, from, to) => {
   return ~crc >>> 0
 }
 
-export const nativeCrc32c: Crc32c | undefined = addon?.crc32c
-
-export const crc32c: Crc32c = nativeCrc32c ?? twinCrc32c
+export const crc32c: Crc32c = addon.crc32c

@@ -1,5 +1,4 @@
-// The Lua interpreter of native/src/lua_*.cc. Used by: exec/script-host. Has no twin: without the addon there are no
-// scripts.
+// The Lua interpreter of native/src/lua_*.cc. Used by: exec/script-host.
 //
 // Everything crosses as RESP in two shared buffers: `wire` carries what a script asks for, and its result at the end;
 // `reply` what it was answered. The interpreter never calls: the door returns when it wants something or has finished,
@@ -50,12 +49,7 @@ const ATOMS = 1024
 /** Answers to Service.Busy. */
 export const Verdict = { GoOn: 0, Kill: 1, TimeOut: 2 } as const
 
-interface Door {
-  (buffer?: Buffer): void
-  /** quick(address) is door() at less cost, and good while the door lives; with Node 20 only. */
-  readonly quick?: (address: number) => void
-  readonly address: number
-}
+type Door = (buffer?: Buffer) => void
 
 /** The addon's part. It keeps the addresses of all buffers, not the buffers. */
 export interface LuaAddon {
@@ -107,7 +101,6 @@ export class LuaState {
   readonly #board: Uint32Array
   readonly #times: Float32Array
   readonly #door: Door
-  readonly #goOn: () => void
   readonly #serve: Serve
   /** The buffer of the last run, unless it is large: the addon still has its address, and this keeps it alive. */
   #input: Buffer | undefined = undefined
@@ -116,20 +109,18 @@ export class LuaState {
   #isAtWork = false
 
   /**
-   * Undefined when there is no addon, or no memory for an interpreter.
+   * Undefined when there is no memory for an interpreter.
    * @param deprecated whether scripts have getfenv, setfenv and newproxy
    */
   static open(serve: Serve, bytesMax: number, deprecated = false): LuaState | undefined {
     const board = new Uint32Array(BOARD.KNOWN + ATOMS / Uint32Array.BYTES_PER_ELEMENT)
     const reply = Buffer.allocUnsafeSlow(REPLY_BYTES)
-    const door = addon?.luaOpen(Buffer.from(board.buffer), reply, bytesMax, deprecated)
+    const door = addon.luaOpen(Buffer.from(board.buffer), reply, bytesMax, deprecated)
     return door === undefined ? undefined : new LuaState(door, board, reply, serve, deprecated)
   }
 
   private constructor(door: Door, board: Uint32Array, reply: Buffer, serve: Serve, deprecated: boolean) {
     this.#door = door
-    const { quick, address } = door
-    this.#goOn = quick === undefined ? door : () => quick(address)
     this.#board = board
     this.#times = new Float32Array(board.buffer)
     const bytesAt = (word: number) => word * board.BYTES_PER_ELEMENT
@@ -244,7 +235,7 @@ export class LuaState {
     this.#isAtWork = true
     board[BOARD.MESSAGE] = order
     for (let given = buffer; ; given = this.#answer()) {
-      if (given === undefined) this.#goOn()
+      if (given === undefined) door()
       else door(given)
       if (board[BOARD.MESSAGE] >= Service.Done) break
     }

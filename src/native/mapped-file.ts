@@ -21,7 +21,7 @@ export function mappedFile(path: string): Buffer {
   try {
     const { size } = fstatSync(fd)
     // Where the device does not give all of it, the read says why.
-    return (size < MAPPED_BYTES_MIN ? undefined : addon?.mapFile(fd, size)) ?? readFileSync(fd)
+    return (size < MAPPED_BYTES_MIN ? undefined : addon.mapFile(fd, size)) ?? readFileSync(fd)
   } finally {
     closeSync(fd)
   }

@@ -1,6 +1,6 @@
 // Whether the system still gives memory. Who takes it in small pieces is refused only when there is none left at all,
 // and then V8 ends the process at its next breath: so long values, which are made of pieces, look ahead.
-// Used by: resp, types. Without the addon there is always room.
+// Used by: resp, types.
 
 import { addon } from './addon.js'
 
@@ -16,5 +16,5 @@ export function hasRoomFor(bytes: number): boolean {
   sinceLookBytes += bytes
   if (sinceLookBytes < LOOK_BYTES) return true
   sinceLookBytes = 0
-  return addon?.canMap?.(ROOM_BYTES + bytes) !== false
+  return addon.canMap(ROOM_BYTES + bytes)
 }

@@ -1,5 +1,5 @@
 // The items of a page, many in one call: where they lie, and copied in the order of their places. Used by:
-// pages/item-page and wire-index, which go from item to item themselves where there is no addon, or it refuses.
+// pages/item-page and wire-index, which go from item to item themselves where the addon refuses.
 
 import { addon } from './addon.js'
 
@@ -8,19 +8,18 @@ export interface PageItemsAddon {
   /**
    * Copies the first `count` items of `bytes` to `to` at `at`. Returns the offset behind them in `to`; below zero when
    * an item does not lie within its buffer or they have no room, and then any bytes behind `at` may have changed.
-   * Not in builds of before it was thought of.
    */
-  gatherItems?(bytes: Uint8Array, places: Uint32Array, count: number, to: Uint8Array, at: number): number
+  gatherItems(bytes: Uint8Array, places: Uint32Array, count: number, to: Uint8Array, at: number): number
   /**
    * Fills in the places of `count` items, which take all of `bytes` in ascending order of their keys. Returns how many
    * bytes all keys begin with; below zero when the items are not so.
    */
-  placeItems?(bytes: Uint8Array, places: Uint32Array, count: number): number
+  placeItems(bytes: Uint8Array, places: Uint32Array, count: number): number
   /**
    * Fills in five words for each of `count` stream entries, which take all of bytes[from, to) with ascending IDs: the
    * ID's halves and the offset. Below zero when they are not so, and for IDs with a part of twenty digits.
    */
-  placeEntries?(bytes: Uint8Array, from: number, to: number, count: number, words: Uint32Array): number
+  placeEntries(bytes: Uint8Array, from: number, to: number, count: number, words: Uint32Array): number
 }
 
-export const { gatherItems, placeEntries, placeItems }: PageItemsAddon = addon ?? {}
+export const { gatherItems, placeEntries, placeItems }: PageItemsAddon = addon

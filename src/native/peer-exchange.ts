@@ -1,5 +1,5 @@
-// One conversation with another server while everything else stands still. Used by: server.ts, for MIGRATE. Has no
-// twin: Node cannot wait for a socket.
+// One conversation with another server while everything else stands still. Used by: server.ts, for MIGRATE.
+// Node cannot wait for a socket.
 
 import { addon } from './addon.js'
 
@@ -18,7 +18,6 @@ export interface Exchange {
  * at most `timeoutMs`.
  */
 export function exchange(host: string, port: number, timeoutMs: number, request: Buffer, lines: number): Exchange {
-  if (addon === undefined) return { failed: 'connecting', reply: Buffer.alloc(0) }
   const answer = addon.exchange(Buffer.from(host, 'latin1'), port, timeoutMs, request, lines)
   return { failed: FAILED[answer[0]], reply: answer.subarray(1) }
 }

@@ -1,6 +1,6 @@
 // Sockets without Node's streams: everything that arrived at all of them in one turn of the event loop is told in one
 // go. A read through Node's streams runs through four layers and a callback of its own, which costs more than most of
-// the commands that it brings. Used by: net/. Has no twin: without the addon nothing listens.
+// the commands that it brings. Used by: net/.
 //
 // Invariants: (1) users hear of their sockets in the order in which things happened; (2) after close() a user hears
 // nothing more; (3) the bytes handed over are valid until the call returns.
@@ -54,7 +54,6 @@ const EVENT = { SLOT: 0, RESULT: 1, OFFSET: 2, WORDS: 3 } as const
 const WRITABLE = -(2 ** 31)
 
 export class Reactor {
-  readonly #native: ReactorAddon
   readonly #handle: unknown
   readonly #turn: TurnListener
   readonly #input = Buffer.allocUnsafeSlow(INPUT_BYTES)
@@ -65,8 +64,6 @@ export class Reactor {
   #count = 0
 
   constructor(turn: TurnListener) {
-    assert(addon !== undefined, 'the native addon is there; "npm install" builds it')
-    this.#native = addon
     this.#turn = turn
     const events = Buffer.alloc(EVENTS_MAX * EVENT.WORDS * 4)
     this.#events = new Int32Array(events.buffer, events.byteOffset, EVENTS_MAX * EVENT.WORDS)
@@ -76,7 +73,6 @@ export class Reactor {
 
   /** A descriptor of the same socket, so that whoever has `fd` may close it. Negative: -errno. */
   static duplicate(fd: number): number {
-    assert(addon !== undefined, 'the native addon is there; "npm install" builds it')
     return addon.reactorDuplicate(fd)
   }
 
@@ -85,25 +81,25 @@ export class Reactor {
    * Nothing is watched for yet.
    */
   add(fd: number, user: SocketUser): number {
-    const slot = this.#native.reactorAdd(this.#handle, fd)
+    const slot = addon.reactorAdd(this.#handle, fd)
     if (slot >= 0) this.#users[slot] = user
     return slot
   }
 
   /** `watched` is a sum of Watch. */
   watch(slot: number, watched: number): void {
-    this.#native.reactorWatch(this.#handle, slot, watched)
+    addon.reactorWatch(this.#handle, slot, watched)
   }
 
   /** Closes the descriptor at once. */
   close(slot: number): void {
     this.#users[slot] = undefined
-    this.#native.reactorClose(this.#handle, slot)
+    addon.reactorClose(this.#handle, slot)
   }
 
   /** Ends it; all sockets are closed already. */
   stop(): void {
-    this.#native.reactorStop(this.#handle)
+    addon.reactorStop(this.#handle)
   }
 
   /** Tells what the turn has brought and is not told yet; also from inside a user's call, about the others. */
@@ -135,7 +131,7 @@ export class Reactor {
     this.#turn.turnBegins()
     while (this.#at < this.#count) {
       this.tell()
-      this.#count = this.#native.reactorReceiveMore(this.#handle)
+      this.#count = addon.reactorReceiveMore(this.#handle)
     }
     this.#turn.turnEnds()
   }

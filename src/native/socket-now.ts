@@ -8,21 +8,15 @@ export type ReceiveNow = (fd: number, bytes: Uint8Array) => number
 /** Returns the descriptor of a new connection, or -errno (-EAGAIN, -11: nobody waits). */
 export type AcceptNow = (fd: number) => number
 
-const EAGAIN = 11
-
-/** Node has no way to do this. Without the addon there are no scripts, and nobody asks. */
-export const twinReceiveNow: ReceiveNow = () => -EAGAIN
-export const twinAcceptNow: AcceptNow = () => -EAGAIN
-
-export const receiveNow: ReceiveNow = addon?.receiveNow ?? twinReceiveNow
-export const acceptNow: AcceptNow = addon?.acceptNow ?? twinAcceptNow
+export const receiveNow: ReceiveNow = addon.receiveNow
+export const acceptNow: AcceptNow = addon.acceptNow
 
 /** Of a TCP connection: replies leave without delay; a peer silent for so many seconds (0: never) is probed. */
 export function tuneSocket(fd: number, keepAliveS: number): void {
-  addon?.tuneSocket(fd, keepAliveS)
+  addon.tuneSocket(fd, keepAliveS)
 }
 
 /** '1.2.3.4:5' or '[::1]:5', of one end of a TCP connection; '?:0' when it cannot be had, as after a reset. */
 export function socketAddress(fd: number, end: 'peer' | 'own'): string {
-  return addon?.socketAddress(fd, end === 'peer' ? 1 : 0) ?? '?:0'
+  return addon.socketAddress(fd, end === 'peer' ? 1 : 0)
 }

@@ -9,25 +9,20 @@ import { addon } from './addon.js'
  */
 export type SendPieces = (fd: number, pieces: readonly Uint8Array[]) => number
 
-const ENOTCONN = 107
-
 /** As SendPieces, of bytes[from, to). */
-export const sendRange: (fd: number, bytes: Uint8Array, from: number, to: number) => number =
-  addon?.sendRange ?? (() => -ENOTCONN)
+export const sendRange: (fd: number, bytes: Uint8Array, from: number, to: number) => number = addon.sendRange
 
 /** Of one send of sendEach(), in 32-bit words. */
 export const SEND = { FD: 0, RESULT: 0, FROM: 1, TO: 2, WORDS: 3 } as const
 
 /** As sendRange() for each of the first `count` of `sends`, in one call. Returns 0; -errno when none may be left. */
-export const sendEach: (bytes: Uint8Array, sends: Int32Array, count: number) => number =
-  addon?.sendEach ?? (() => -ENOTCONN)
+export const sendEach: (bytes: Uint8Array, sends: Int32Array, count: number) => number = addon.sendEach
 
-/** Node has no way to write to a socket's descriptor without blocking. Without the addon there are no sockets. */
+/** Node has no way to write to a socket's descriptor without blocking. */
 export const sendPieces: SendPieces = (fd, pieces) => {
-  if (addon === undefined) return -ENOTCONN
   // Most replies are one piece, and an array is looked into by calls that cost as much as the rest.
   return pieces.length === 1 ? sendRange(fd, pieces[0], 0, pieces[0].length) : addon.sendPieces(fd, pieces)
 }
 
 /** Says to the peer that nothing more will be sent. Returns 0, or -errno. */
-export const shutDown: (fd: number) => number = addon?.shutDown ?? (() => -ENOTCONN)
+export const shutDown: (fd: number) => number = addon.shutDown

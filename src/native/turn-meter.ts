@@ -1,13 +1,12 @@
 // What the turns of the event loop take of the processor: how long they would keep others waiting if no other process
-// wanted it. Used by: exec/loop-delay. Without the addon nothing is measured.
+// wanted it. Used by: exec/loop-delay.
 
 import { addon } from './addon.js'
 
 /** The addon's part. A handle is opaque; a number below zero is -errno. */
 export interface TurnMeterAddon {
-  /** Not in builds of before it was thought of. */
-  turnMeterStart?(counts: Buffer): unknown
-  turnMeterStop?(handle: unknown): number
+  turnMeterStart(counts: Buffer): unknown
+  turnMeterStop(handle: unknown): number
 }
 
 export class TurnMeter {
@@ -24,13 +23,13 @@ export class TurnMeter {
   /** Measures the calling thread's event loop from now on. False when that cannot be done here. */
   start(): boolean {
     this.stop()
-    const handle = addon?.turnMeterStart?.(this.#bytes)
+    const handle = addon.turnMeterStart(this.#bytes)
     this.#handle = typeof handle === 'number' ? undefined : handle
     return this.#handle !== undefined
   }
 
   stop(): void {
-    if (this.#handle !== undefined) addon?.turnMeterStop?.(this.#handle)
+    if (this.#handle !== undefined) addon.turnMeterStop(this.#handle)
     this.#handle = undefined
   }
 }

@@ -18,7 +18,7 @@ export class BufferPressure {
   #keptBytes = 0
 
   /** @param adjust adds to V8's account and returns it */
-  constructor(adjust = IS_KNOWN_V8 ? addon?.adjustExternalMemory : undefined) {
+  constructor(adjust = IS_KNOWN_V8 ? addon.adjustExternalMemory : undefined) {
     this.#adjust = adjust
   }
 

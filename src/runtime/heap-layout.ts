@@ -3,18 +3,12 @@
 
 import { addon } from '../native/addon.js'
 
-/** The addon's part: see native/src/heap_layout.h. */
-export interface HeapLayoutAddon {
-  closeScatteredRange(): number
-  startGatheringHugePages(): number
-}
-
 /** For the pages that V8 takes from now on. It reserves 63 TiB of addresses; false where those are limited. */
 export function keepHeapTogether(): boolean {
-  return addon?.closeScatteredRange() === 1
+  return addon.closeScatteredRange() === 1
 }
 
 /** Once, for the life of the process. False where the system gives no huge pages. */
 export function gatherHugePages(): boolean {
-  return addon?.startGatheringHugePages() === 1
+  return addon.startGatheringHugePages() === 1
 }

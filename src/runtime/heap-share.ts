@@ -5,12 +5,6 @@
 
 import { addon } from '../native/addon.js'
 
-/** The addon's part. */
-export interface HeapShareAddon {
-  /** Returns what V8 counts then. Not in builds of before it was thought of. */
-  adjustExternalMemory?(bytes: number): number
-}
-
 /** Between two calls to V8: what it is told in one go must be small beside the 64 MiB. */
 const STEP_BYTES = 1 << 20
 
@@ -18,7 +12,7 @@ export class HeapShare {
   readonly #adjust: (bytes: number) => void
   #told = 0
 
-  constructor(adjust: ((bytes: number) => void) | undefined = addon?.adjustExternalMemory) {
+  constructor(adjust: ((bytes: number) => void) | undefined = addon.adjustExternalMemory) {
     this.#adjust = adjust ?? (() => undefined)
   }
 

@@ -1,15 +1,8 @@
 // Gives memory that the allocator keeps free back to the system. glibc keeps what lies between pieces that are in use:
 // after a large load that is most of what was ever used. Used by: main, exec/idle-memory, store/checkpoint-writer.
-// Without the addon, or with another allocator, nothing happens.
+// With another allocator nothing happens.
 
 import { addon } from '../native/addon.js'
-
-/** The addon's part. Not in builds of before it was thought of. */
-export interface HeapTrimAddon {
-  trimHeap?(): number
-  trimHeapSome?(bytesMax: number, usMax: number): number
-  trimHeapEnds?(freeBytesMax: number, mappedBytesMin: number): number
-}
 
 const END_BYTES_MAX = 1 << 20
 /** From here on a piece is a mapping of its own. With the other bound fixed, glibc no longer raises this by itself. */
@@ -20,12 +13,12 @@ const MAPPED_BYTES_MIN = 16 << 20
  * other thread can trim: each of V8's four would hold what its largest compilation took. True when that is so now.
  */
 export function trimHeapEnds(): boolean {
-  return addon?.trimHeapEnds?.(END_BYTES_MAX, MAPPED_BYTES_MIN) === 1
+  return addon.trimHeapEnds(END_BYTES_MAX, MAPPED_BYTES_MIN) === 1
 }
 
 /** All of it, at some 0.2 ms a MiB, while no thread can allocate. True when some memory went back. */
 export function trimHeap(): boolean {
-  return addon?.trimHeap?.() === 1
+  return addon.trimHeap() === 1
 }
 
 /**
@@ -35,5 +28,5 @@ export function trimHeap(): boolean {
  * @returns true while the pass is not over: what it has met is not free until then
  */
 export function trimHeapSome(bytesMax: number, usMax: number): boolean {
-  return addon?.trimHeapSome?.(bytesMax, usMax) === 1
+  return addon.trimHeapSome(bytesMax, usMax) === 1
 }

@@ -12,13 +12,12 @@ const POOL_OPTION = /--v8[-_]pool[-_]size[= ](\d+)/g
 const NICE_STEPS = 5
 const CALLING_THREAD = 0
 
-/** Once. They get the main thread's core back whenever a collection waits for them (docs/decisions/0032). */
+/** Call once. */
 export function lowerV8Threads(): void {
   wherePossible(() => {
     // Node starts them before all others, behind one that keeps time. Those that sync files come later.
     const ids = laterThreads().slice(0, 1 + poolThreads())
     ids.forEach(lower)
-    addon?.lendCore(new Uint8Array(Int32Array.from(ids).buffer))
   })
 }
 
@@ -32,7 +31,7 @@ export function lowerThisThread(): void {
  */
 function lower(id: number): void {
   setPriority(id, Math.min(getPriority(id) + NICE_STEPS, constants.priority.PRIORITY_LOW))
-  addon?.standBack(id)
+  addon.standBack(id)
 }
 
 /** How many Node gives V8: it tells only by its options. */

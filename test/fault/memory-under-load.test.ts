@@ -5,7 +5,6 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { addon } from '../../src/native/addon.js'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 
@@ -27,7 +26,6 @@ const anonymousBytes = (pid: number) =>
   1024 * Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1])
 
 t.test('memory of a fast load goes back while a client keeps asking', async t => {
-  if (addon?.trimHeapSome === undefined) return t.pass('the addon was not built')
   const server = await startServer({
     args: ['--page-cache-bytes', String(CACHE_BYTES), '--checkpoint-dirty-bytes', '1gb'],
   })

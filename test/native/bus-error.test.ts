@@ -55,7 +55,7 @@ async function readAll(t: Test, client: RespClient): Promise<number> {
 t.test(
   'what the device does not give is refused by name, all else goes on, and comes back with the device',
   async t => {
-    t.type(addon?.guardMapped, 'function', 'the addon is of this version')
+    t.type(addon.guardMapped, 'function', 'the addon is of this version')
     const { dir, server, client, file } = await setUp(t)
     const whole = readFileSync(file)
     // As a device that does not give the second half: the system answers with the same signal.

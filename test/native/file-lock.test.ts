@@ -2,7 +2,7 @@ import { closeSync, mkdtempSync, openSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { nativeLockFile } from '../../src/native/file-lock.js'
+import { lockFile } from '../../src/native/file-lock.js'
 
 t.test('a locked file cannot be locked again until its descriptor is closed', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'millrace-'))
@@ -10,10 +10,10 @@ t.test('a locked file cannot be locked again until its descriptor is closed', as
   const path = join(folder, 'lock')
   const first = openSync(path, 'w')
   const second = openSync(path, 'w')
-  t.equal(nativeLockFile?.(first), 0)
-  t.equal(nativeLockFile?.(second), -11)
+  t.equal(lockFile(first), 0)
+  t.equal(lockFile(second), -11)
   closeSync(first)
-  t.equal(nativeLockFile?.(second), 0)
+  t.equal(lockFile(second), 0)
   closeSync(second)
-  t.equal(nativeLockFile?.(second), -9)
+  t.equal(lockFile(second), -9)
 })

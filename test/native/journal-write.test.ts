@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
 import { crc32c } from '../../src/native/crc32c.js'
-import { nativeWriteRecords, RECORD, reserveRoom, twinWriteRecords } from '../../src/native/journal-write.js'
+import { RECORD, reserveRoom, writeRecords } from '../../src/native/journal-write.js'
 import type { WriteRecords } from '../../src/native/journal-write.js'
 
 function record(bodyBytes: number, fill: number): Buffer {
@@ -37,12 +37,7 @@ function laws(t: Test, write: WriteRecords): void {
   closeSync(full)
 }
 
-t.test('the twin in TypeScript seals and writes', async t => laws(t, twinWriteRecords))
-
-t.test('the addon seals and writes', async t => {
-  t.ok(nativeWriteRecords, 'the addon is built')
-  if (nativeWriteRecords) laws(t, nativeWriteRecords)
-})
+t.test('the addon seals and writes', async t => laws(t, writeRecords))
 
 t.test('reserved room is part of the file, reads as zeros and leaves what is there alone', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'millrace-'))
@@ -52,11 +47,11 @@ t.test('reserved room is part of the file, reads as zeros and leaves what is the
   const fd = openSync(path, 'r+')
   const failed = reserveRoom(fd, 4, 100_000)
   // EOPNOTSUPP: a file system may be unable to.
-  if (failed === -95 || nativeWriteRecords === undefined) t.equal(readFileSync(path).length, 7)
+  if (failed === -95) t.equal(readFileSync(path).length, 7)
   else {
     t.equal(failed, 0)
     t.same(readFileSync(path), Buffer.concat([Buffer.from('records'), Buffer.alloc(99_997)]))
   }
   closeSync(fd)
-  if (nativeWriteRecords) t.equal(reserveRoom(fd, 0, 10), -9, 'a closed descriptor is EBADF')
+  t.equal(reserveRoom(fd, 0, 10), -9, 'a closed descriptor is EBADF')
 })

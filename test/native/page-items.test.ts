@@ -20,7 +20,6 @@ const placesOf = (offsets: readonly number[]) => new Uint32Array(offsets.flatMap
 
 t.test('items come in the order of their places', async t => {
   const gather = gatherItems
-  if (gather === undefined) return t.fail('the addon is built')
   const { bytes, offsets } = written([
     ['b', 'two'],
     ['c', ''],
@@ -38,7 +37,6 @@ t.test('items come in the order of their places', async t => {
 
 t.test('what lies outside is refused', async t => {
   const gather = gatherItems
-  if (gather === undefined) return t.fail('the addon is built')
   const { bytes, offsets } = written([['key', 'value']])
   const to = Buffer.alloc(20)
   const places = placesOf(offsets)
@@ -55,7 +53,6 @@ t.test('what lies outside is refused', async t => {
 
 t.test('places are those that the page would work out itself', async t => {
   const place = placeItems
-  if (place === undefined) return t.fail('the addon is built')
   for (const keys of [
     ['a'],
     ['', 'a', 'ab'],
@@ -80,7 +77,6 @@ t.test('places are those that the page would work out itself', async t => {
 
 t.test('items that are cut off, too many or out of order have no places', async t => {
   const place = placeItems
-  if (place === undefined) return t.fail('the addon is built')
   const { bytes } = written([
     ['a', '1'],
     ['b', '2'],

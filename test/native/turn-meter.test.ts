@@ -1,5 +1,4 @@
 import t from 'tap'
-import { addon } from '../../src/native/addon.js'
 import { TurnMeter } from '../../src/native/turn-meter.js'
 import { COUNTERS, LatencyHistogram } from '../../src/metrics/latency-histogram.js'
 
@@ -17,10 +16,6 @@ function work(us: number): void {
 
 t.test('the turn that works longest is seen, until the meter is stopped', async t => {
   const meter = new TurnMeter(COUNTERS)
-  if (addon?.turnMeterStart === undefined) {
-    t.equal(meter.start(), false)
-    return
-  }
   t.equal(meter.start(), true)
   await turn()
   work(60_000)

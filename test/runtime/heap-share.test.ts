@@ -19,8 +19,7 @@ t.test('V8 is told what it must not count, in steps', async t => {
 })
 
 t.test('bytes that are held are none that V8 counts', async t => {
-  const adjust = addon?.adjustExternalMemory
-  if (adjust === undefined) return t.pass('the addon was not built')
+  const adjust = addon.adjustExternalMemory
   const buffer = Buffer.alloc(256 * MIB)
   const counted: number[] = []
   const share = new HeapShare(bytes => counted.push(adjust(bytes)))

@@ -1,7 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import t, { type Test } from 'tap'
-import { addon } from '../../src/native/addon.js'
 
 const DOOR = fileURLToPath(new URL('../../src/runtime/heap-trim.ts', import.meta.url))
 
@@ -15,7 +14,6 @@ const PIECES = `
     for (let i = 0; i < 5; i++) { gc(); await new Promise(resolve => setTimeout(resolve, 20)) }`
 
 t.test('what lies free between pieces in use goes back to the system', async t => {
-  if (addon?.trimHeap === undefined) return t.pass('the addon was not built')
   const program = `
     const { trimHeap } = await import(${JSON.stringify(DOOR)})
 ${PIECES}
@@ -29,7 +27,6 @@ ${PIECES}
 })
 
 async function passInSlices(t: Test, env: NodeJS.ProcessEnv): Promise<unknown> {
-  if (addon?.trimHeapSome === undefined) return t.pass('the addon was not built')
   const program = `
     const { trimHeapSome } = await import(${JSON.stringify(DOOR)})
     ${PIECES}
@@ -72,7 +69,6 @@ t.test('so it does when a mapping lies behind the program break, and the heap gr
 })
 
 t.test('a pass of another thread is its own', async t => {
-  if (addon?.trimHeapSome === undefined) return t.pass('the addon was not built')
   const program = `
     const { Worker } = await import('node:worker_threads')
     const { trimHeapSome } = await import(${JSON.stringify(DOOR)})
@@ -91,7 +87,6 @@ t.test('a pass of another thread is its own', async t => {
 })
 
 t.test('a heap gives back its free end, also after the allocator has seen large pieces', async t => {
-  if (addon?.trimHeapEnds === undefined) return t.pass('the addon was not built')
   const keptBytes = (before: string): number => {
     // zlib works on a thread of the pool, in whose heap Brotli's tables come and go as a compilation's zones do.
     const program = `

@@ -1,16 +1,11 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import { availableParallelism, getPriority } from 'node:os'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 
 t.setTimeout(180_000)
 
-const DOOR = fileURLToPath(new URL('../../src/runtime/thread-priority.ts', import.meta.url))
 const skip = (process.platform !== 'linux' || getPriority() > 9) && 'threads cannot be lowered here'
 
 /** A bit for each. */
@@ -60,13 +55,7 @@ t.test('of a server the threads of V8 and that of checkpoints stand back, and no
   )
   const all = coresOf(process.pid)
   const isOne = (cores: bigint) => (cores & (cores - 1n)) === 0n
-  const leftNow = () => threads.map(id => all ^ coresOf(id)).filter(cores => cores !== 0n)
-  // A collection may have lent them the core just now.
-  let left = leftNow()
-  for (let looks = 0; looks < 100 && !(left.length === 3 && new Set(left).size === 1); looks++) {
-    await sleep(20)
-    left = leftNow()
-  }
+  const left = threads.map(id => all ^ coresOf(id)).filter(cores => cores !== 0n)
   t.equal(coresOf(server.pid), all)
   t.equal(left.length, isOne(all) ? 0 : 3)
   t.ok(
@@ -77,41 +66,4 @@ t.test('of a server the threads of V8 and that of checkpoints stand back, and no
     n === 0 || policyOf(process.pid) !== POLICY.OTHER ? policyOf(process.pid) : POLICY.BATCH,
   )
   t.same(threads.map(policyOf), expected, 'and wait for their turn when they wake')
-})
-
-const cannotLend = skip || ((availableParallelism() < 2 || !process.versions.v8.startsWith('11.3.')) && 'no loans here')
-
-t.test('a collection that waits lends them the core, and it is taken back', { skip: cannotLend }, async t => {
-  // V8's threads have many new objects to copy and to mark, and functions to compile, until there is input.
-  const program = `
-    const { lowerV8Threads } = await import(${JSON.stringify(DOOR)})
-    lowerV8Threads()
-    let isBusy = true
-    process.stdin.on('data', () => (isBusy = false))
-    console.log('lowered')
-    const kept = []
-    for (let round = 0; isBusy; round++) {
-      const make = new Function('n', 'return { n, text: String(n + ' + round + '), list: [n] }')
-      kept[round % 20] = Array.from({ length: 50_000 }, (_, n) => make(n))
-      await new Promise(setImmediate)
-    }`
-  const child = spawn(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', program])
-  t.teardown(() => void child.kill('SIGKILL'))
-  await once(child.stdout, 'data')
-  const threads = readdirSync(`/proc/${child.pid}/task`).map(Number)
-  const helper = threads.findLast(id => getPriority(id) > getPriority())!
-  const all = coresOf(process.pid)
-  const hasAll = (): boolean => coresOf(helper) === all
-  // Loans are short; and a core that this process keeps busy is one that the others wait for.
-  const comes = (condition: () => boolean): boolean => {
-    for (const untilMs = Date.now() + 60_000; Date.now() < untilMs;) if (condition()) return true
-    return false
-  }
-  t.ok(comes(() => !hasAll()))
-  t.ok(comes(hasAll), 'lent')
-  await new Promise(resolve => child.stdin.write('rest', resolve))
-  t.ok(
-    comes(() => !hasAll()),
-    'taken back',
-  )
 })

@@ -6,7 +6,6 @@
 #include "lua/lua_host.h"
 #include "lua/lua_interrupt.h"
 #include "lua/lua_jobs.h"
-#include "runtime/quick_call.h"
 
 namespace millrace {
 namespace {
@@ -47,20 +46,6 @@ napi_value Door(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
-// door.quick(door.address): as door(). Whoever calls it keeps the door alive.
-void Quick(double address) {
-  LuaHost* host = reinterpret_cast<LuaHost*>(static_cast<intptr_t>(address));
-  host->given = {};
-  host->fiber.Enter();
-}
-
-void AddQuick(napi_env env, napi_value door, LuaHost* host) {
-  const napi_value quick = MakeQuickCall(Quick);
-  if (quick == nullptr) return;
-  napi_set_named_property(env, door, "address", Number(env, reinterpret_cast<intptr_t>(host)));
-  napi_set_named_property(env, door, "quick", quick);
-}
-
 // luaOpen(board, reply, memoryBytesMax, deprecated): its door, or undefined when there is no memory. The first order
 // must bring a wire.
 napi_value Open(napi_env env, napi_callback_info info) {
@@ -85,7 +70,6 @@ napi_value Open(napi_env env, napi_callback_info info) {
     Close(env, host, nullptr);
     return nullptr;
   }
-  AddQuick(env, door, host);
   host->watchdog.Start(host->state, Interrupt);
   return door;
 }

@@ -353,9 +353,9 @@ export class ItemPage implements Page<Buffer> {
     if (count > 0) this.#setShared()
   }
 
-  /** Has the addon do what decode() does; false where it does not, also because it refuses. */
+  /** Has the addon do what decode() does; false where it refuses. */
   #placed(body: Buffer, count: number): boolean {
-    const skip = placeItems?.(body, this.#places, count) ?? -1
+    const skip = placeItems(body, this.#places, count)
     if (skip < 0) return false
     this.count = count
     this.#skip = skip
@@ -388,7 +388,7 @@ export class ItemPage implements Page<Buffer> {
   /** Copies the items to `to` at `start`, in key order; returns the offset behind them. */
   #copyItems(to: Buffer, start = 0): number {
     const bytes = this.#bytes
-    if (gatherItems !== undefined && this.count >= AT_ONCE_MIN) {
+    if (this.count >= AT_ONCE_MIN) {
       const end = gatherItems(bytes, this.#places, this.count, to, start)
       assert(end > start, 'items lie within their page')
       return end

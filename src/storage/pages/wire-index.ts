@@ -30,7 +30,7 @@ export class WireIndex extends IdSearch {
    */
   static scan(bytes: Buffer, from: number, to: number, count: number): WireIndex {
     const index = new WireIndex(count + (count >>> 3))
-    if (placeEntries?.(bytes, from, to, count, index.#slots) === 0) {
+    if (placeEntries(bytes, from, to, count, index.#slots) === 0) {
       index.#end = count
       return index
     }

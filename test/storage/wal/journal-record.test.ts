@@ -1,12 +1,12 @@
 import { InvariantError } from '../../../src/base/assert.js'
 import t from 'tap'
-import { RECORD, twinWriteRecords } from '../../../src/native/journal-write.js'
+import { RECORD, writeRecords } from '../../../src/native/journal-write.js'
 import { readRecord, RecordBuffer, recordBytesAt, sequenceAt } from '../../../src/storage/wal/journal-record.js'
 
 /** The whole records of a buffer with their checksums, as a write would leave them. */
 function sealed(records: RecordBuffer): Buffer {
   // Descriptor -1 cannot be written to; the checksums are filled in before that shows.
-  t.ok(twinWriteRecords(-1, records.bytes, records.used, 0) < 0)
+  t.ok(writeRecords(-1, records.bytes, records.used, 0) < 0)
   return Buffer.from(records.bytes.subarray(0, records.used))
 }
 
