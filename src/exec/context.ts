@@ -90,7 +90,7 @@ export class ExecContext implements CommandContext {
   /** Commands that follow belong to the running one, until leaveGroup(). */
   enterGroup(): void {
     // Its commands cannot be run one by one again.
-    this.keyspace.rows.misses.armed = false
+    this.keyspace.rows.misses.disarm()
     this.#depth++
   }
   leaveGroup(): void {

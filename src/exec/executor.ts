@@ -247,7 +247,7 @@ export class Executor implements SessionHost, ContextParts, AdmissionState {
     this.running = true
     this.cold.begin(session)
     const us = this.#call(row, session, request)
-    this.keyspace.rows.misses.armed = false
+    this.keyspace.rows.misses.disarm()
     this.running = false
     if (this.#parked !== undefined) this.#park(session, row, request, us)
     if (this.blocked.hasReady) this.#serveReady()

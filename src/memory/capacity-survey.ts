@@ -110,11 +110,7 @@ export class CapacitySurvey {
     const walk = this.#walk!
     if (walk.keyspace !== this.#host.keyspace()) return this.stop()
     // It reads for itself, also inside the command that asks.
-    const { misses } = walk.keyspace.rows
-    const { armed } = misses
-    misses.armed = false
-    this.#look(walk)
-    misses.armed = armed
+    walk.keyspace.rows.misses.suspended(() => this.#look(walk))
   }
 
   #look(walk: Walk): void {

@@ -163,14 +163,12 @@ export class PostponedReplay {
   #asAtReplay(limits: readonly number[], work: () => void): void {
     const { keyspace, config, store, executor } = this.#parts
     const { nowMs, replaying, notesAccess } = keyspace
-    const { armed, mayRest } = store.misses
     const configured = journaledLimits(config.values)
     const differ = !isDeepStrictEqual(limits, configured)
     Object.assign(keyspace, { replaying: true, notesAccess: false })
-    store.misses.armed = store.misses.mayRest = false
     if (differ) setLimits(config, limits)
     try {
-      work()
+      store.misses.suspended(work)
     } catch (error) {
       // The start would have been refused. To go on would be to lose what was acknowledged.
       this.#failure = error
@@ -179,7 +177,6 @@ export class PostponedReplay {
     }
     if (differ) setLimits(config, configured)
     Object.assign(keyspace, { nowMs, replaying, notesAccess })
-    Object.assign(store.misses, { armed, mayRest })
   }
 }
 

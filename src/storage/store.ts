@@ -216,12 +216,12 @@ export class Store implements Rows, EffectSink {
   }
 
   touch(row: Row): void {
-    this.misses.armed = false
+    this.misses.disarm()
     this.#dirty.touch(row)
   }
 
   touchNew(row: Row): void {
-    this.misses.armed = false
+    this.misses.disarm()
     this.#dirty.touchNew(row)
   }
 
@@ -256,7 +256,7 @@ export class Store implements Rows, EffectSink {
   }
 
   drop(object: StoreObject, treeIds: readonly number[]): void {
-    this.misses.armed = false
+    this.misses.disarm()
     assert(object.droppedEpoch === 0, 'an object is dropped once')
     object.droppedEpoch = this.#dirty.epoch
     this.#retire(object.id, RetiredKind.Object)

@@ -42,7 +42,7 @@ t.test('a command that gets no memory is refused while it has changed nothing', 
   misses.arm(undefined)
   t.equal(answer(NO_MEMORY), '-OOM the system gives no memory for this command\r\n')
   t.same([host.dead, panics], [false, []])
-  misses.armed = false
+  misses.disarm()
   answer(NO_MEMORY)
   t.same([host.dead, panics], [true, [NO_MEMORY]], 'in the middle of a change nobody can go on')
 })

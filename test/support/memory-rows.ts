@@ -45,7 +45,7 @@ export class MemoryRows implements Rows {
   }
 
   touch(row: Row): void {
-    this.misses.armed = false
+    this.misses.disarm()
     if (row.dirtyEpoch === this.epoch) return
     row.dirtyEpoch = this.epoch
     this.#dirty.push(row)

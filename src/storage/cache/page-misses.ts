@@ -41,10 +41,9 @@ const ROW_US = 20
 const AT_ONCE_US = 80
 
 export class PageMisses {
-  /** The running command may be run again, and has changed nothing. */
-  armed = false
+  #armed = false
   /** It may not miss, but rest(): what it reads is kept for it wherever it is left. */
-  mayRest = false
+  #mayRest = false
   /** What the running command has worked out so far, to find it here when it comes back. Only while armed. */
   kept: unknown = undefined
   /** Misses thrown ever; rows read at once instead, ever. */
@@ -61,9 +60,37 @@ export class PageMisses {
 
   /** @param arrived what was fetched for this command (nameOf each): read at once */
   arm(arrived: ReadonlySet<string> | undefined, kept?: unknown): void {
-    this.armed = true
+    this.#armed = true
     this.kept = kept
     this.#arrived = arrived
+  }
+
+  /** The running command may be run again, and has changed nothing. */
+  get armed(): boolean {
+    return this.#armed
+  }
+
+  /** The running command has ended, or can no longer be retried: reads block from here on. */
+  disarm(): void {
+    this.#armed = false
+  }
+
+  /**
+   * Runs `work` with blocking reads. What it changes does not count as a change by the running command, which can
+   * still be retried afterwards.
+   * @param mayYield whether rest() still throws inside `work`
+   */
+  suspended<T>(work: () => T, mayYield = false): T {
+    const armed = this.#armed
+    const mayRest = this.#mayRest
+    this.#armed = false
+    this.#mayRest = mayYield
+    try {
+      return work()
+    } finally {
+      this.#armed = armed
+      this.#mayRest = mayRest
+    }
   }
 
   /** A tick is over. */
@@ -103,7 +130,7 @@ export class PageMisses {
    * in a later turn, unless it cannot. @throws PageMiss
    */
   rest(): void {
-    if (this.armed || this.mayRest) throw this.resting()
+    if (this.#armed || this.#mayRest) throw this.resting()
   }
 
   /** What rest() throws. */

@@ -182,7 +182,7 @@ t.test('a command may rest as often as it has to; others go on, and nothing is f
   let rests = 0
   rows.read = (table, key) => {
     if (++rests <= 40) rows.misses.rest()
-    rows.misses.armed = false
+    rows.misses.disarm()
     return read(table, key)
   }
   client.send('GET', 'k1')

@@ -32,7 +32,7 @@ function comingBack({ misses }: MemoryRows, command: () => unknown, others: () =
       if (!(error instanceof PageMiss)) throw error
       kept = misses.kept
     } finally {
-      misses.armed = false
+      misses.disarm()
     }
   }
 }

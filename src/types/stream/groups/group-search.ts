@@ -73,26 +73,21 @@ export function searchGroups<S extends GroupSearch>({ stream, mayLast, name, mak
   const current = before ?? new Try(make(), of.changes)
   // Pages are read at once: fetching one after the other, the command would soon come back no more. That a group
   // catches up is no change that the command makes.
-  misses.armed = false
-  misses.mayRest = true
   let isOver = false
   try {
-    isOver = attempt(current, of.changes)
+    isOver = misses.suspended(() => attempt(current, of.changes), true)
   } catch (error) {
     // One that meets a damaged group is over: it would go on behind it.
     if (!(error instanceof PageMiss)) {
       end(of, current)
       throw error
     }
-  } finally {
-    misses.mayRest = false
   }
   if (isOver) {
-    if (before === undefined) misses.armed = true
+    if (before !== undefined) misses.disarm()
     end(of, current)
     return current.search as S
   }
-  misses.armed = true
   if (before === undefined) {
     current.name = name()
     wait(stream, of, current)

@@ -72,7 +72,7 @@ t.test(
         if (!(error instanceof PageMiss)) throw error
         return undefined
       } finally {
-        rows.misses.armed = false
+        rows.misses.disarm()
       }
     }
     for (let rest = 0; rest < 3; rest++) t.equal(run(), undefined)
@@ -84,7 +84,7 @@ t.test(
     const dropped = new GroupContents(rows, home.object, stored)
     rows.misses.arm(undefined)
     t.throws(() => dropped.consumers())
-    rows.misses.armed = false
+    rows.misses.disarm()
     t.ok(rows.cache.heldBytes > before)
     dropped.drop()
     t.equal(rows.cache.heldBytes, before, 'what was read in part is forgotten')

@@ -51,7 +51,7 @@ t.test('what is short, and commands that cannot come back, are searched in one g
   const stream = streamOf()
   t.same(run(stream, 'a', () => new Counted(5), false)?.asked, [Infinity])
   t.equal(stream.rows.misses.armed, true, 'what it takes is not worth keeping the command')
-  stream.rows.misses.armed = false
+  stream.rows.misses.disarm()
   t.same(searchGroups({ stream, mayLast: true, name: () => 'a', make: () => new Counted(5, 2) }).asked, [
     Infinity,
     Infinity,

@@ -70,7 +70,7 @@ t.test('very many rows are read in parts by commands that can come back, and at 
       rests++
       return undefined
     } finally {
-      rows.misses.armed = false
+      rows.misses.disarm()
     }
   }
   t.equal(look(), undefined)
@@ -85,14 +85,14 @@ t.test('very many rows are read in parts by commands that can come back, and at 
   const begun = new Groups(stream, COUNT)
   rows.misses.arm(undefined)
   t.throws(() => begun.all(), PageMiss)
-  rows.misses.armed = false
+  rows.misses.disarm()
   t.equal(begun.all().length, COUNT, 'who cannot come back reads what is left')
   t.equal(rows.cache.heldBytes - held, 2 * bytes, 'none was read twice')
 
   const dropped = new Groups(stream, COUNT)
   rows.misses.arm(undefined)
   t.throws(() => dropped.all(), PageMiss)
-  rows.misses.armed = false
+  rows.misses.disarm()
   dropped.drop()
   t.equal(rows.cache.heldBytes - held, 2 * bytes, 'what was read before a drop is let go')
 })

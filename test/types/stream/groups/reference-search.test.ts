@@ -36,10 +36,10 @@ function search(stream: Stream, ids: number[], meanwhile: (rest: number) => void
       return { found: [...found].sort(), rests }
     } catch (error) {
       if (!(error instanceof PageMiss)) throw error
-      misses.armed = false
+      misses.disarm()
       meanwhile(rests)
     } finally {
-      misses.armed = false
+      misses.disarm()
     }
   }
 }

@@ -40,10 +40,10 @@ function trim(stream: Stream, what: Trim, meanwhile: (rest: number) => void = ()
       return { removed: trimUnreferenced(stream, what), rests }
     } catch (error) {
       if (!(error instanceof PageMiss)) throw error
-      misses.armed = false
+      misses.disarm()
       meanwhile(rests)
     } finally {
-      misses.armed = false
+      misses.disarm()
     }
   }
 }
