@@ -87,18 +87,18 @@ export class PostponedReplay {
     const entries = this.#runs.keys()
     let entry = entries.next().value
     const slice = (): void => {
-      if (store.closed || executor.dead) return
-      executor.background(() => {
-        for (let left = RECORDS_AT_ONCE; left > 0 && entry !== undefined && !executor.dead;) {
+      if (store.closed || executor.runner.dead) return
+      executor.runner.background(() => {
+        for (let left = RECORDS_AT_ONCE; left > 0 && entry !== undefined && !executor.runner.dead;) {
           if (this.#runs.has(entry)) left -= OPENING_RECORDS + this.#runSome(entry, left)
           else entry = entries.next().value
         }
-        if (entry !== undefined || executor.dead) return void setImmediate(slice)
+        if (entry !== undefined || executor.runner.dead) return void setImmediate(slice)
         beforeCut()
-        store.staging.holders--
+        store.sink.staging.holders--
       })
     }
-    store.staging.holders++
+    store.sink.staging.holders++
     setImmediate(slice)
   }
 
@@ -126,7 +126,7 @@ export class PostponedReplay {
     const { store, executor } = this.#parts
     for (;;) {
       this.#runSome(entry, RECORDS_AT_ONCE)
-      assert(!executor.dead, 'the journal can be replayed')
+      assert(!executor.runner.dead, 'the journal can be replayed')
       if (!this.#runs.has(entry)) return
       if (store.misses.armed) store.misses.rest()
     }
@@ -173,7 +173,7 @@ export class PostponedReplay {
       // The start would have been refused. To go on would be to lose what was acknowledged.
       this.#failure = error
       if (executor.loading) throw error
-      executor.failures.stop(error, 'the replay of the journal')
+      executor.runner.failures.stop(error, 'the replay of the journal')
     }
     if (differ) setLimits(config, configured)
     Object.assign(keyspace, { nowMs, replaying, notesAccess })

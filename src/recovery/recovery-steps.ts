@@ -29,7 +29,7 @@ export function* recoverySteps(parts: RecoveredParts, loading?: Loading): Genera
   const quarantine = new Quarantine(keyspace, setAside, parts.log)
   const newReplay = () =>
     new Replay(
-      executor.replayContext(),
+      executor.runner.replayContext(),
       executor.table,
       keyspace,
       new ClientSession(0, NO_TRANSPORT, executor),

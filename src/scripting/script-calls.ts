@@ -19,7 +19,7 @@ import type { LuaState } from '../native/lua.js'
 import { Atoms } from '../resp/atoms.js'
 import { Request } from '../resp/request.js'
 import { parseOne } from '../resp/request-parser.js'
-import type { Accounting } from '../exec/accounting.js'
+import type { CommandRunner } from '../exec/command-runner.js'
 import type { ClientReply } from '../exec/clients/client-reply.js'
 import { LOADING } from '../exec/admission.js'
 import { flagOf } from './script-shebang.js'
@@ -30,9 +30,7 @@ export interface CallHost {
   readonly executor: {
     readonly loading: boolean
     readonly server: Server
-    readonly accounting: Accounting
-    readonly context: { readonly nowMs: number }
-    callUntimed(row: TableRow, session: ClientSession, request: Request): boolean
+    readonly runner: Pick<CommandRunner, 'context' | 'accounting' | 'callUntimed'>
   }
   readonly table: CommandTable
   readonly log: Log | undefined
@@ -106,7 +104,7 @@ export class ScriptCalls {
   set caller(caller: ClientSession) {
     this.#caller = caller
     this.session.account = caller.account
-    this.#state.slowUs = this.#host.executor.accounting.slowUs
+    this.#state.slowUs = this.#host.executor.runner.accounting.slowUs
   }
 
   attach(state: LuaState): void {
@@ -157,12 +155,12 @@ export class ScriptCalls {
 
   #count(): void {
     if (this.#uncounted === undefined) return
-    this.#host.executor.accounting.called(this.#uncounted, this.#state.commandUs, this.#hasFailed)
+    this.#host.executor.runner.accounting.called(this.#uncounted, this.#state.commandUs, this.#hasFailed)
     this.#uncounted = undefined
   }
 
   #noteSlow(): number {
-    const { accounting, context } = this.#host.executor
+    const { accounting, context } = this.#host.executor.runner
     const row = this.#uncounted
     if (row !== undefined) accounting.noteIfSlow(row, this.session, this.#request, this.#state.commandUs, context.nowMs)
     return 0
@@ -196,7 +194,7 @@ export class ScriptCalls {
       return
     }
     if ((row!.flags & Flag.Write) !== 0) this.wrote = true
-    this.#hasFailed = this.#host.executor.callUntimed(row!, this.session, request)
+    this.#hasFailed = this.#host.executor.runner.callUntimed(row!, this.session, request)
     this.#uncounted = row
   }
 

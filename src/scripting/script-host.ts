@@ -20,7 +20,7 @@ import type { LuaFailure } from '../native/lua.js'
 import { BY_REFERENCE_BYTES } from '../resp/output-pieces.js'
 import type { Request } from '../resp/request.js'
 import type { Clock } from '../base/clock.js'
-import type { Accounting } from '../exec/accounting.js'
+import type { CommandRunner } from '../exec/command-runner.js'
 import type { BusyClients } from '../exec/clients/busy-clients.js'
 import type { ExecContext } from '../exec/context.js'
 import { DigestMap } from './digest-map.js'
@@ -35,12 +35,9 @@ import type { ServerStats } from '../metrics/stats.js'
 /** What the host needs of the executor. */
 export interface ScriptExecutor extends SessionHost {
   readonly server: Server
-  readonly context: ExecContext
-  readonly outOfMemory: boolean
   readonly loading: boolean
   readonly busyClients: BusyClients
-  readonly accounting: Accounting
-  callUntimed(row: TableRow, session: ClientSession, request: Request): boolean
+  readonly runner: Pick<CommandRunner, 'context' | 'outOfMemory' | 'accounting' | 'callUntimed'>
 }
 
 export interface ScriptParts {
@@ -269,7 +266,7 @@ export class ScriptHost implements Scripts {
     if (this.#run !== undefined) throw new ReplyError('ERR a script cannot run inside another')
     const { flags } = code
     const { executor } = this.#parts
-    const outOfMemory = executor.outOfMemory
+    const outOfMemory = executor.runner.outOfMemory
     if (flags !== undefined && (flags & ScriptFlag.NoWrites) === 0) {
       const fault = this.#parts.writeFault()
       if (fault !== undefined) throw new ReplyError(fault)
@@ -282,9 +279,9 @@ export class ScriptHost implements Scripts {
     rules.outOfMemory = outOfMemory
     this.#calls.wrote = false
     const errors = this.#parts.stats.totalErrorReplies
-    const result = this.#runInside(executor.context, code, keys)
+    const result = this.#runInside(executor.runner.context, code, keys)
     const failed = typeof result !== 'number' && result.counted
-    if (!failed) executor.context.caughtErrors += this.#parts.stats.totalErrorReplies - errors
+    if (!failed) executor.runner.context.caughtErrors += this.#parts.stats.totalErrorReplies - errors
     if (typeof result === 'number') this.#answer(ctx, result)
     this.#calls.end()
     if (typeof result !== 'number') this.#fail(ctx, code, result)
@@ -368,7 +365,7 @@ export class ScriptHost implements Scripts {
 
   /** Of the run under way, whose command's clock stands at its beginning. */
   #durationMs(): number {
-    return Math.max(this.#parts.clock.nowMs() - this.#parts.executor.context.nowMs, 0)
+    return Math.max(this.#parts.clock.nowMs() - this.#parts.executor.runner.context.nowMs, 0)
   }
 
   kill(kind: 'script' | 'function'): void {

@@ -36,8 +36,8 @@ export function followConfig(parts: ConfiguredParts): void {
   slowlog.slowerThanUs = values.slowlogLogSlowerThan
   slowlog.lengthMax = values.slowlogMaxLen
   latency.thresholdMs = values.latencyMonitorThreshold
-  executor.accounting.trackLatency = values.latencyTracking
-  executor.publishEvents(values.notifyKeyspaceEvents)
+  executor.runner.accounting.trackLatency = values.latencyTracking
+  executor.runner.publishEvents(values.notifyKeyspaceEvents)
   executor.passwordRequired = users.passwordRequired
   users.onDefaultChange = () => (executor.passwordRequired = users.passwordRequired)
   scripts.thresholdMs = values.busyReplyThreshold
@@ -46,8 +46,8 @@ export function followConfig(parts: ConfiguredParts): void {
   config.onChange('slowlog-log-slower-than', us => (slowlog.slowerThanUs = us))
   config.onChange('slowlog-max-len', length => (slowlog.lengthMax = length))
   config.onChange('latency-monitor-threshold', ms => (latency.thresholdMs = ms))
-  config.onChange('latency-tracking', on => (executor.accounting.trackLatency = on))
-  config.onChange('notify-keyspace-events', letters => executor.publishEvents(letters))
+  config.onChange('latency-tracking', on => (executor.runner.accounting.trackLatency = on))
+  config.onChange('notify-keyspace-events', letters => executor.runner.publishEvents(letters))
   config.onChange('client-output-buffer-limit', limits => (parts.outputLimits.limits = limits))
   config.onChange('proto-max-bulk-len', bytes => parts.setParserLimits({ bulkBytesMax: bytes }))
   config.onChange('client-query-buffer-limit', bytes => parts.setParserLimits({ queryBytesMax: bytes }))

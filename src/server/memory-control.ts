@@ -69,7 +69,7 @@ export class MemoryControl {
       clock: host.clock,
       keyspace: () => host.executor().keyspace,
       rows: () => host.store(),
-      background: work => host.executor().background(work),
+      background: work => host.executor().runner.background(work),
       mayRun: () => !host.executor().loading && !host.executor().held && !host.executor().busyClients.active,
     })
     const { values } = host.config
@@ -81,9 +81,9 @@ export class MemoryControl {
       cache: () => host.store().cache,
       luaBytes: () => host.scripts().memoryBytes,
       mayEvict: () => host.mayEvict() && !host.executor().busyClients.active,
-      background: work => host.executor().background(work),
+      background: work => host.executor().runner.background(work),
       evict: ({ db, entry }) =>
-        host.executor().removals.evict(db, entry.name, values.lazyfreeLazyEviction ? 'UNLINK' : 'DEL'),
+        host.executor().runner.removals.evict(db, entry.name, values.lazyfreeLazyEviction ? 'UNLINK' : 'DEL'),
       wantCheckpoint: () => host.store().wantCheckpoint(),
       took: (event, ms) => host.latency.sample(event, ms, host.clock.nowMs()),
     })

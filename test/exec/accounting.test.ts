@@ -40,7 +40,7 @@ t.test('the latency monitor has a threshold of its own, whatever the slow log ha
   const harness = new ExecHarness(streamCommands)
   t.teardown(() => harness.close())
   const { table, latency, slowlog } = harness
-  const { accounting } = harness.executor
+  const { accounting } = harness.executor.runner
   const note = (us: number) =>
     accounting.noteIfSlow(table.row('xadd')!, { address: '', name: '' } as ClientSession, requestOf(['XADD']), us, 5000)
   note(9000)

@@ -78,7 +78,7 @@ t.test('a splice keeps the number of arguments', async t => {
 t.test('all that a transaction did is one record, whose head is the preamble', async t => {
   const { harness, client } = setUp(t)
   for (const words of [['multi'], ['do', 'a'], ['do', 'b']]) client.ask(...words)
-  const { context } = harness.executor
+  const { context } = harness.executor.runner
   t.equal(context.inGroup, false)
   client.ask('exec')
   t.same(harness.sink.records, [], 'nothing changed')
@@ -97,7 +97,7 @@ t.test('all that a transaction did is one record, whose head is the preamble', a
 
 t.test('what happens by itself stands even if the command fails, and cannot happen in a replay', async t => {
   const { harness } = setUp(t)
-  const { context } = harness.executor
+  const { context } = harness.executor.runner
   context.begin()
   context.sideEffect(4, ['DEL', 'k'])
   context.settle(true)

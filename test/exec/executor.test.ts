@@ -262,7 +262,7 @@ t.test('waiting ends by time, CLIENT UNBLOCK and disconnection', async t => {
   released.send('take', 'k')
   cancelled.send('take', 'k')
   gone.send('take', 'k')
-  t.equal(harness.executor.blocked.count, 4)
+  t.equal(harness.executor.runner.blocked.count, 4)
   harness.clock.advance(50)
   harness.executor.deadlines.run()
   t.ok(released.session.unblock('timeout'))
@@ -273,8 +273,8 @@ t.test('waiting ends by time, CLIENT UNBLOCK and disconnection', async t => {
   t.equal(late.received(), '$-1\r\n')
   t.equal(released.received(), '$-1\r\n')
   t.equal(cancelled.received(), '-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n')
-  t.equal(harness.executor.blocked.count, 0)
-  t.equal(harness.executor.blocked.keyCount, 0)
+  t.equal(harness.executor.runner.blocked.count, 0)
+  t.equal(harness.executor.runner.blocked.keyCount, 0)
 })
 
 t.test('CLIENT PAUSE keeps commands back and lets them go on in order', async t => {

@@ -122,7 +122,7 @@ t.test('EXEC runs nothing when a watched key changed, whoever changed it', async
   other.ask('put', 'other')
   client.ask('multi')
   t.equal(client.ask('exec'), '*0\r\n')
-  t.equal(harness.executor.watched.size, 0, 'EXEC forgets the watched keys')
+  t.equal(harness.executor.runner.watched.size, 0, 'EXEC forgets the watched keys')
 })
 
 t.test('UNWATCH, DISCARD and disconnection forget watched keys', async t => {
@@ -136,8 +136,8 @@ t.test('UNWATCH, DISCARD and disconnection forget watched keys', async t => {
   client.ask('multi')
   client.ask('put', 'k')
   client.ask('discard')
-  t.equal(harness.executor.watched.size, 0)
+  t.equal(harness.executor.runner.watched.size, 0)
   client.ask('watch', 'k')
   client.session.onClose()
-  t.equal(harness.executor.watched.size, 0)
+  t.equal(harness.executor.runner.watched.size, 0)
 })

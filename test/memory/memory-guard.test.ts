@@ -97,8 +97,8 @@ t.test('then keys go, journaled as DEL before the command, with an event', async
   harness.eviction.policy = 'allkeys-lru'
   harness.eviction.samples = 1000
   fill(20)
-  harness.executor.publishEvents('KEA')
-  harness.executor.notifier = (kind, event, key) => void events.push(`${kind} ${event} ${key}`)
+  harness.executor.runner.publishEvents('KEA')
+  harness.executor.runner.notifier = (kind, event, key) => void events.push(`${kind} ${event} ${key}`)
   const records = harness.sink.records.length
   memory.bytesMax = memory.usedBytes - 1
   t.equal(client.ask('set', 'more', 'v'), '+OK\r\n')
@@ -128,8 +128,8 @@ t.test('what clients are told of an eviction evicts no more, also while it waits
   const listener = harness.client()
   harness.eviction.policy = 'allkeys-lru'
   fill(20)
-  harness.executor.publishEvents('KEA')
-  harness.executor.notifier = () => listener.session.push([Buffer.alloc(5000)])
+  harness.executor.runner.publishEvents('KEA')
+  harness.executor.runner.notifier = () => listener.session.push([Buffer.alloc(5000)])
   harness.holdCommits = true
   memory.bytesMax = memory.usedBytes - 1
   client.send('get', 'k1')

@@ -28,7 +28,7 @@ function setUp(t: { teardown(fn: () => void): void }) {
   t.teardown(() => harness.close())
   const { executor } = harness
   const session = new ClientSession(0, NO_TRANSPORT, executor)
-  const replay = new Replay(executor.context, harness.table, executor.keyspace, session, {
+  const replay = new Replay(executor.runner.context, harness.table, executor.keyspace, session, {
     take: () => void seen.push('set aside'),
   })
   const run = (...effects: [number, ...string[]][]) =>
@@ -46,7 +46,7 @@ function bytesOf(request: Request): Buffer {
 
 t.test('effects run in their database with the clock of their record, and are not journaled again', async t => {
   const { harness, replay, seen, run } = setUp(t)
-  t.equal(harness.executor.context.replaying, true)
+  t.equal(harness.executor.runner.context.replaying, true)
   run([3, 'note', 'a'], [0, 'NOTE', 'b', 'c'])
   t.same(seen, ['777 3 a', '777 0 b c'])
   t.equal(replay.effects, 2)

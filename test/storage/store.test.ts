@@ -14,11 +14,11 @@ t.test('a checkpoint makes touched rows readable, after a restart as well, and d
   const object = new StoreObject(store.newId())
   const row = new NumberRow(Table.Heads, idKey(object.id), object, 7)
   const page = new NumberRow(Table.Pages, numberedKey(store.newId(), 3), object, 8, 20_000)
-  store.begin(1)
+  store.sink.begin(1)
   store.touch(row)
   store.touch(page)
-  store.addArguments(0, ['SET', 'a', '7'])
-  store.end()
+  store.sink.addArguments(0, ['SET', 'a', '7'])
+  store.sink.end()
   await committedTick(store)
   t.equal(store.changesSinceCheckpoint, 1)
   await store.checkpoint()
@@ -48,9 +48,9 @@ t.test('what was recorded after the checkpoint is replayed after a kill', async 
   const folder = temporaryFolder(t)
   const store = openStore(folder)
   for (const text of ['a', 'b']) {
-    store.begin(5)
-    store.addArguments(2, ['SET', 'key', text])
-    store.end()
+    store.sink.begin(5)
+    store.sink.addArguments(2, ['SET', 'key', text])
+    store.sink.end()
     await committedTick(store)
     if (text === 'a') await store.checkpoint()
   }
@@ -146,10 +146,10 @@ t.test('a failed checkpoint loses nothing: rows stay dirty, the journal stays, t
   const rows = Array.from({ length: 40 }, (_, i) => new NumberRow(Table.Heads, idKey(i + 1), undefined, i, 60_000))
   // LMDB takes no key of that length: the writer fails after it has written some packs.
   const impossible = new NumberRow(Table.Heads, Buffer.alloc(3000, 1), undefined, 1)
-  store.begin(1)
+  store.sink.begin(1)
   for (const row of [...rows, impossible]) store.touch(row)
-  store.addArguments(0, ['SET', 'a', 'b'])
-  store.end()
+  store.sink.addArguments(0, ['SET', 'a', 'b'])
+  store.sink.end()
   await committedTick(store)
   await t.rejects(store.checkpoint(), /^The checkpoint failed: .*/)
   t.equal(store.lastCheckpointOk, false)
@@ -189,10 +189,10 @@ t.test('damage in the store is found and named', async t => {
 
 /** Commits one record that touches `row`. */
 async function recordChange(store: Store, row: NumberRow): Promise<void> {
-  store.begin(1)
+  store.sink.begin(1)
   store.touch(row)
-  store.addArguments(0, ['SET', 'key', 'value'])
-  store.end()
+  store.sink.addArguments(0, ['SET', 'key', 'value'])
+  store.sink.end()
   await committedTick(store)
 }
 
@@ -242,10 +242,10 @@ t.test('rows that much is recorded for are written at a quarter of the bytes, sm
   t.teardown(() => store.close())
   Object.assign(store.triggers, { intervalMs: 0, dirtyBytes: 400_000, journalBytes: 0 })
   const change = async (row: NumberRow, valueBytes: number): Promise<void> => {
-    store.begin(1)
+    store.sink.begin(1)
     store.touch(row)
-    store.addArguments(0, ['SET', 'key', Buffer.alloc(valueBytes)])
-    store.end()
+    store.sink.addArguments(0, ['SET', 'key', Buffer.alloc(valueBytes)])
+    store.sink.end()
     await committedTick(store)
   }
   const rows = Array.from({ length: 40 }, (_, i) => new NumberRow(Table.Heads, idKey(i + 1), undefined, i))

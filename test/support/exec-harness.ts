@@ -123,8 +123,8 @@ export class ExecHarness {
     cache: () => this.rows.cache,
     luaBytes: () => 0,
     mayEvict: () => this.durability.writeFault === undefined,
-    background: work => this.executor.background(work),
-    evict: ({ db, entry }) => this.executor.removals.evict(db, entry.name, 'DEL'),
+    background: work => this.executor.runner.background(work),
+    evict: ({ db, entry }) => this.executor.runner.removals.evict(db, entry.name, 'DEL'),
     wantCheckpoint: () => undefined,
     took: () => undefined,
   })

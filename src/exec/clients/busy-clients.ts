@@ -8,20 +8,17 @@
 import { Flag } from '../../commands/table/spec.js'
 import type { CommandTable, TableRow } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
-import type { Keyspace } from '../../keyspace/keyspace.js'
-import type { ExecContext } from '../context.js'
+import type { CommandRunner } from '../command-runner.js'
 import type { ClientSession } from './session.js'
 import type { Tick } from '../tick.js'
 
 /** What this needs of the executor. */
 export interface BusyHost {
-  readonly context: ExecContext
-  readonly keyspace: Keyspace
+  readonly runner: Pick<CommandRunner, 'context' | 'keyspace' | 'callInside'>
   readonly table: CommandTable
   readonly tick: Tick
   refusal(session: ClientSession, row: TableRow, request: Request): string | undefined
   refuse(session: ClientSession, row: TableRow | undefined, text: string): void
-  callInside(row: TableRow, session: ClientSession, request: Request): void
 }
 
 export class BusyClients {
@@ -39,7 +36,8 @@ export class BusyClients {
 
   /** Hears clients: `look` brings their requests to execute(). `client` is the one whose command runs. */
   hear(client: ClientSession, text: string, look: () => void): void {
-    const { context, tick } = this.#host
+    const { tick } = this.#host
+    const { context } = this.#host.runner
     // Those answered in this tick before the script began must not wait for its end. What it has recorded already
     // cannot be cut from what would be written.
     if (!context.recordIsOpen) tick.flush(client)
@@ -78,7 +76,7 @@ export class BusyClients {
   }
 
   #run(row: TableRow, session: ClientSession, request: Request): void {
-    const { context } = this.#host
+    const { context } = this.#host.runner
     if (session.multi !== undefined && !row.unqueued) {
       session.multi.add(row, request)
       session.reply.status('QUEUED')
@@ -87,6 +85,6 @@ export class BusyClients {
     context.session = session
     context.reply = session.reply
     context.mayBlock = false
-    this.#host.callInside(row, session, request)
+    this.#host.runner.callInside(row, session, request)
   }
 }

@@ -12,8 +12,8 @@ import type { CommandTable, TableRow } from '../../commands/table/table.js'
 import type { LargeArgument } from '../../resp/large-argument.js'
 import type { LargeRequest } from '../../resp/large-request.js'
 import type { Request } from '../../resp/request.js'
-import type { EffectSink, Staging } from '../../storage/wal/effects.js'
-import type { ExecContext } from '../context.js'
+import type { Staging } from '../../storage/wal/effects.js'
+import type { CommandRunner } from '../command-runner.js'
 import type { ClientSession } from '../clients/session.js'
 import type { TurnShares } from './turn-shares.js'
 
@@ -21,11 +21,9 @@ import type { TurnShares } from './turn-shares.js'
 const PIECES_PER_PART = 8
 
 export interface LargeHost {
-  readonly context: ExecContext
-  readonly sink: EffectSink
+  readonly runner: Pick<CommandRunner, 'context' | 'sink' | 'dead' | 'background'>
   readonly shares: TurnShares
   readonly table: CommandTable
-  readonly dead: boolean
   readonly busyClients: { readonly active: boolean }
   readonly monitors: { readonly size: number }
   execute(session: ClientSession, request: Request): void
@@ -33,7 +31,6 @@ export interface LargeHost {
   mustWait(session: ClientSession, row: TableRow, request: Request): boolean
   refuse(session: ClientSession, row: TableRow | undefined, text: string): void
   enlist(session: ClientSession): void
-  background(work: () => void): void
 }
 
 export class LargeRequests {
@@ -47,10 +44,10 @@ export class LargeRequests {
   execute(session: ClientSession, request: LargeRequest): void {
     const host = this.#host
     const row = host.table.lookup(request)
-    const { staging } = host.sink
+    const { staging } = host.runner.sink
     const alone = session.inMulti || host.busyClients.active || host.monitors.size > 0 || session.replyMode !== 'on'
     if (row?.spec.takesLarge !== true || staging === undefined || alone) return this.#executeWhole(session, request)
-    if (host.dead || session.closing) return
+    if (host.runner.dead || session.closing) return
     if (host.refusal(session, row, request) !== undefined) return host.execute(session, request)
     if (host.mustWait(session, row, request)) session.postponed = request
     else new Stage(host, session, row, request, staging, () => ++this.#lastId).begin()
@@ -93,13 +90,13 @@ class Stage {
 
   readonly #work = (): void => {
     const { host, session, row, request, staging } = this
-    const isOver = session.closing || host.dead || host.sink.staging !== staging
+    const isOver = session.closing || host.runner.dead || host.runner.sink.staging !== staging
     if (!isOver && this.#arguments.length > 0 && host.refusal(session, row, request) === undefined) {
-      host.background(() => this.#writePart(this.#arguments[0]))
+      host.runner.background(() => this.#writePart(this.#arguments[0]))
       return host.shares.add(this.#work)
     }
     session.busy--
-    if (!session.closing && !host.dead) {
+    if (!session.closing && !host.runner.dead) {
       session.postponed = request
       session.goOn()
     }
@@ -109,7 +106,7 @@ class Stage {
   #writePart(argument: LargeArgument): void {
     const first = this.#nextPiece
     const pieces = argument.pieces.slice(first, first + PIECES_PER_PART)
-    this.host.context.sideEffect(0, [STAGE_COMMAND, this.#id, first, ...pieces])
+    this.host.runner.context.sideEffect(0, [STAGE_COMMAND, this.#id, first, ...pieces])
     this.#nextPiece += pieces.length
     if (this.#nextPiece < argument.pieces.length) return
     argument.staged = { id: this.#id, cuts: this.staging.cuts }

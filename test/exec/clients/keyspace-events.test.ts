@@ -10,7 +10,7 @@ function setUp(t: { teardown(fn: () => void): void }, letters: string) {
   t.teardown(() => harness.close())
   const [listener, client] = [harness.client(), harness.client()]
   listener.ask('PSUBSCRIBE', '*')
-  harness.executor.publishEvents(letters)
+  harness.executor.runner.publishEvents(letters)
   return { harness, listener, client }
 }
 
@@ -25,10 +25,10 @@ t.test('an event is told by key and by event, as K and E say', async t => {
   const both = setUp(t, 'KE$')
   both.client.ask('SET', 'k', 'v')
   t.same(heard(both.listener), ['__keyspace@0__:k set', '__keyevent@0__:set k'])
-  both.harness.executor.publishEvents('K$')
+  both.harness.executor.runner.publishEvents('K$')
   both.client.ask('SET', 'k', 'v')
   t.same(heard(both.listener), ['__keyspace@0__:k set'])
-  both.harness.executor.publishEvents('E$')
+  both.harness.executor.runner.publishEvents('E$')
   both.client.ask('SET', 'k', 'v')
   t.same(heard(both.listener), ['__keyevent@0__:set k'])
 })
@@ -52,7 +52,7 @@ t.test('new keys and missed ones are told only when n and m ask for it', async t
     '__keyevent@0__:set k',
     '__keyevent@0__:set k',
   ])
-  harness.executor.publishEvents('E$')
+  harness.executor.runner.publishEvents('E$')
   client.ask('GET', 'none')
   client.ask('SET', 'other', 'v')
   t.same(heard(listener), ['__keyevent@0__:set other'])
@@ -65,7 +65,7 @@ t.test('an expired key is told when it is met, and when the expire cycle finds i
   harness.clock.advance(100)
   client.ask('GET', 'a')
   t.same(heard(listener), ['__keyevent@0__:expired a'])
-  harness.executor.background(() => void harness.executor.keyspace.database(0).expireSome(10))
+  harness.executor.runner.background(() => void harness.executor.keyspace.database(0).expireSome(10))
   harness.endTick()
   t.same(heard(listener), ['__keyevent@0__:expired b'])
 })

@@ -32,9 +32,9 @@ const scripted = defineCommand({
   parse: () => undefined,
   run(ctx) {
     const { executor, table } = harness
-    executor.context.enterGroup()
-    executor.callInside(table.row('get')!, executor.context.session, requestOf(['GET', 'k']))
-    executor.context.leaveGroup()
+    executor.runner.context.enterGroup()
+    executor.runner.callInside(table.row('get')!, executor.runner.context.session, requestOf(['GET', 'k']))
+    executor.runner.context.leaveGroup()
     ctx.noEffect()
   },
 })

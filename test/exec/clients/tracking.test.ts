@@ -75,7 +75,9 @@ t.test('keys that go by themselves are told, and nobody counts as who changed th
   t.same(told(listener), ['k'])
   listener.ask('SET', 'k', 1)
   reader.ask('GET', 'k')
-  harness.executor.background(() => harness.executor.removals.evict(harness.executor.keyspace.database(0), 'k', 'DEL'))
+  harness.executor.runner.background(() =>
+    harness.executor.runner.removals.evict(harness.executor.keyspace.database(0), 'k', 'DEL'),
+  )
   harness.endTick()
   t.same(told(reader), ['k'])
   t.same(told(listener), ['k'])
@@ -98,16 +100,16 @@ t.test('beyond tracking-table-max-keys the keys read first are dropped, more at 
   harness.endTick()
   one.received()
   harness.config.set([['tracking-table-max-keys', '10']])
-  harness.executor.background(() => undefined)
+  harness.executor.runner.background(() => undefined)
   harness.endTick()
   t.same(
     told(one),
     Array.from({ length: 100 }, (_, i) => `key${i}`),
   )
-  harness.executor.background(() => undefined)
+  harness.executor.runner.background(() => undefined)
   harness.endTick()
   t.equal(told(one).length, 200)
-  harness.executor.background(() => undefined)
+  harness.executor.runner.background(() => undefined)
   harness.endTick()
   t.equal(told(one).length, 140)
   t.equal(tracking.keyCount, 10)

@@ -35,14 +35,14 @@ t.test('a command that misses is run again when the row is there; others go on, 
   client.send('GET', 'nothing')
   harness.endTick()
   t.equal(client.transport.sent, '')
-  t.equal(harness.executor.cold.waiting, 1)
+  t.equal(harness.executor.runner.cold.waiting, 1)
   t.equal(other.ask('GET', 'nothing'), '$-1\r\n')
   t.equal(fetches.length, 1)
   await fetches[0].arrive()
   harness.endTick()
   t.equal(client.transport.sent, '$7\r\nvalue 1\r\n$-1\r\n')
   client.transport.sent = ''
-  t.equal(harness.executor.cold.waiting, 0)
+  t.equal(harness.executor.runner.cold.waiting, 0)
   t.equal(client.ask('GET', 'k1'), '$7\r\nvalue 1\r\n', 'it is in memory now')
   t.equal(fetches.length, 1)
   t.equal(harness.executor.keyspace.hits, 2, 'the given-up run is not counted')
@@ -85,7 +85,7 @@ t.test('nothing is missed in a transaction, and a client that goes is forgotten'
   await fetches[0].arrive()
   harness.endTick()
   t.equal(other.transport.sent, '')
-  t.equal(harness.executor.cold.waiting, 0)
+  t.equal(harness.executor.runner.cold.waiting, 0)
 })
 
 t.test('a change before a read keeps the command going: it reads for itself', t => {
@@ -195,5 +195,5 @@ t.test('a command may rest as often as it has to; others go on, and nothing is f
   t.equal(client.transport.sent, '$7\r\nvalue 1\r\n')
   t.equal(rests, 41)
   t.equal(fetches.length, 0)
-  t.equal(harness.executor.cold.waiting, 0)
+  t.equal(harness.executor.runner.cold.waiting, 0)
 })

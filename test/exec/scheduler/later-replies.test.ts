@@ -7,7 +7,7 @@ function setUp() {
   const harness = new ExecHarness([])
   t.teardown(() => harness.close())
   const client = harness.client()
-  const later = new LaterReplies(harness.executor)
+  const later = new LaterReplies(harness.executor.runner)
   return { harness, session: client.session, client, later }
 }
 
@@ -39,9 +39,9 @@ t.test('work that fails is answered with its reason; so is an answer that throws
 
 t.test('in a transaction nobody waits', async t => {
   const { harness, session, later } = setUp()
-  harness.executor.context.enterGroup()
+  harness.executor.runner.context.enterGroup()
   later.begin(session, Promise.reject(new Error('unheard')), reply => reply.ok())
-  harness.executor.context.leaveGroup()
+  harness.executor.runner.context.leaveGroup()
   t.equal(session.halted, false)
   t.equal(session.reply.position, 5)
 })

@@ -163,6 +163,7 @@ t.test(
     t.equal(stream.rows.misses.armed, false)
     t.ok(run(stream, 'a', () => new Counted(1)))
     t.equal(stream.rows.misses.armed, true)
-    t.equal(stream.rows.misses.mayRest, false)
+    stream.rows.misses.disarm()
+    t.doesNotThrow(() => stream.rows.misses.rest())
   },
 )

@@ -1,0 +1,128 @@
+// The life of a blocking command after its first run: it waits for keys, then is served, times out or is unblocked.
+
+import { assert } from '../base/assert.js'
+import type { Wait } from '../commands/table/context.js'
+import type { TableRow } from '../commands/table/table.js'
+import type { ServerStats } from '../metrics/stats.js'
+import type { Request } from '../resp/request.js'
+import type { Accounting } from './accounting.js'
+import { Waiter } from './clients/blocked-clients.js'
+import type { BlockedClients } from './clients/blocked-clients.js'
+import type { ClientSession } from './clients/session.js'
+import type { CommandClock } from './command-clock.js'
+import { NO_REQUEST } from './context.js'
+import type { ExecContext } from './context.js'
+import type { Failures } from './failures.js'
+import type { Tick } from './tick.js'
+
+export interface BlockingHost {
+  readonly blocked: BlockedClients<ClientSession>
+  readonly context: ExecContext
+  readonly clock: CommandClock
+  readonly tick: Tick
+  readonly accounting: Accounting
+  readonly failures: Failures
+  readonly dead: boolean
+  running: boolean
+  bind(session: ClientSession, database: number): void
+  beginTick(): void
+}
+
+export class BlockedCommands {
+  readonly #host: BlockingHost
+  readonly #stats: ServerStats
+  #requested: Wait | undefined
+
+  constructor(host: BlockingHost, stats: ServerStats) {
+    this.#host = host
+    this.#stats = stats
+  }
+
+  /** The running command asks to block once it returns. */
+  request(wait: Wait): void {
+    assert(this.#requested === undefined, 'a command waits once')
+    this.#requested = wait
+  }
+
+  get requested(): boolean {
+    return this.#requested !== undefined
+  }
+
+  /** @param us what the command's first run took */
+  block(session: ClientSession, row: TableRow, request: Request, us: number): void {
+    const wait = this.#requested!
+    this.#requested = undefined
+    session.waiter = new Waiter(session, wait, session.databaseIndex, { row, request: request.detach(), us })
+    this.#host.blocked.add(session.waiter, late => this.#timeOut(late))
+  }
+
+  serveReady(): void {
+    this.#host.blocked.serveReady((waiter, key) => this.#serve(waiter, key))
+  }
+
+  /** False when the client was not blocked. */
+  unblock(session: ClientSession, how: 'timeout' | 'error'): boolean {
+    const { blocked, accounting, clock } = this.#host
+    const waiter = session.waiter
+    if (waiter === undefined) return false
+    blocked.remove(waiter)
+    if (how === 'timeout') {
+      this.#timeOut(waiter)
+      return true
+    }
+    const position = session.reply.position
+    session.reply.error('UNBLOCKED client unblocked via CLIENT UNBLOCK')
+    accounting.served(session, waiter.command, 0, true, clock.nowMs)
+    this.#resume(session, position)
+    return true
+  }
+
+  #serve(waiter: Waiter<ClientSession>, key: string): boolean {
+    const host = this.#host
+    if (host.dead) return false
+    const { session } = waiter
+    const { context, clock } = host
+    host.bind(session, waiter.database)
+    context.request = NO_REQUEST
+    context.mayBlock = false
+    context.begin()
+    const position = session.reply.position
+    const startUs = clock.lastUs
+    const errors = this.#stats.totalErrorReplies
+    session.speaking = true
+    let served = true
+    let failed = false
+    host.running = true
+    try {
+      served = waiter.wait.serve(context, key)
+    } catch (error) {
+      failed = true
+      const { row, request } = waiter.command
+      host.failures.answer(error, session, position, row.name, request)
+    }
+    context.settle(failed)
+    host.running = false
+    const us = clock.read() - startUs
+    if (served) {
+      const failedCall = this.#stats.totalErrorReplies > errors
+      host.accounting.served(session, waiter.command, us, failedCall, context.nowMs)
+      this.#resume(session, position)
+    }
+    session.endSpeaking()
+    return served
+  }
+
+  #timeOut(waiter: Waiter<ClientSession>): void {
+    this.#host.beginTick()
+    const position = waiter.session.reply.position
+    waiter.wait.onTimeout(waiter.session.reply)
+    this.#resume(waiter.session, position)
+  }
+
+  #resume(session: ClientSession, position: number): void {
+    session.waiter = undefined
+    if (session.replyMode === 'off') session.reply.truncate(position)
+    this.#host.tick.enlist(session)
+    this.#host.tick.resume(session)
+  }
+}

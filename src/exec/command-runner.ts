@@ -1,0 +1,262 @@
+// Runs admitted commands and background work against the keyspace: binds the context, journals the effects, turns
+// errors into replies and counts the calls.
+
+import { assert } from '../base/assert.js'
+import type { Wait } from '../commands/table/context.js'
+import type { Server } from '../commands/table/server.js'
+import type { TableRow } from '../commands/table/table.js'
+import type { Request } from '../resp/request.js'
+import type { EffectSink } from '../storage/wal/effects.js'
+import { PageMiss } from '../storage/cache/page-misses.js'
+import type { Keyspace } from '../keyspace/keyspace.js'
+import { Accounting } from './accounting.js'
+import { BlockedClients } from './clients/blocked-clients.js'
+import { ExecContext } from './context.js'
+import type { ContextParts, EffectArgument } from './context.js'
+import { ColdReads } from './scheduler/cold-reads.js'
+import { CommandClock } from './command-clock.js'
+import type { Deadlines } from './scheduler/deadlines.js'
+import type { ExecutorParts } from './executor-parts.js'
+import { Failures } from './failures.js'
+import { keyspaceHooks, keyspaceNotifier } from './clients/keyspace-events.js'
+import type { Monitors } from './clients/monitors.js'
+import type { Pause } from './clients/pause.js'
+import type { PubSub } from './clients/pubsub.js'
+import { refuseQuarantined } from './quarantine.js'
+import { Removals } from './removals.js'
+import type { ReplyStreams } from './scheduler/reply-streams.js'
+import type { ClientSession } from './clients/session.js'
+import type { ServerStats } from '../metrics/stats.js'
+import type { Tick } from './tick.js'
+import type { Tracking } from './clients/tracking.js'
+import { Transactions } from './transactions.js'
+import type { TurnShares } from './scheduler/turn-shares.js'
+import { WatchedKeys } from './clients/watched-keys.js'
+import { BlockedCommands } from './blocked-commands.js'
+
+/** What a running command needs of the clients' side of the executor. */
+export interface RunnerServices {
+  readonly tick: Tick
+  readonly deadlines: Deadlines
+  readonly shares: TurnShares
+  readonly streams: ReplyStreams
+  readonly tracking: Tracking
+  readonly monitors: Monitors
+  readonly pubsub: PubSub
+  readonly pause: Pause
+  readonly held: boolean
+}
+
+export class CommandRunner implements ContextParts {
+  readonly server: Server
+  readonly clock: CommandClock
+  readonly tick: Tick
+  readonly shares: TurnShares
+  readonly streams: ReplyStreams
+  readonly tracking: Tracking
+  readonly watched = new WatchedKeys()
+  readonly blocked: BlockedClients<ClientSession>
+  readonly waits: BlockedCommands
+  readonly transactions: Transactions
+  readonly accounting: Accounting
+  readonly removals: Removals
+  readonly failures: Failures
+  readonly cold = new ColdReads(this)
+  keyspace!: Keyspace
+  sink!: EffectSink
+  context!: ExecContext
+  notifier: ContextParts['notifier']
+  /** A command is running, so that expired keys join its record. */
+  running = false
+  /** A defect of ours was met, or the data were given up: nothing more is executed. */
+  dead = false
+
+  readonly #parts: ExecutorParts
+  readonly #services: RunnerServices
+  readonly #stats: ServerStats
+  readonly #monitors: Monitors
+  readonly #pause: Pause
+  /** notify-keyspace-events. */
+  #events = ''
+
+  constructor(parts: ExecutorParts, services: RunnerServices) {
+    this.#parts = parts
+    this.#services = services
+    this.#stats = parts.stats
+    this.#monitors = services.monitors
+    this.#pause = services.pause
+    this.server = parts.server
+    this.clock = new CommandClock(parts.clock)
+    this.tick = services.tick
+    this.shares = services.shares
+    this.streams = services.streams
+    this.tracking = services.tracking
+    this.blocked = new BlockedClients(services.deadlines, due => this.background(() => this.blocked.makeDue(due)))
+    this.waits = new BlockedCommands(this, parts.stats)
+    this.transactions = new Transactions(this, parts.stats)
+    this.accounting = new Accounting(parts.stats, parts.slowlog, parts.latency)
+    this.removals = new Removals(this, parts.stats)
+    this.failures = new Failures(this, parts)
+    this.adopt(parts.keyspace, parts.sink)
+  }
+
+  /** Works on this keyspace and journal from now on: after a reload. */
+  adopt(keyspace: Keyspace, sink: EffectSink): void {
+    this.keyspace = keyspace
+    this.sink = sink
+    this.context = new ExecContext(this, this.transactions)
+    this.#stats.countLookupsOf(keyspace)
+    this.tracking.flush()
+    this.publishEvents(this.#events)
+  }
+
+  /** A context of its own for the replay, so that clients are answered meanwhile. */
+  replayContext(): ExecContext {
+    return new ExecContext(this, this.transactions)
+  }
+
+  /** notify-keyspace-events; a keyspace is asked for what costs its hot paths something only when it is wanted. */
+  publishEvents(letters: string): void {
+    this.#events = letters
+    this.notifier = keyspaceNotifier(letters, this.#services.pubsub)
+    const wanted = this.notifier === undefined ? '' : letters
+    this.keyspace.hooks = keyspaceHooks(wanted, this.removals, (...event) => this.context.notify(...event))
+  }
+
+  /** Unix ms of the running command, or of now. */
+  get nowMs(): number {
+    return this.tick.begun ? this.clock.nowMs : this.#parts.clock.nowMs()
+  }
+
+  /** Runs a command that a client sent, then serves the blocked commands that it made ready. */
+  run(session: ClientSession, row: TableRow, request: Request): void {
+    const context = this.context
+    session.speaking = true
+    this.bind(session, session.databaseIndex)
+    context.mayBlock = true
+    this.running = true
+    this.cold.begin(session)
+    const us = this.#call(row, session, request)
+    this.keyspace.rows.misses.disarm()
+    this.running = false
+    if (this.waits.requested) this.waits.block(session, row, request, us)
+    if (this.blocked.hasReady) this.waits.serveReady()
+  }
+
+  /** Runs a command of a transaction inside the running command. */
+  callInside(row: TableRow, session: ClientSession, request: Request): void {
+    this.#bindInside(session)
+    this.#call(row, session, request)
+  }
+
+  /** As callInside(), for a script, which times and accounts for its commands itself. True when it failed. */
+  callUntimed(row: TableRow, session: ClientSession, request: Request): boolean {
+    this.#bindInside(session)
+    return this.#run(row, session, request) === true
+  }
+
+  #bindInside(session: ClientSession): void {
+    assert(this.context.inGroup, 'a command inside another belongs to its group')
+    this.context.db = this.keyspace.database(session.databaseIndex)
+  }
+
+  /** The running command's changes can neither be completed nor be undone. */
+  abandon(): void {
+    this.dead = true
+    this.context.abandonRecord()
+  }
+
+  bind(session: ClientSession, database: number): void {
+    const context = this.context
+    context.session = session
+    context.reply = session.reply
+    context.db = this.keyspace.database(database)
+    context.nowMs = this.clock.nowMs
+    this.keyspace.nowMs = context.nowMs
+    this.keyspace.expiryHeld = this.#pause.mode !== undefined
+  }
+
+  /** Returns the microseconds it took. */
+  #call(row: TableRow, session: ClientSession, request: Request): number {
+    const startUs = this.clock.lastUs
+    const failed = this.#run(row, session, request)
+    if (failed === undefined) return 0
+    const us = this.clock.read() - startUs
+    this.accounting.called(row, us, failed)
+    // What waits is noted when it was served, as a whole.
+    if (!this.waits.requested) this.accounting.noteIfSlow(row, session, request, us, this.context.nowMs)
+    return us
+  }
+
+  /** Whether its reply is an error; undefined when it comes back for pages. */
+  #run(row: TableRow, session: ClientSession, request: Request): boolean | undefined {
+    const context = this.context
+    const stats = this.#stats
+    const errors = stats.totalErrorReplies - context.caughtErrors
+    session.lastCommand = row.name
+    context.request = request
+    context.begin()
+    const position = session.reply.position
+    let failed = false
+    if (this.#monitors.size > 0 && session.cold === undefined) this.#monitors.before(session, row, request)
+    try {
+      if (this.keyspace.hasQuarantined) refuseQuarantined(this.keyspace, row, request, context.db.index)
+      row.perform(context, request)
+    } catch (error) {
+      if (error instanceof PageMiss) {
+        this.cold.missed(session, request, error, position)
+        return undefined
+      }
+      failed = true
+      this.failures.answer(error, session, position, row.name, request)
+    }
+    context.settle(failed)
+    if (this.tracking.active) this.tracking.remember(session, row, request)
+    if (this.#monitors.size > 0) this.#monitors.after(session, row, request)
+    return stats.totalErrorReplies - context.caughtErrors > errors
+  }
+
+  /** Runs work that no command asked for, such as the expire cycle; what it changes by side effects is one record. */
+  background(work: () => void): void {
+    if (this.dead) return
+    this.beginTick()
+    this.context.nowMs = this.clock.nowMs
+    this.keyspace.nowMs = this.context.nowMs
+    assert(!this.running, 'background work runs between commands')
+    this.running = true
+    work()
+    this.running = false
+    this.context.closeRecord()
+    if (this.blocked.hasReady) this.waits.serveReady()
+    this.clock.read()
+  }
+
+  preamble(): readonly EffectArgument[] | undefined {
+    return this.#parts.preamble()
+  }
+
+  recorded(): void {
+    this.tick.schedule()
+  }
+
+  /** Memory was short when the running command began. */
+  get outOfMemory(): boolean {
+    return this.#parts.memory.full
+  }
+
+  get held(): boolean {
+    return this.#services.held
+  }
+
+  park(wait: Wait): void {
+    this.waits.request(wait)
+  }
+
+  /** Reads the clock and schedules the journal commit, once per event-loop iteration. */
+  beginTick(): void {
+    if (this.tick.begun) return
+    this.tick.begun = true
+    this.clock.beginTick()
+    this.tick.schedule()
+  }
+}

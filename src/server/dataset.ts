@@ -1,0 +1,130 @@
+// The open data directory: store, keyspace and the sink for effects. Recovers them at startup, and replaces them on
+// DEBUG RELOAD.
+
+import type { Clock } from '../base/clock.js'
+import type { Config } from '../config/config.js'
+import { ReplyError } from '../base/errors.js'
+import type { Log } from '../base/log.js'
+import { Flag } from '../commands/table/spec.js'
+import { LOADING } from '../exec/admission.js'
+import { ChangeFeed } from '../replication/change-feed.js'
+import type { Executor } from '../exec/executor.js'
+import { Loading } from '../recovery/loading.js'
+import type { MemoryControl } from './memory-control.js'
+import { NodeLimitsJournal } from '../exec/node-limits-journal.js'
+import { openStore } from '../recovery/open-store.js'
+import { recoverySteps } from '../recovery/recovery-steps.js'
+import type { JournalFiles } from '../storage/wal/journal-segment.js'
+import type { Store } from '../storage/store.js'
+import { Keyspace } from '../keyspace/keyspace.js'
+import type { CommandTable } from '../commands/table/table.js'
+import type { Done } from '../storage/wal/acknowledgements.js'
+
+export interface DatasetParts {
+  readonly config: Config
+  readonly log: Log
+  readonly clock: Clock
+  readonly table: CommandTable
+  readonly memory: Pick<MemoryControl, 'adopt' | 'dirtyBytesMax'>
+  readonly journalFiles: JournalFiles | undefined
+  /** Records a LATENCY sample. */
+  readonly took: (event: string, ms: number) => void
+  /** It is built on this dataset, so it is not there during construction. */
+  executor(): Executor
+}
+
+export class Dataset {
+  readonly nodeLimits: NodeLimitsJournal
+  readonly feed: ChangeFeed
+  store: Store
+  keyspace: Keyspace
+  /** Progress of the recovery at startup, while it runs. */
+  loading: Loading | undefined
+  /** Journal records that the last recovery replayed. */
+  replayedRecords = 0
+  /** Once set, nothing more is committed or acknowledged. */
+  stopped = false
+
+  readonly #parts: DatasetParts
+  /** Commits that were asked for while the store was being reopened. */
+  #uncommitted: Done[] | undefined
+
+  /** @throws UsageError, CorruptionError */
+  constructor(parts: DatasetParts) {
+    this.#parts = parts
+    this.nodeLimits = new NodeLimitsJournal(parts.config.values)
+    this.store = this.#openStore()
+    this.keyspace = this.#newKeyspace()
+    this.feed = new ChangeFeed(this.store.sink, name => ((parts.table.row(name)?.flags ?? 0) & Flag.Internal) !== 0)
+  }
+
+  /** Recovers in time slices. Clients that `listen` lets in get -LOADING until then. */
+  async load(listen: (storedKeys: number) => Promise<void>): Promise<void> {
+    const executor = this.#parts.executor()
+    const sizes = this.store.loadSizes
+    this.loading = new Loading(sizes, this.#parts.clock, this.#parts.log)
+    executor.loading = true
+    await listen(sizes.directoryRows)
+    await this.loading.run(this.#recovery())
+    executor.loading = false
+    this.loading = undefined
+  }
+
+  async reload(options: { checkpoint: boolean }): Promise<void> {
+    if (this.loading !== undefined) throw new ReplyError(LOADING)
+    const executor = this.#parts.executor()
+    executor.hold(true)
+    executor.streams.endAll()
+    try {
+      // The tick that asked for it must be in the journal before that is closed.
+      await new Promise(resolve => setImmediate(resolve))
+      if (options.checkpoint) await this.store.checkpoint()
+      this.#uncommitted = []
+      await this.store.close({ checkpoint: false })
+      this.store = this.#openStore()
+      this.keyspace = this.#newKeyspace()
+      this.feed.inner = this.store.sink
+      executor.runner.adopt(this.keyspace, this.feed)
+      for (const step of this.#recovery()) void step
+    } finally {
+      const waiting = this.#uncommitted ?? []
+      this.#uncommitted = undefined
+      for (const done of waiting) this.store.commit(done)
+      executor.hold(false)
+    }
+  }
+
+  /** As Store.commit, in every phase of the dataset's life. */
+  commit(done: Done, clients: number): void {
+    if (this.#uncommitted !== undefined) this.#uncommitted.push(done)
+    else if (this.stopped) done('the store is closed')
+    else if (this.loading !== undefined) done()
+    else this.store.commit(done, clients)
+  }
+
+  async close(checkpoint: boolean): Promise<void> {
+    await this.store.close({ checkpoint })
+    this.stopped = true
+  }
+
+  #openStore(): Store {
+    const { config, log, clock, took, journalFiles, memory } = this.#parts
+    const onCut = (): void => this.nodeLimits.makeDue()
+    const onRelieved = (): void => this.#parts.executor().releasePostponed()
+    return openStore(config, { log, clock, took, journalFiles, onCut, onRelieved }, memory.dirtyBytesMax)
+  }
+
+  #newKeyspace(): Keyspace {
+    const { config, clock, memory } = this.#parts
+    const keyspace = new Keyspace({ rows: this.store, databases: config.values.databases, clock })
+    memory.adopt(keyspace)
+    return keyspace
+  }
+
+  *#recovery(): Generator<void, void, undefined> {
+    const { config, clock, log } = this.#parts
+    const parts = { store: this.store, keyspace: this.keyspace, executor: this.#parts.executor(), config, clock, log }
+    this.replayedRecords = yield* recoverySteps(parts, this.loading)
+    this.nodeLimits.makeDue()
+  }
+}

@@ -1,0 +1,51 @@
+// Where the server listens and whom it lets in, as the configuration says.
+
+import type { AclUsers } from '../commands/acl/acl-users.js'
+import type { ConfigValues } from '../config/config.js'
+import type { DoorPolicy, ListenerOptions, TcpPlace } from '../net/listener.js'
+
+export function tcpPlace({ port, bind }: ConfigValues): TcpPlace {
+  return { port: bind.length === 0 ? undefined : port, bind }
+}
+
+export function listenOptions(values: ConfigValues): ListenerOptions {
+  return {
+    ...tcpPlace(values),
+    unixPath: values.unixsocket,
+    unixMode: values.unixsocketperm,
+    backlog: values.tcpBacklog,
+  }
+}
+
+/** A live view: it follows CONFIG SET and changes of the default user. */
+export function connectionPolicy(values: ConfigValues, users: AclUsers): DoorPolicy {
+  return {
+    get clientsMax() {
+      return values.maxclients
+    },
+    get keepAliveS() {
+      return values.tcpKeepalive
+    },
+    get idleS() {
+      return values.timeout
+    },
+    get localOnly() {
+      return values.protectedMode && users.default.nopass
+    },
+    get parserLimits() {
+      return {
+        bulkBytesMax: values.protoMaxBulkLen,
+        queryBytesMax: values.clientQueryBufferLimit,
+        unauthenticated: users.passwordRequired,
+      }
+    },
+  }
+}
+
+/** '127.0.0.1:6379', or the path of the Unix socket when `tcpPort` is 0. */
+export function publicAddress({ bind, unixsocket }: ConfigValues, tcpPort: number): string {
+  if (tcpPort === 0) return unixsocket
+  const first = (bind[0] ?? '').replace(/^-/, '')
+  const host = first === '*' ? '0.0.0.0' : first === '::*' ? '::' : first
+  return `${host.includes(':') ? `[${host}]` : host}:${tcpPort}`
+}

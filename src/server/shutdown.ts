@@ -1,0 +1,104 @@
+// The ways a server ends: an orderly shutdown, a failed startup, an interrupted script and a defect.
+
+import type { Clock } from '../base/clock.js'
+import { ReplyError } from '../base/errors.js'
+import type { Log } from '../base/log.js'
+import type { Executor } from '../exec/executor.js'
+import { stopText } from '../exec/failures.js'
+import type { ScriptHost } from '../scripting/script-host.js'
+import type { SessionRegistry } from '../exec/clients/session-registry.js'
+import type { Listener } from '../net/listener.js'
+import type { Dataset } from './dataset.js'
+
+export interface ShutdownParts {
+  readonly log: Log
+  readonly clock: Clock
+  readonly dataset: Dataset
+  readonly sessions: SessionRegistry
+  readonly executor: Pick<Executor, 'hold' | 'deadlines' | 'runner'>
+  readonly scripts: Pick<ScriptHost, 'busyText' | 'end'>
+  readonly listener: Pick<Listener, 'stopAccepting' | 'close'>
+  /** Background tasks. */
+  readonly tasks: readonly { stop(): void }[]
+  /** See ServerOptions. */
+  readonly onStopped: ((code: number) => void) | undefined
+}
+
+/** How long a shutdown waits for clients to read their last replies. */
+const DRAIN_MS_MAX = 1000
+const DRAIN_POLL_MS = 5
+
+export class Shutdown {
+  readonly #parts: ShutdownParts
+  #ending: Promise<void> | undefined
+
+  constructor(parts: ShutdownParts) {
+    this.#parts = parts
+  }
+
+  /** SHUTDOWN or a signal. @throws ReplyError while a script is busy, unless `save` is false */
+  request(options: { save: boolean; now: boolean }): void {
+    const { scripts } = this.#parts
+    const busy = scripts.busyText
+    if (busy === undefined) void this.close(options)
+    else if (options.save) throw new ReplyError(busy)
+    else if (scripts.end()) this.#abandon()
+    else void this.close(options)
+  }
+
+  close(options: { save?: boolean; now?: boolean }): Promise<void> {
+    this.#ending ??= this.#end(options.save !== false, options.now === true)
+    return this.#ending
+  }
+
+  startupFailed(): Promise<void> {
+    this.#parts.dataset.stopped = true
+    return this.#ending ?? this.#release(false)
+  }
+
+  /** A defect of ours: what was executed before it goes to the journal, then the process must end. */
+  panic(error: unknown, doing: string): void {
+    const { log, dataset, onStopped } = this.#parts
+    log.warning(stopText(error, doing))
+    if (dataset.stopped) return
+    dataset.stopped = true
+    dataset.store
+      .synced()
+      .catch(() => undefined)
+      .finally(() => onStopped?.(1))
+  }
+
+  /** Ends in the middle of a script that has written: what it did must reach neither journal nor checkpoint. */
+  #abandon(): void {
+    const { log, executor, dataset, onStopped } = this.#parts
+    log.warning('SHUTDOWN NOSAVE ends a script that has written; nothing of it is kept.')
+    executor.runner.abandon()
+    Object.assign(dataset.store.triggers, { intervalMs: 0, dirtyBytes: 0, journalBytes: 0, replayRecords: 0 })
+    this.#ending ??= this.#release(false).then(() => onStopped?.(0))
+  }
+
+  async #end(save: boolean, now: boolean): Promise<void> {
+    const { log, clock, dataset, listener, executor, sessions, onStopped } = this.#parts
+    log.notice('User requested shutdown...')
+    dataset.loading?.cancel()
+    listener.stopAccepting()
+    executor.hold(true)
+    await new Promise(resolve => setImmediate(resolve))
+    for (const session of Array.from(sessions)) session.close('after-reply')
+    const untilMs = clock.monotonicUs() / 1000 + DRAIN_MS_MAX
+    while (!now && sessions.size > 0 && clock.monotonicUs() / 1000 < untilMs) {
+      await new Promise(resolve => setTimeout(resolve, DRAIN_POLL_MS))
+    }
+    await this.#release(save)
+    log.notice('Millrace is now ready to exit, bye bye...')
+    onStopped?.(0)
+  }
+
+  async #release(save: boolean): Promise<void> {
+    const { tasks, listener, executor, dataset } = this.#parts
+    for (const task of tasks) task.stop()
+    await listener.close()
+    executor.deadlines.close()
+    await dataset.close(save)
+  }
+}

@@ -1,0 +1,56 @@
+// Allocates the ids of objects and trees, and queues dropped ones for deletion by a checkpoint.
+
+import type { ExtraRow } from './checkpoint.js'
+import type { RetiredKind } from '../lmdb/retirement.js'
+import { idKey, Table } from '../row.js'
+
+export class ObjectIds {
+  /** Dropped ids that are recorded in LMDB and whose records are not deleted yet. */
+  retiredCount: number
+  #next: number
+  #nextAtSnapshot: number
+  /** Deletion markers for the next checkpoint, and those of the running one. */
+  #queued: ExtraRow[] = []
+  #inSnapshot: readonly ExtraRow[] = []
+
+  constructor(next: number, retiredCount: number) {
+    this.#next = this.#nextAtSnapshot = next
+    this.retiredCount = retiredCount
+  }
+
+  get next(): number {
+    return this.#next
+  }
+
+  get queuedCount(): number {
+    return this.#queued.length
+  }
+
+  allocate(): number {
+    return this.#next++
+  }
+
+  retire(id: number, kind: RetiredKind): void {
+    // Allocated after the last snapshot point: no checkpoint has written, or will write, a record under it.
+    if (id >= this.#nextAtSnapshot) return
+    this.#queued.push({ table: Table.Retired, key: idKey(id), value: Buffer.of(kind) })
+  }
+
+  /** Returns the deletion markers that the starting checkpoint must write. */
+  snapshot(): readonly ExtraRow[] {
+    this.#nextAtSnapshot = this.#next
+    this.#inSnapshot = this.#queued
+    this.#queued = []
+    return this.#inSnapshot
+  }
+
+  committed(): void {
+    this.retiredCount += this.#inSnapshot.length
+    this.#inSnapshot = []
+  }
+
+  failed(): void {
+    this.#queued = [...this.#inSnapshot, ...this.#queued]
+    this.#inSnapshot = []
+  }
+}
