@@ -160,12 +160,13 @@ const memoryOptions = {
     256 * MIB,
     'Budget for pages kept in memory; clean pages beyond it are evicted.',
   ),
-  'heap-side-by-side': option(
+  'runtime-tuning': option(
     yesNo(),
     true,
-    'Whether the pages of the heap lie side by side, which is faster. Reserves 63 TiB of addresses, and no memory.',
+    'Whether V8, the allocator and background threads are tuned for the server; see design/runtime.md.',
     FIXED,
   ),
+  'heap-side-by-side': option(yesNo(), true, 'Accepted for compatibility; has no effect.', FIXED),
   'huge-pages': option(
     yesNo(),
     true,
