@@ -2,7 +2,9 @@
 // the conformance suite. Ends with 'N passed, N failed' over everything. Hours are fine here; each part prints as it
 // goes.
 
-import { spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
@@ -31,6 +33,7 @@ const LONG = {
   POWER_CUTS: 'all',
   STEADY_CYCLES: '100',
   STORMS: '5',
+  SDK_DEPLOYMENTS: 'millrace,redis,redis8,valkey,cluster,sentinel',
   DISK_FAULTS: '40', // per durability mode
   SOAK_ROUNDS: '20',
   SOAK_S: '60',
@@ -75,24 +78,24 @@ const CONFORMANCE = [
   'unit/type/zset',
 ]
 
-const total = { passed: 0, failed: 0 }
-function part(name, args) {
+const total = { passed: 0, failed: 0, skipped: 0 }
+async function part(name, args) {
   console.log(`\n== ${name}`)
-  const run = spawnSync(process.execPath, args, {
-    cwd: root,
-    env: { ...process.env, ...LONG },
-    encoding: 'utf8',
-    stdio: ['ignore', 'pipe', 'inherit'],
-    maxBuffer: 2 ** 30,
+  const env = { ...LONG, ...process.env }
+  const run = spawn(process.execPath, args, { cwd: root, env, stdio: ['ignore', 'pipe', 'inherit'] })
+  let counts = []
+  createInterface(run.stdout).on('line', line => {
+    console.log(line)
+    counts = /^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?/.exec(line) ?? counts
   })
-  process.stdout.write(run.stdout)
-  const counts = [...run.stdout.matchAll(/^(\d+) passed, (\d+) failed/gm)].at(-1)
-  total.passed += Number(counts?.[1] ?? 0)
-  total.failed += Number(counts?.[2] ?? 0) || (run.status === 0 ? 0 : 1)
+  const [status] = await once(run, 'close')
+  total.passed += Number(counts[1] ?? 0)
+  total.failed += Number(counts[2] ?? 0) || (status === 0 ? 0 : 1)
+  total.skipped += Number(counts[3] ?? 0)
 }
 
-part('tests, long forms', ['scripts/test.mjs'])
-part('conformance', ['test/conformance/run.mjs', ...CONFORMANCE])
-part('conformance, servers started by the suite', ['test/conformance/run.mjs', '--spawn', ...CONFORMANCE])
-console.log(`${total.passed} passed, ${total.failed} failed`)
+await part('tests, long forms', ['scripts/test.mjs'])
+await part('conformance', ['test/conformance/run.mjs', ...CONFORMANCE])
+await part('conformance, servers started by the suite', ['test/conformance/run.mjs', '--spawn', ...CONFORMANCE])
+console.log(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`)
 process.exit(total.failed === 0 ? 0 : 1)
