@@ -14,7 +14,7 @@ const MIB = Buffer.alloc(1 << 20, 'x')
 
 t.test('commands that get no memory are refused by it', { timeout: 120_000 }, async t => {
   if (spawnSync('prlimit', [`--data=${DATA_BYTES}`, 'true']).status !== 0) {
-    return t.comment('prlimit cannot limit memory here: left out')
+    return t.skip('prlimit cannot limit memory here: left out')
   }
   const dir = tempDir(t)
   // In pieces the zeros of a long string would take no memory.

@@ -20,7 +20,7 @@ export async function againstRedis(
   lines: readonly Line[],
 ): Promise<void> {
   if (findRedisServer() === undefined) {
-    t.comment('no redis-server here: nothing to compare with')
+    t.skip('no redis-server here: nothing to compare with')
     return
   }
   const redis = await startRedisServer()

@@ -186,7 +186,7 @@ export async function sameAsRedis(
   prepare: (server: FakeServer) => void = () => undefined,
 ): Promise<void> {
   if (findRedisServer() === undefined) {
-    t.comment('no redis-server here: nothing to compare with')
+    t.skip('no redis-server here: nothing to compare with')
     return
   }
   const redis = await startRedisServer(flags)

@@ -13,7 +13,7 @@ const DATA_BYTES = 600_000_000
 export function outputOfLimited(t: Test, script: string): string | undefined {
   const limit = `--data=${DATA_BYTES}`
   if (spawnSync('prlimit', [limit, 'true']).status !== 0) {
-    t.comment('prlimit cannot limit memory here: left out')
+    t.skip('prlimit cannot limit memory here: left out')
     return undefined
   }
   const text = `const load = path => import(${JSON.stringify(`${ROOT}/`)} + path)\n${script}`

@@ -42,7 +42,7 @@ export async function mountNamespace(
   while (!said.includes('mounted') && !gone) await sleep(5)
   const { pid } = holder
   if (gone || pid === undefined) {
-    t.comment(`no ${what} can be had here, what needs one is left out: ${said.trim()}`)
+    t.skip(`no ${what} can be had here, what needs one is left out: ${said.trim()}`)
     return undefined
   }
   const asUser = options.includes('-r') ? ['-U', '--preserve-credentials'] : []

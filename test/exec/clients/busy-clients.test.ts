@@ -153,7 +153,7 @@ async function play(port: number, { set = [], run, busy, after }: Scene): Promis
 }
 
 t.test('what others are answered meanwhile is what redis-server says', async t => {
-  if (findRedisServer() === undefined) return void t.comment('no redis-server here: nothing to compare with')
+  if (findRedisServer() === undefined) return void t.skip('no redis-server here: nothing to compare with')
   const redis = await startRedisServer(['--busy-reply-threshold', '10'])
   t.teardown(() => redis.stop())
   const server = await startBusy(t)

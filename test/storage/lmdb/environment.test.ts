@@ -106,7 +106,7 @@ t.test('a scan gives keys and values that stay', async t => {
 })
 
 t.test('lmdb is the one that was compiled here, with optimisation', t => {
-  if (!existsSync('/proc/self/maps')) t.comment('no list of loaded files here: left out')
+  if (!existsSync('/proc/self/maps')) t.skip('no list of loaded files here: left out')
   else t.match(readFileSync('/proc/self/maps', 'utf8'), /\/lmdb\/build\/Release\/lmdb\.node$/m)
   t.end()
 })
