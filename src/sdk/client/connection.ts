@@ -1,27 +1,130 @@
-// A connection that comes back by itself and sends nothing twice: what was on the way when it broke fails at once, and
-// its caller decides. Used by: queue, worker.
+// The libraries' only way to a server: the same requests and replies over every supported client and its options.
+//
+// Requests are Command objects of our own ioredis, handed to the client's sendCommand. Its command methods would not
+// do: ioredis 5 neither prefixes nor routes the keys of XGROUP and XINFO, and auto-pipelining breaks callBuffer.
+// Upper-case names bypass the application's reply transformers and a cluster's `scaleReads`.
 
-import { Redis } from 'ioredis'
-import type { RedisOptions } from 'ioredis'
-import { doubledMs } from './waiting.js'
+import { Command } from 'ioredis'
+import type { Cluster, Redis, RedisOptions } from 'ioredis'
+import { UsageError } from '../../base/errors.js'
+import { nodeConnecting } from './cluster-nodes.js'
+import { closeClient, CLOSED, openClient } from './open-client.js'
+import type { OpenOptions } from './open-client.js'
+import { isRedisClient } from './redis-client.js'
+import type { ClientOptions, RedisClient, RedisTarget } from './redis-client.js'
+import { asText, withPlainTypes, withResp2Nesting } from './replies.js'
 
-const RECONNECT_FIRST_MS = 20
-const RECONNECT_MAX_MS = 1000
+export type Argument = string | Buffer | number
+/** An array stands for its elements, so that a long list needs no spread. */
+type Arguments = readonly (Argument | readonly Argument[])[]
+type CommandName = Uppercase<string>
 
-const CONNECTION: RedisOptions = {
-  autoResendUnfulfilledCommands: false,
-  maxRetriesPerRequest: 2,
-  retryStrategy: attempt => doubledMs(attempt, RECONNECT_FIRST_MS, RECONNECT_MAX_MS),
+const borrowed = new WeakMap<RedisClient, Connection>()
+
+export class Connection {
+  /** The client's `keyPrefix`. Key arguments and KEYS get it automatically; channels, patterns and ARGV do not. */
+  readonly keyPrefix: string
+  readonly #client: Redis | Cluster
+  readonly #options: ClientOptions
+  readonly #isOwned: boolean
+  #isClosed = false
+
+  private constructor(client: Redis | Cluster, isOwned: boolean) {
+    this.#client = client
+    this.#isOwned = isOwned
+    this.#options = client.isCluster ? ((client as Cluster).options.redisOptions ?? {}) : (client as Redis).options
+    this.keyPrefix = String(client.options.keyPrefix ?? '')
+  }
+
+  /** A new connection to the server of `target`; `close` ends it. @throws UsageError */
+  static open(target: RedisTarget, options?: OpenOptions): Connection {
+    return new Connection(openClient(target, options), true)
+  }
+
+  /** Sends over the application's client, which is neither changed nor closed. @throws UsageError */
+  static borrow(client: RedisClient | Connection): Connection {
+    if (client instanceof Connection) return client
+    if (!isRedisClient(client)) throw new UsageError('expected an ioredis 5 or 6 client (Redis or Cluster)')
+    let connection = borrowed.get(client)
+    if (connection === undefined) borrowed.set(client, (connection = new Connection(client as Redis | Cluster, false)))
+    return connection
+  }
+
+  get client(): RedisClient {
+    return this.#client
+  }
+
+  get isCluster(): boolean {
+    return this.#client.isCluster
+  }
+
+  /** The reply has its RESP2 shape: Buffers, numbers, null and arrays. Read a score with `Number`. */
+  send<Reply = unknown>(name: CommandName, ...args: Arguments): Promise<Reply> {
+    return this.#dispatch(this.#command(name, args)) as Promise<Reply>
+  }
+
+  /** As `send`, with strings in place of Buffers. */
+  async text<Reply = unknown>(name: CommandName, ...args: Arguments): Promise<Reply> {
+    return asText(await this.send(name, ...args)) as Reply
+  }
+
+  /** As `text`, for a command without keys: in a cluster it goes to the node that serves `key`. */
+  async textAt<Reply = unknown>(key: string, name: CommandName, ...args: Arguments): Promise<Reply> {
+    const command = this.#command(name, args)
+    command.getSlot = () => this.#command('EXISTS', [key]).getSlot()
+    return asText(await this.#dispatch(command)) as Reply
+  }
+
+  /** Requests that `sendAll` makes synchronously share one socket write. In a cluster they may span slots. */
+  pipelined<Result>(sendAll: () => Result): Result {
+    const { stream } = this.#client as Partial<Redis>
+    stream?.cork()
+    try {
+      return sendAll()
+    } finally {
+      stream?.uncork()
+    }
+  }
+
+  /** One connection for each known primary, for commands without keys. */
+  primaries(): Connection[] {
+    return this.isCluster ? (this.#client as Cluster).nodes('master').map(node => Connection.borrow(node)) : [this]
+  }
+
+  /** The longest BLOCK up to `wantedMs` that ends well before the client's timeouts. 0 stands for no limit. */
+  safeBlockMs(wantedMs: number): number {
+    const limitMs = Math.min(this.#options.commandTimeout || Infinity, this.#options.socketTimeout || Infinity)
+    return limitMs === Infinity ? wantedMs : Math.min(wantedMs || Infinity, Math.ceil(limitMs / 2))
+  }
+
+  /** Calls `listener` whenever a socket was lost, and with it state such as the CLIENT ID. */
+  onDisconnect(listener: () => void): void {
+    this.#client.on(this.isCluster ? '-node' : 'close', listener)
+  }
+
+  /** Ends a connection made by `open`; requests that wait, and later ones, fail. */
+  close(): void {
+    if (!this.#isOwned || this.#isClosed) return
+    this.#isClosed = true
+    closeClient(this.#client)
+  }
+
+  #command(name: string, args: Arguments): Command {
+    return new Command(name, args as Argument[], { keyPrefix: this.#client.options.keyPrefix })
+  }
+
+  async #dispatch(command: Command): Promise<unknown> {
+    if (this.#isClosed) throw new Error(CLOSED)
+    if (this.isCluster && !this.#client.options.enableOfflineQueue) {
+      const connecting = nodeConnecting(this.#client as Cluster, command.getSlot())
+      if (connecting !== undefined) await connecting
+    }
+    const reply = await this.#client.sendCommand(command)
+    const isMapped = this.#options.stringNumbers || this.#options.replyMapping === 'resp3'
+    return withResp2Nesting(command.name, isMapped ? withPlainTypes(reply) : reply)
+  }
 }
 
-/** A new one, to the server of `where`. @param own options that count whatever `where` says */
 export function openConnection(where: Redis | RedisOptions, own: RedisOptions): Redis {
-  const redis = new Redis({ ...(where instanceof Redis ? where.options : where), ...CONNECTION, ...own })
-  // Without a listener ioredis prints; failures reach the caller with the request they ended.
-  redis.on('error', () => undefined)
-  // ioredis fails them only when the server stays away; when it is back at once their promises are never settled.
-  redis.on('close', () => {
-    while (redis.commandQueue.length > 0) redis.commandQueue.shift()!.command.reject(new Error('Connection is closed.'))
-  })
-  return redis
+  return openClient(where, own) as Redis
 }

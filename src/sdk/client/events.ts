@@ -18,15 +18,36 @@ export class Events<Map extends { error: Error }> {
 
   protected emit<Name extends keyof Map>(name: Name, event: Map[Name]): void {
     for (const listener of this.#listeners[name] ?? []) {
-      try {
-        listener(event)
-      } catch (error) {
-        if (name !== 'error') this.emit('error', asError(error) as Map['error'])
-      }
+      callGuarded(
+        () => listener(event),
+        error => {
+          if (name !== 'error') this.emit('error', error as Map['error'])
+        },
+      )
     }
   }
 }
 
+/** Runs a callback of the application without waiting for it. A throw or a rejection goes to `onError`. */
+export function callGuarded(callback: () => unknown, onError: (error: Error) => void): void {
+  try {
+    const result = callback()
+    if (isThenable(result)) result.then(undefined, error => onError(asError(error)))
+  } catch (error) {
+    onError(asError(error))
+  }
+}
+
+export function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return typeof (value as PromiseLike<unknown> | null | undefined)?.then === 'function'
+}
+
+/** An Error whose `message` is a string, for any thrown value. Never throws. */
 export function asError(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(String(thrown))
+  try {
+    if (thrown instanceof Error && typeof thrown.message === 'string') return thrown
+    return new Error(String(thrown), { cause: thrown })
+  } catch {
+    return new Error('a value that cannot be converted to a string was thrown', { cause: thrown })
+  }
 }

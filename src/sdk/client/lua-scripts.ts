@@ -3,6 +3,7 @@
 //
 // A file `name.lua` is the script `name`. A file `_part.lua` is no script: the line `-- include _part.lua` of another
 // file stands for its text, so that scripts can share functions although each must be whole for the server.
+// Parts that all libraries share are included as `../client/_part.lua`.
 //
 // Invariant: a batch runs in its order. The first batch on a connection carries the SCRIPT LOADs in front of its calls,
 // in the same pipeline; only a SCRIPT FLUSH behind our back breaks the order, see runAll.
@@ -11,8 +12,9 @@ import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { Redis } from 'ioredis'
 import { UsageError } from '../../base/errors.js'
+import { Connection } from './connection.js'
+import type { RedisClient } from './redis-client.js'
 
 export type ScriptArgument = string | Buffer | number
 
@@ -32,7 +34,7 @@ interface Source {
   readonly sha1: string
 }
 
-const INCLUDE = /^-- include (_[a-z0-9_-]+\.lua)$/gm
+const INCLUDE = /^-- include ((?:\.\.\/client\/)?_[a-z0-9_-]+\.lua)$/gm
 
 export class LuaScripts<Name extends string = string> {
   readonly #sources: ReadonlyMap<string, Source>
@@ -73,54 +75,74 @@ export class LuaScripts<Name extends string = string> {
   }
 
   /** Gives the server all scripts now; otherwise the first call does. */
-  async load(client: Redis): Promise<void> {
-    const pipeline = client.pipeline()
-    for (const { text } of this.#sources.values()) pipeline.call('SCRIPT', 'LOAD', text)
-    for (const [error] of (await pipeline.exec()) ?? []) if (error) throw error
-    this.#loaded.add(client)
+  async load(client: RedisClient | Connection): Promise<void> {
+    const connection = Connection.borrow(client)
+    const sources = [...this.#sources.values()]
+    const loadOn = (node: Connection): Promise<unknown>[] =>
+      node.pipelined(() => sources.map(({ text }) => node.send('SCRIPT', 'LOAD', text)))
+    await Promise.all(connection.primaries().flatMap(loadOn))
+    this.#loaded.add(connection)
   }
 
   /** One call. Bulk strings of the reply are Buffers. @throws the server's error, a script's own included */
-  async run(client: Redis, name: Name, keys: ScriptCall['keys'], args: ScriptCall['args']): Promise<unknown> {
-    const words = callWords(this.#source(name), keys, args)
+  async run(
+    client: RedisClient | Connection,
+    name: Name,
+    keys: ScriptCall['keys'],
+    args: ScriptCall['args'],
+  ): Promise<unknown> {
+    const connection = Connection.borrow(client)
     try {
-      return await client.callBuffer('EVALSHA', words)
+      return await connection.send('EVALSHA', this.sha1(name), keys.length, keys, args)
     } catch (error) {
       if (!isNoScript(error)) throw error
-      await this.load(client)
-      return client.callBuffer('EVALSHA', words)
+      const [outcome] = await this.#loadAndSend(connection, [{ script: name, keys, args }])
+      if (outcome.error) throw outcome.error
+      return outcome.reply
     }
   }
 
   /**
    * Many calls in one pipeline, their outcomes in the same order. When the scripts vanished from the server meanwhile,
    * the calls that met nothing are sent again behind the others: calls whose order matters belong into one script.
-   * @throws when the connection breaks; then it is unknown which calls ran
+   * A call whose outcome is a connection error may or may not have run.
    */
-  async runAll(client: Redis, calls: readonly ScriptCall<Name>[]): Promise<ScriptOutcome[]> {
-    const outcomes = await this.#send(client, calls)
+  async runAll(client: RedisClient | Connection, calls: readonly ScriptCall<Name>[]): Promise<ScriptOutcome[]> {
+    const connection = Connection.borrow(client)
+    if (!this.#loaded.has(connection)) return this.#loadAndSend(connection, calls)
+    const outcomes = await this.#send(connection, 'EVALSHA', calls)
     const missed = calls.map((_, i) => i).filter(i => isNoScript(outcomes[i].error))
     if (missed.length === 0) return outcomes
-    this.#loaded.delete(client)
-    const again = await this.#send(
-      client,
+    const again = await this.#loadAndSend(
+      connection,
       missed.map(i => calls[i]),
     )
     missed.forEach((at, i) => (outcomes[at] = again[i]))
     return outcomes
   }
 
-  async #send(client: Redis, calls: readonly ScriptCall<Name>[]): Promise<ScriptOutcome[]> {
-    const pipeline = client.pipeline()
-    const loads = this.#loaded.has(client) ? 0 : this.#sources.size
-    if (loads > 0) for (const { text } of this.#sources.values()) pipeline.call('SCRIPT', 'LOAD', text)
-    for (const { script, keys, args } of calls) {
-      pipeline.callBuffer('EVALSHA', callWords(this.#source(script), keys, args))
+  async #loadAndSend(connection: Connection, calls: readonly ScriptCall<Name>[]): Promise<ScriptOutcome[]> {
+    const loading = outcomeOf(this.load(connection))
+    if (connection.isCluster) {
+      // A call may be redirected to a node that the client does not know yet, and must not wait for one that is down.
+      this.#loaded.add(connection)
+      return this.#send(connection, 'EVAL', calls)
     }
-    const results = (await pipeline.exec()) ?? []
-    for (const [error] of results.slice(0, loads)) if (error) throw error
-    this.#loaded.add(client)
-    return results.slice(loads).map(([error, reply]) => (error ? { error } : { reply }))
+    const outcomes = await this.#send(connection, 'EVALSHA', calls)
+    const { error } = await loading
+    return outcomes.map(outcome => (error && isNoScript(outcome.error) ? { error } : outcome))
+  }
+
+  #send(
+    connection: Connection,
+    command: 'EVAL' | 'EVALSHA',
+    calls: readonly ScriptCall<Name>[],
+  ): Promise<ScriptOutcome[]> {
+    const scripts = calls.map(({ script }) => (command === 'EVAL' ? this.text(script) : this.sha1(script)))
+    const replies = connection.pipelined(() =>
+      calls.map(({ keys, args }, i) => connection.send(command, scripts[i], keys.length, keys, args)),
+    )
+    return Promise.all(replies.map(outcomeOf))
   }
 
   #source(name: string): Source {
@@ -130,8 +152,11 @@ export class LuaScripts<Name extends string = string> {
   }
 }
 
-function callWords(source: Source, keys: ScriptCall['keys'], args: ScriptCall['args']): ScriptArgument[] {
-  return [source.sha1, keys.length, ...keys, ...args]
+function outcomeOf(request: Promise<unknown>): Promise<ScriptOutcome> {
+  return request.then(
+    reply => ({ reply }),
+    (error: Error) => ({ error }),
+  )
 }
 
 function isNoScript(error: unknown): boolean {

@@ -1,5 +1,8 @@
 // Waits that end: by time, by a signal, or because somebody woke the sleeper. Used by: queue, worker.
 
+/** Node fires a timer with a longer delay at once. */
+export const TIMER_MAX_MS = 2 ** 31 - 1
+
 /** Resolves after `ms`, or as soon as `signal` is aborted; never rejects. Keeps the process alive only if `held`. */
 export function pause(ms: number, signal?: AbortSignal, held = true): Promise<void> {
   if (signal?.aborted) return Promise.resolve()
@@ -9,7 +12,7 @@ export function pause(ms: number, signal?: AbortSignal, held = true): Promise<vo
       signal?.removeEventListener('abort', done)
       resolve()
     }
-    const timer = setTimeout(done, ms)
+    const timer = setTimeout(done, Math.min(ms, TIMER_MAX_MS))
     if (!held) timer.unref()
     signal?.addEventListener('abort', done, { once: true })
   })
@@ -41,7 +44,7 @@ export class Bell {
       }
       const late = (): void => finish(false)
       const wake = (): void => finish(true)
-      const timer = setTimeout(late, ms)
+      const timer = setTimeout(late, Math.min(ms, TIMER_MAX_MS))
       signal?.addEventListener('abort', late, { once: true })
       this.#sleepers.add(wake)
     })

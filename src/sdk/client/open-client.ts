@@ -1,0 +1,106 @@
+// Opens an ioredis client that a library owns. It reconnects by itself and sends nothing twice: a request in flight
+// when the connection breaks fails at once, and requests fail rather than pile up while the server is away.
+
+import { Redis } from 'ioredis'
+import type { Cluster, RedisOptions } from 'ioredis'
+import { checkTarget, isRedisClient } from './redis-client.js'
+import type { RedisTarget } from './redis-client.js'
+import { doubledMs } from './waiting.js'
+
+export interface OpenOptions {
+  /** The longest BLOCK that will be sent; it is added to the target's `commandTimeout` and `socketTimeout`. */
+  readonly blockMs?: number
+  /** Connect at the first request instead of now. */
+  readonly lazyConnect?: boolean
+}
+
+/** The text that ioredis itself uses. */
+export const CLOSED = 'Connection is closed.'
+
+const RECONNECT_FIRST_MS = 20
+const RECONNECT_MAX_MS = 1000
+
+type RequestQueue = { shift(): { command: { reject(error: Error): void } } | undefined }
+
+/** @throws UsageError when `target` names no server */
+export function openClient(target: RedisTarget = {}, options: OpenOptions = {}): Redis | Cluster {
+  checkTarget(target)
+  const source = isRedisClient(target) ? (target as Redis | Cluster) : unconnected(target as RedisOptions | string)
+  return source.isCluster ? openCluster(source as Cluster, options) : openRedis(source as Redis, options)
+}
+
+/** Disconnects for good. ioredis would leave the requests that wait for a reconnection unsettled. */
+export function closeClient(client: Redis | Cluster): void {
+  client.disconnect()
+  rejectUnsent(client)
+}
+
+function unconnected(target: RedisOptions | string): Redis {
+  if (typeof target === 'string') return new Redis(target, { lazyConnect: true })
+  return new Redis({ ...target, replyMapping: 'legacy', lazyConnect: true })
+}
+
+function openRedis(source: Redis, { blockMs = 0, lazyConnect = false }: OpenOptions): Redis {
+  const redis = source.duplicate({
+    ...nodeOptions(source.options, blockMs),
+    lazyConnect,
+    enableOfflineQueue: true,
+    retryStrategy: reconnectMs,
+    sentinelRetryStrategy: reconnectMs,
+  })
+  // Failures reach the caller with the request they ended. The search for a sentinel never counts as a retry.
+  redis.on('error', error => {
+    if (error.message.startsWith('All sentinels are unreachable')) rejectUnsent(redis)
+  })
+  // ioredis fails them only when the server stays away; when it is back at once their promises are never settled.
+  redis.on('close', () => rejectAll(redis.commandQueue))
+  return redis
+}
+
+function openCluster(source: Cluster, { blockMs = 0, lazyConnect = false }: OpenOptions): Cluster {
+  const { redisOptions = {} } = source.options
+  const cluster = source.duplicate([], {
+    redisOptions: { ...redisOptions, ...nodeOptions(redisOptions, blockMs) },
+    lazyConnect,
+    enableOfflineQueue: true,
+    enableAutoPipelining: false,
+    scaleReads: 'master',
+    // Any other value resends a request whose connection broke.
+    retryDelayOnFailover: 0,
+    clusterNodeRetryStrategy: null,
+    clusterRetryStrategy: reconnectMs,
+  })
+  cluster.on('error', () => undefined)
+  cluster.on('close', () => rejectUnsent(cluster))
+  return cluster
+}
+
+function nodeOptions(given: Pick<RedisOptions, 'commandTimeout' | 'socketTimeout'>, blockMs: number) {
+  const extended = (ms: number | undefined): number | undefined => (ms ? Number(ms) + blockMs : undefined)
+  return {
+    autoResendUnfulfilledCommands: false,
+    // ioredis leaves a refused resubscription as an unhandled rejection; subscribers renew their own.
+    autoResubscribe: false,
+    maxRetriesPerRequest: 2,
+    enableAutoPipelining: false,
+    stringNumbers: false,
+    protocol: 2,
+    replyMapping: 'legacy',
+    // It would discard a late reply together with the entries delivered in it.
+    blockingTimeout: undefined,
+    commandTimeout: extended(given.commandTimeout),
+    socketTimeout: extended(given.socketTimeout),
+  } as const
+}
+
+function reconnectMs(attempt: number): number {
+  return doubledMs(attempt, RECONNECT_FIRST_MS, RECONNECT_MAX_MS)
+}
+
+function rejectUnsent(client: Redis | Cluster): void {
+  rejectAll((client as unknown as { offlineQueue: RequestQueue }).offlineQueue)
+}
+
+function rejectAll(queue: RequestQueue): void {
+  for (let item = queue.shift(); item !== undefined; item = queue.shift()) item.command.reject(new Error(CLOSED))
+}
