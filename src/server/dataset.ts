@@ -14,11 +14,13 @@ import type { MemoryControl } from './memory-control.js'
 import { NodeLimitsJournal } from '../exec/node-limits-journal.js'
 import { openStore } from '../recovery/open-store.js'
 import { recoverySteps } from '../recovery/recovery-steps.js'
-import type { JournalFiles } from '../storage/wal/journal-segment.js'
-import type { Store } from '../storage/store.js'
+import type { Store, StoreOptions } from '../storage/store.js'
 import { Keyspace } from '../keyspace/keyspace.js'
 import type { CommandTable } from '../commands/table/table.js'
 import type { Done } from '../storage/wal/acknowledgements.js'
+
+/** Parts of the store that tests replace. */
+export type StoreOverrides = Pick<StoreOptions, 'journalFiles' | 'checkpointSink'>
 
 export interface DatasetParts {
   readonly config: Config
@@ -26,7 +28,7 @@ export interface DatasetParts {
   readonly clock: Clock
   readonly table: CommandTable
   readonly memory: Pick<MemoryControl, 'adopt' | 'dirtyBytesMax'>
-  readonly journalFiles: JournalFiles | undefined
+  readonly overrides: StoreOverrides
   /** Records a LATENCY sample. */
   readonly took: (event: string, ms: number) => void
   /** It is built on this dataset, so it is not there during construction. */
@@ -108,10 +110,10 @@ export class Dataset {
   }
 
   #openStore(): Store {
-    const { config, log, clock, took, journalFiles, memory } = this.#parts
+    const { config, log, clock, took, overrides, memory } = this.#parts
     const onCut = (): void => this.nodeLimits.makeDue()
     const onRelieved = (): void => this.#parts.executor().releasePostponed()
-    return openStore(config, { log, clock, took, journalFiles, onCut, onRelieved }, memory.dirtyBytesMax)
+    return openStore(config, { log, clock, took, ...overrides, onCut, onRelieved }, memory.dirtyBytesMax)
   }
 
   #newKeyspace(): Keyspace {

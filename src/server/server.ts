@@ -31,13 +31,13 @@ import type { Transport } from '../exec/clients/transport.js'
 import { Listener } from '../net/listener.js'
 import { exchange } from '../native/peer-exchange.js'
 import type { Reply } from '../resp/reply.js'
-import type { JournalFiles } from '../storage/wal/journal-segment.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { Dataset } from './dataset.js'
+import type { StoreOverrides } from './dataset.js'
 import { connectionPolicy, listenOptions, publicAddress, tcpPlace } from './endpoints.js'
 import { Shutdown } from './shutdown.js'
 
-export interface ServerOptions {
+export interface ServerOptions extends StoreOverrides {
   readonly config: Config
   readonly log: Log
   readonly clock?: Clock
@@ -45,8 +45,6 @@ export interface ServerOptions {
   readonly onListening?: (server: MillraceServer, keys: number) => void | Promise<void>
   /** SHUTDOWN, or a broken invariant, ended the server; `code` is the exit status it suggests. Called at most once. */
   readonly onStopped?: (code: number) => void
-  /** As StoreOptions.journalFiles. */
-  readonly journalFiles?: JournalFiles
 }
 
 export class MillraceServer implements Server {
@@ -113,7 +111,7 @@ export class MillraceServer implements Server {
       clock: this.clock,
       table: this.table,
       memory: this.#memory,
-      journalFiles: options.journalFiles,
+      overrides: { journalFiles: options.journalFiles, checkpointSink: options.checkpointSink },
       took: this.#took,
       executor: () => this.#executor,
     })
@@ -343,12 +341,12 @@ export class MillraceServer implements Server {
       listenOptions(values),
       policy,
       this.stats,
-      transport => this.#accept(transport),
+      transport => this.accept(transport),
       this.#executor.tick,
     )
   }
 
-  #accept(transport: Transport): ClientSession {
+  accept(transport: Transport): ClientSession {
     const session = new ClientSession(this.#sessions.newId(), transport, this.#executor)
     this.#sessions.add(session)
     return session

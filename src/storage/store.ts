@@ -9,10 +9,12 @@ import { assert } from '../base/assert.js'
 import type { Log } from '../base/log.js'
 import type { Done } from './wal/acknowledgements.js'
 import type { CheckpointTriggers } from './checkpoint/checkpoint-triggers.js'
-import type { Checkpoints } from './checkpoint/checkpoint.js'
+import type { Checkpoints, CheckpointSink } from './checkpoint/checkpoint.js'
 import { DataFolder } from './data-folder.js'
 import { DirtyRows } from './checkpoint/dirty-rows.js'
 import { Environment } from './lmdb/environment.js'
+import { firstFreeId } from './lmdb/first-free-id.js'
+import { CheckpointThread } from './checkpoint/checkpoint-thread.js'
 import { Journal } from './wal/journal.js'
 import type { FsyncPolicy } from './wal/journal.js'
 import type { JournalRecord } from './wal/journal-record.js'
@@ -44,6 +46,8 @@ export interface StoreOptions extends CheckpointEvents {
   readonly cacheBytesMax: number
   /** File operations of the journal, for tests that let them fail. */
   readonly journalFiles?: JournalFiles | undefined
+  /** Replaces the checkpoint thread, for tests that control when a checkpoint advances. */
+  readonly checkpointSink?: ((environment: Environment) => CheckpointSink) | undefined
 }
 
 export class Store implements Rows {
@@ -84,7 +88,7 @@ export class Store implements Rows {
     this.#fsync = options.fsync
     this.#folder = folder
     this.#environment = environment
-    this.#ids = new ObjectIds(position.nextId, environment.countOf(Table.Retired))
+    this.#ids = new ObjectIds(firstFreeId(environment), environment.countOf(Table.Retired))
     this.cache = new ClockCache(options.cacheBytesMax)
     this.arena = new PageArena(this.cache)
     this.#views = new ReadViews(environment)
@@ -93,8 +97,9 @@ export class Store implements Rows {
       environment.refresh()
       this.#views.refresh()
     }
+    const writer = options.checkpointSink?.(environment) ?? new CheckpointThread(folder.store)
     this.#coordinator = new CheckpointCoordinator(
-      { ...options, path: folder.store, sink, cache, arena, dirty: this.#dirty, ids: this.#ids, refreshReaders },
+      { ...options, writer, sink, cache, arena, dirty: this.#dirty, ids: this.#ids, refreshReaders },
       position,
     )
     this.#checkpoints = this.#coordinator.checkpoints
@@ -146,6 +151,10 @@ export class Store implements Rows {
 
   // --- Rows
 
+  get snapshotPending(): boolean {
+    return this.#dirty.snapshotPending
+  }
+
   newId(): number {
     return this.#ids.allocate()
   }
@@ -194,7 +203,8 @@ export class Store implements Rows {
     this.misses.disarm()
     assert(object.droppedEpoch === 0, 'an object is dropped once')
     object.droppedEpoch = this.#dirty.epoch
-    this.#ids.retire(object.id, RetiredKind.Object)
+    // An id has one deletion marker, and only a tree's marker deletes pages.
+    if (!treeIds.includes(object.id)) this.#ids.retire(object.id, RetiredKind.Object)
     for (const id of treeIds) this.#ids.retire(id, RetiredKind.Tree)
   }
 

@@ -4,11 +4,10 @@ import type { Clock } from '../../base/clock.js'
 import type { Log } from '../../base/log.js'
 import { Backlog } from './backlog.js'
 import type { BacklogHost } from './backlog.js'
-import { CheckpointThread } from './checkpoint-thread.js'
 import { isTriggered } from './checkpoint-triggers.js'
 import type { CheckpointTriggers } from './checkpoint-triggers.js'
 import { Checkpoints } from './checkpoint.js'
-import type { CheckpointHost, ExtraRow } from './checkpoint.js'
+import type { CheckpointHost, CheckpointSink, ExtraRow } from './checkpoint.js'
 import type { DirtyRows } from './dirty-rows.js'
 import type { PageArena } from '../cache/page-arena.js'
 import type { ClockCache } from '../cache/page-cache.js'
@@ -30,8 +29,7 @@ export interface CheckpointEvents {
 export interface CoordinatorParts extends CheckpointEvents {
   readonly log: Log
   readonly clock: Clock
-  /** Path of the LMDB environment. */
-  readonly path: string
+  readonly writer: CheckpointSink
   readonly sink: JournalSink
   readonly dirty: DirtyRows
   readonly ids: ObjectIds
@@ -55,7 +53,6 @@ export class CheckpointCoordinator {
   readonly backlog: Backlog
 
   readonly #parts: CoordinatorParts
-  readonly #thread: CheckpointThread
   #position: StorePosition
   #snapshotPosition: StorePosition
   /** The journal's next sequence number and size at the last snapshot point. */
@@ -67,8 +64,7 @@ export class CheckpointCoordinator {
     this.#parts = parts
     this.#position = this.#snapshotPosition = position
     this.#snapshotSequence = position.sequence
-    this.#thread = new CheckpointThread(parts.path)
-    this.checkpoints = new Checkpoints(this.#checkpointHost(), parts.dirty, this.#thread, parts.clock, parts.log)
+    this.checkpoints = new Checkpoints(this.#checkpointHost(), parts.dirty, parts.writer, parts.clock, parts.log)
     this.backlog = new Backlog(this.#backlogHost(), parts.onRelieved ?? (() => undefined))
   }
 
@@ -103,7 +99,7 @@ export class CheckpointCoordinator {
   async close(): Promise<void> {
     clearInterval(this.#timer)
     this.checkpoints.close()
-    await this.#thread.close()
+    await this.#parts.writer.close()
   }
 
   #checkpointHost(): CheckpointHost {
@@ -164,7 +160,7 @@ export class CheckpointCoordinator {
   }
 
   #poll(): void {
-    this.#thread.warmUp()
+    this.#parts.writer.warmUp()
     const { checkpoints } = this
     const { intervalMs } = this.triggers
     const overdue = intervalMs > 0 && checkpoints.ageMs >= intervalMs
