@@ -1,0 +1,118 @@
+// A complete server inside the simulation, and its socketless clients.
+
+import { closeSync, unlinkSync } from 'node:fs'
+import type { Clock } from '../../src/base/clock.js'
+import { createLog } from '../../src/base/log.js'
+import { Config } from '../../src/config/config.js'
+import type { ConfigValues } from '../../src/config/config-options.js'
+import type { ClientSession } from '../../src/exec/clients/session.js'
+import { RequestParser } from '../../src/resp/request-parser.js'
+import { MillraceServer } from '../../src/server/server.js'
+import { systemFiles } from '../../src/storage/wal/journal-segment.js'
+import type { JournalFiles } from '../../src/storage/wal/journal-segment.js'
+import { FakeTransport } from '../support/exec-harness.js'
+import { encodeCommand } from '../support/resp-client.js'
+import { SteppedStorage } from './stepped-storage.js'
+import type { Command } from './workload.js'
+
+const READ_BYTES = 256 * 1024
+
+/** Real files without the thread pool. A killed process loses nothing that it wrote, so syncs need do nothing. */
+const journalFiles: JournalFiles = {
+  ...systemFiles,
+  reserve: () => 0,
+  sync: (_fd, done) => void setImmediate(() => done(null)),
+  syncNow: () => null,
+  syncFolder: (_path, done) => void setImmediate(() => done(null)),
+  close: closeSync,
+  remove: unlinkSync,
+}
+
+export class Instance {
+  server!: MillraceServer
+  storage!: SteppedStorage
+  readonly #warnings: string[] = []
+  #failed = false
+
+  static async start(values: Partial<ConfigValues>, clock: Clock): Promise<Instance> {
+    const instance = new Instance()
+    instance.server = await MillraceServer.start({
+      config: new Config({ port: 0, bind: ['127.0.0.1'], enableDebugCommand: 'yes', ...values }),
+      log: createLog('warning', { write: line => void instance.#warnings.push(line) }),
+      clock,
+      journalFiles,
+      checkpointSink: environment => (instance.storage = new SteppedStorage(environment)),
+      onStopped: code => void (instance.#failed ||= code !== 0),
+    })
+    return instance
+  }
+
+  assertRunning(): void {
+    if (this.#failed) throw new Error(`the server stopped:\n${this.#warnings.join('')}`)
+  }
+
+  close(): Promise<void> {
+    for (const session of Array.from(this.server.sessions())) session.onClose()
+    return this.server.close({ save: false, now: true })
+  }
+}
+
+export class Client {
+  readonly session: ClientSession
+  readonly #transport = new FakeTransport()
+  readonly #parser = new RequestParser(2 ** 29)
+  #stopped = false
+
+  constructor({ server }: Instance) {
+    this.session = server.accept(this.#transport)
+    this.#transport.onResume = () => {
+      this.#stopped = false
+      this.#parse()
+    }
+  }
+
+  get blocked(): boolean {
+    return this.session.waiter !== undefined
+  }
+
+  get received(): string {
+    return this.#transport.sent
+  }
+
+  /** Whether every command was executed; replies may still wait for the journal. */
+  get executed(): boolean {
+    return !this.#stopped || this.session.closing
+  }
+
+  take(): string {
+    const { sent } = this.#transport
+    this.#transport.sent = ''
+    return sent
+  }
+
+  send(commands: readonly Command[]): void {
+    const bytes = Buffer.concat(commands.map(encodeCommand))
+    for (let at = 0; at < bytes.length; at += READ_BYTES) {
+      this.#parser.feed(bytes.subarray(at, at + READ_BYTES))
+      this.#parse()
+    }
+  }
+
+  /** A stalled client takes no output, which suspends a long reply. */
+  stall(stalled: boolean): void {
+    this.#transport.unsentBytes = stalled ? 16 << 20 : 0
+    if (!stalled) this.session.onDrain()
+  }
+
+  close(): void {
+    this.session.onClose()
+  }
+
+  #parse(): void {
+    while (!this.#stopped) {
+      const request = this.#parser.next()
+      if (request === undefined) return
+      this.#stopped = this.session.onRequest(request) === 'stop'
+    }
+  }
+}

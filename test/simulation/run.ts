@@ -1,0 +1,61 @@
+// The crash simulation's command line: npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify]
+// Runs consecutive seeds, each on an empty directory, and prints counts of what happened as JSON.
+
+import { seedCrypto } from './seeded-crypto.js'
+import { existsSync, mkdtempSync, rmSync, statfsSync, writeSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { EventLoop } from './event-loop.js'
+import { Simulation } from './simulation.js'
+import type { Command } from './workload.js'
+
+const CRASHES_PER_SEED = 10
+const MEMORY_DISK = '/dev/shm'
+
+const { values } = parseArgs({
+  options: {
+    crashes: { type: 'string', default: '1000' },
+    seed: { type: 'string', default: '1' },
+    trace: { type: 'boolean' },
+    'no-verify': { type: 'boolean' },
+  },
+})
+const [crashes, firstSeed] = [Number(values.crashes), Number(values.seed)]
+if (!Number.isInteger(crashes) || !Number.isInteger(firstSeed)) throw new Error('--crashes and --seed take integers')
+const counts: Record<string, number> = { crashes: 0 }
+
+function note(event: string, commands: readonly Command[] = []): void {
+  counts[event] = (counts[event] ?? 0) + 1
+  if (values.trace !== true) return
+  const show = (word: string): string => (/^[!-~]{1,30}$/.test(word) ? word : JSON.stringify(word.slice(0, 70)))
+  console.log(event, commands.map(command => command.map(show).join(' ')).join(' & '))
+}
+
+/** LMDB syncs each commit, which costs nothing in memory. */
+function scratchParent(): string {
+  const space = existsSync(MEMORY_DISK) ? statfsSync(MEMORY_DISK) : undefined
+  return space !== undefined && space.bavail * space.bsize > 2 ** 31 ? MEMORY_DISK : tmpdir()
+}
+
+const root = mkdtempSync(join(scratchParent(), 'millrace-simulation-'))
+let seed = firstSeed
+process.on('SIGINT', () => process.exit(130))
+process.on('SIGTERM', () => process.exit(143))
+process.on('exit', code => {
+  rmSync(root, { recursive: true, force: true })
+  if (code === 1) writeSync(2, `Repeat with: npm run simulate -- --seed ${seed} --crashes ${CRASHES_PER_SEED} --trace\n`)
+})
+
+const loop = new EventLoop()
+loop.install()
+for (; counts.crashes < crashes; seed++) {
+  const dir = join(root, String(seed))
+  loop.reset()
+  seedCrypto(seed)
+  await new Simulation({ seed, crashes: CRASHES_PER_SEED, dir, loop, verify: values['no-verify'] !== true, note }).run()
+  rmSync(dir, { recursive: true })
+  counts.crashes += CRASHES_PER_SEED
+  if (counts.crashes % 1000 === 0) console.error(`${counts.crashes} crashes`)
+}
+console.log(JSON.stringify(counts))

@@ -1,0 +1,235 @@
+// One seed of the crash simulation. The same commands go to a subject, whose checkpoint slices, evictions and cold
+// reads are interleaved with them and which crashes again and again, and to a reference that keeps all in memory.
+
+import { cpSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { findingText } from '../../src/cli/admin/finding-text.js'
+import { checkFolder } from '../../src/cli/admin/folder-check.js'
+import type { ConfigValues } from '../../src/config/config-options.js'
+import { Seeded } from '../support/seeded.js'
+import type { EventLoop } from './event-loop.js'
+import { Client, Instance } from './instance.js'
+import { assertSameReplies, forReference, splitReplies } from './replies.js'
+import { assertSameState } from './state.js'
+import { Workload } from './workload.js'
+import type { Command } from './workload.js'
+
+export interface SimulationOptions {
+  readonly seed: number
+  readonly crashes: number
+  readonly dir: string
+  readonly loop: EventLoop
+  /** False leaves all detection to the comparisons and to `check`. */
+  readonly verify: boolean
+  /** Told of everything that happens. */
+  note(event: string, commands?: readonly Command[]): void
+}
+
+/** Commands, and their connections to both servers. */
+interface Exchange {
+  readonly commands: readonly Command[]
+  readonly subject: Client
+  readonly reference: Client
+}
+
+const SILENT = { out: (): void => undefined, err: (): void => undefined }
+
+export class Simulation {
+  readonly #options: SimulationOptions
+  readonly #loop: EventLoop
+  readonly #rng: Seeded
+  readonly #workload: Workload
+  #subject!: Instance
+  #reference!: Instance
+  #crashes = 0
+  /** Blocked, or stalled in a long reply. */
+  readonly #waiting: Exchange[] = []
+  /** Chances per command, drawn anew at each start. */
+  #rates = { checkpoint: 0, step: 0, evict: 0 }
+
+  constructor(options: SimulationOptions) {
+    this.#options = options
+    this.#loop = options.loop
+    // The generator's first numbers are alike for neighbouring seeds.
+    this.#rng = new Seeded(Math.imul(options.seed, 0x85ebca6b))
+    const world = { nowMs: () => this.#loop.wallMs, port: () => this.#reference.server.tcpPort }
+    this.#workload = new Workload(this.#rng, world)
+  }
+
+  /** @throws at the first difference or finding */
+  async run(): Promise<void> {
+    const [loop, rng] = [this.#loop, this.#rng]
+    const values = { dir: join(this.#options.dir, 'reference'), checkpointInterval: 0, checkpointReplayRecords: 0 }
+    this.#reference = await loop.settle(Instance.start(values, loop.clock(0)))
+    await this.#start()
+    for (let i = 0; i < 4; i++) await this.#exchange(this.#workload.fill())
+    while (this.#crashes < this.#options.crashes) {
+      for (let left = rng.below(rng.pick([5, 40, 120])); left > 0; left--) {
+        loop.advance(rng.chance(0.02) ? rng.below(6000) : rng.below(4))
+        await this.#disturb()
+        if (rng.chance(0.03)) await this.#administer(this.#workload.administrative())
+        else await this.#exchange(this.#workload.next())
+      }
+      await this.#crash()
+      await this.#start()
+      // Not always: comparing loads every value, and commands must meet unloaded ones too.
+      if (rng.chance(0.15) || this.#crashes === this.#options.crashes) await this.#compare()
+    }
+    await loop.settle(Promise.all([this.#subject.close(), this.#reference.close()]))
+  }
+
+  get #dir(): string {
+    return join(this.#options.dir, `subject-${this.#crashes}`)
+  }
+
+  async #start(): Promise<void> {
+    const rng = this.#rng
+    // Eager encoding flushes buffered state, which could hide a fault: some runs go without.
+    process.env.MILLRACE_VERIFY_CHECKPOINTS = rng.chance(0.75) && this.#options.verify ? '1' : '0'
+    this.#rates = { checkpoint: rng.pick([0.03, 0.2, 1]), step: rng.pick([0.1, 0.4, 0.8]), evict: rng.pick([0, 0.2, 1]) }
+    const values = { ...randomConfig(rng), dir: this.#dir }
+    this.#subject = await this.#loop.settle(Instance.start(values, this.#loop.clock(rng.pick([5, 200, 2000]))))
+    // These limits change what later commands do, so the reference takes them over.
+    const limits = Object.entries(values).filter(([name]) => name.startsWith('stream'))
+    const words = limits.flatMap(([name, value]) => [name.replace(/[A-Z]/g, '-$&').toLowerCase(), String(value)])
+    const client = new Client(this.#reference)
+    client.send([['CONFIG', 'SET', ...words]])
+    client.close()
+  }
+
+  /** Background work between two commands. */
+  async #disturb(): Promise<void> {
+    const [rng, rates] = [this.#rng, this.#rates]
+    const { server, storage } = this.#subject
+    if (storage.phase === 'idle' && rng.chance(rates.checkpoint)) {
+      this.#options.note('checkpoint request')
+      server.durability.checkpoint().catch(() => undefined)
+      await this.#loop.turn()
+    }
+    while (storage.phase !== 'idle' && rng.chance(rates.step)) {
+      const fails = rng.chance(0.02)
+      this.#options.note(fails ? 'checkpoint failure' : `step while ${storage.phase}`)
+      if (fails) storage.fail()
+      else storage.step(rng.pick([3, 2000]))
+      await this.#loop.turn()
+    }
+    if (rng.chance(rates.evict)) this.#evict()
+  }
+
+  #evict(): void {
+    if (this.#subject.server.keyspace.rows.cache.shed(this.#rng.pick([5000, Infinity])) > 0) this.#options.note('eviction')
+  }
+
+  /** Turns the loop until `done`. Checkpoints advance only when a client seems to wait for one. */
+  async #until(done: () => boolean): Promise<void> {
+    let turns = 0
+    await this.#loop.until(done, () => {
+      turns++
+      for (const instance of [this.#subject, this.#reference]) {
+        instance.assertRunning()
+        instance.storage.fetches.shift()?.()
+        if (turns > 20) instance.storage.step(2000)
+      }
+    })
+  }
+
+  async #answered(client: Client, count: number): Promise<void> {
+    await this.#until(() => client.blocked || (client.executed && splitReplies(client.received).length >= count))
+  }
+
+  async #exchange(commands: readonly Command[], mayBeOvertaken = true): Promise<void> {
+    this.#options.note(`request while ${this.#subject.storage.phase}`, commands)
+    const [subject, reference] = [new Client(this.#subject), new Client(this.#reference)]
+    const { fetches } = this.#subject.storage
+    const alone = commands.length === 1 && commands[0][0] !== 'SPOP' && fetches.length === 0
+    subject.send(commands)
+    if (alone && mayBeOvertaken && subject.session.cold !== undefined && fetches.length > 0) await this.#overtake()
+    if (alone) await this.#until(() => subject.session.cold === undefined)
+    const stalls = alone && subject.session.streaming !== undefined
+    if (stalls) subject.stall(true)
+    else await this.#answered(subject, commands.length)
+    reference.send(commands.map(command => forReference(command, subject.received)))
+    await this.#answered(reference, commands.length)
+    const exchange = { commands, subject, reference }
+    if (!stalls && !subject.blocked) return this.#finish(exchange)
+    this.#options.note(stalls ? 'stalled reply' : 'blocked client')
+    this.#waiting.push(exchange)
+  }
+
+  /** Holds back a command's cold read while other things happen. */
+  async #overtake(): Promise<void> {
+    const { fetches } = this.#subject.storage
+    const held = fetches.splice(0)
+    this.#options.note('cold read')
+    await this.#disturb()
+    if (this.#rng.chance(0.5)) await this.#exchange(this.#workload.next(), false)
+    this.#options.note('cold read done')
+    fetches.push(...held)
+  }
+
+  #finish({ commands, subject, reference }: Exchange): void {
+    const replies = splitReplies(subject.take())
+    assertSameReplies(commands, replies, splitReplies(reference.take()))
+    replies.forEach((reply, i) => this.#workload.observe(commands[i], reply))
+    subject.close()
+    reference.close()
+  }
+
+  async #administer(commands: readonly Command[]): Promise<void> {
+    this.#options.note('administrative request', commands)
+    const client = new Client(this.#subject)
+    client.send(commands)
+    await this.#until(() => client.executed && client.received !== '')
+    client.close()
+  }
+
+  /** The files as they are now are what kill -9 leaves. The old server then runs on, only to be compared. */
+  async #crash(): Promise<void> {
+    this.#options.note(`crash while ${this.#subject.storage.phase}`)
+    const before = this.#dir
+    this.#crashes++
+    cpSync(before, this.#dir, { recursive: true })
+    for (const exchange of this.#waiting.splice(0)) {
+      exchange.subject.stall(false)
+      await this.#answered(exchange.subject, exchange.commands.length)
+      await this.#answered(exchange.reference, exchange.commands.length)
+      this.#finish(exchange)
+    }
+    await this.#compare()
+    await this.#loop.settle(this.#subject.close())
+    rmSync(before, { recursive: true })
+    const { store, journal } = await this.#loop.settle(checkFolder(this.#dir, SILENT, this.#loop.clock(0)))
+    const problems = [...store.findings.map(findingText), ...journal.findings, ...store.waste]
+    if (problems.length > 0) throw new Error(`check found: ${problems.join('; ')}`)
+  }
+
+  async #compare(): Promise<void> {
+    // Looking a key up removes what has expired of it.
+    const lookups = [this.#subject, this.#reference].flatMap(({ server }) =>
+      server.keyspace.databases.flatMap(db => {
+        const hashes = Array.from(db.keys()).filter(entry => entry.type === 'hash')
+        return hashes.flatMap(({ name }) => [['SELECT', String(db.index)], ['HLEN', name]])
+      }),
+    )
+    await this.#exchange([['FUNCTION', 'LIST', 'WITHCODE'], ...lookups], false)
+    assertSameState(this.#subject.server, this.#reference.server)
+  }
+}
+
+function randomConfig(rng: Seeded): Partial<ConfigValues> {
+  return {
+    appendfsync: rng.pick(['no', 'everysec', 'everysec', 'always'] as const),
+    databases: rng.pick([16, 16, 20]),
+    pageCacheBytes: rng.pick([16 << 10, 256 << 10, 64 << 20]),
+    checkpointReplayRecords: rng.pick([0, 20]),
+    replyStallTimeout: 0,
+    hashMaxListpackEntries: rng.pick([0, 8, 512]),
+    zsetMaxListpackEntries: rng.pick([0, 8, 128]),
+    setMaxIntsetEntries: rng.pick([0, 8, 512]),
+    listMaxListpackSize: rng.pick([-2, 4]),
+    streamNodeMaxEntries: rng.pick([2, 10, 100]),
+    streamNodeMaxBytes: rng.pick([200, 4096]),
+    streamIdmpDuration: rng.pick([2, 100]),
+    streamIdmpMaxsize: rng.pick([2, 100]),
+  }
+}

@@ -1,0 +1,63 @@
+// Compares everything that two servers must keep across a crash.
+
+import { ID_MAX, ID_MIN, formatId } from '../../src/base/stream-id.js'
+import type { MillraceServer } from '../../src/server/server.js'
+import type { KeyValue } from '../../src/types/key-value.js'
+import { Stream } from '../../src/types/stream/stream-api.js'
+import type { ConsumerGroup } from '../../src/types/stream/stream-api.js'
+
+export function assertSameState(actual: MillraceServer, expected: MillraceServer): void {
+  const [ours, theirs] = [describe(actual), describe(expected)]
+  for (const key of new Set([...ours.keys(), ...theirs.keys()])) {
+    assertSameText(`key ${key}`, ours.get(key) ?? '(missing)', theirs.get(key) ?? '(missing)')
+  }
+}
+
+export function assertSameText(what: string, actual: string, expected: string): void {
+  if (actual === expected) return
+  let at = 0
+  while (actual[at] === expected[at]) at++
+  const excerpt = (text: string): string => JSON.stringify(text.slice(Math.max(0, at - 120), at + 160))
+  throw new Error(`${what} differs at byte ${at}\n  actual   ${excerpt(actual)}\n  expected ${excerpt(expected)}`)
+}
+
+function describe({ keyspace }: MillraceServer): Map<string, string> {
+  const state = new Map<string, string>()
+  for (const db of keyspace.databases) {
+    for (const { name, type, expireAtMs, value } of db.keys()) {
+      const contents = value instanceof Stream ? describeStream(value) : describeValue(value)
+      state.set(`${db.index}/${name}`, `${type} ${expireAtMs} ${contents.join('|')}`)
+    }
+  }
+  return state
+}
+
+function describeValue(value: KeyValue): string[] {
+  const parts: string[] = []
+  value.digest!(bytes => parts.push((Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes)).toString('latin1')))
+  return parts
+}
+
+function describeStream(stream: Stream): string[] {
+  const parts = [`${formatId(stream.lastId)} ${formatId(stream.maxDeletedId)} ${stream.entriesAdded} ${stream.length}`]
+  let entries = ''
+  for (const { bytes, from, to } of stream.range(ID_MIN, ID_MAX, Infinity)) entries += bytes.toString('latin1', from, to)
+  parts.push(entries)
+  for (const node of stream.macroNodes()) parts.push(`node ${formatId(node.firstId)} ${node.live}`)
+  for (const group of stream.groups()) parts.push(describeGroup(group))
+  if (!stream.usesIdempotence) return parts
+  parts.push(JSON.stringify(stream.idempotence.figures(0, { durationS: 0, sizeMax: 0 })))
+  for (const producer of stream.idempotence.producers()) parts.push(producer.encodeRow().toString('latin1'))
+  return parts
+}
+
+/** Leaves out when consumers were last seen: a poll that delivers nothing is not journaled. */
+function describeGroup(group: ConsumerGroup): string {
+  let text = `group ${group.name} ${formatId(group.lastDeliveredId)} ${group.entriesRead} ${group.position}`
+  for (const { name, activeMs, pendingCount } of group.consumers()) text += `|consumer ${name} ${activeMs} ${pendingCount}`
+  for (const { id, ownerName, deliveredMs, deliveries } of group.pendingRange(ID_MIN, ID_MAX)) {
+    text += `|pending ${formatId(id)} ${ownerName} ${deliveredMs} ${deliveries}`
+  }
+  if (group.releasedCount > 0) for (const { id } of group.oldestPending(0)) text += `|released ${formatId(id)}`
+  return text
+}

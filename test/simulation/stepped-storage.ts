@@ -1,0 +1,101 @@
+// Stands in for the checkpoint thread and the prefetch threads, over the real LMDB environment. Nothing happens until
+// the simulation takes a step.
+
+import type { CheckpointSink } from '../../src/storage/checkpoint/checkpoint.js'
+import type { PackMessage, WriterReply } from '../../src/storage/checkpoint/checkpoint-writer.js'
+import { PACK_BYTES, readPack } from '../../src/storage/checkpoint/row-pack.js'
+import type { Pack } from '../../src/storage/checkpoint/row-pack.js'
+import { sealValue } from '../../src/storage/lmdb/environment.js'
+import type { Environment } from '../../src/storage/lmdb/environment.js'
+import { reclaimSome } from '../../src/storage/lmdb/retirement.js'
+import type { Reclaimed } from '../../src/storage/lmdb/retirement.js'
+
+/** In 'committed' LMDB holds the checkpoint, and the server does not know yet. */
+export type Phase = 'idle' | 'encoding' | 'encoded' | 'committed'
+
+const NOTHING: Reclaimed = { rows: 0, ids: 0 }
+const spares: SharedArrayBuffer[] = []
+
+export class SteppedStorage implements CheckpointSink {
+  phase: Phase = 'idle'
+  /** Cold reads in flight; calling one completes it. */
+  readonly fetches: (() => void)[] = []
+  readonly #environment: Environment
+  #packs: Pack[] = []
+  #sliceAllowed = false
+  #reclaimed = NOTHING
+  #finish: ((reply: WriterReply) => void) | undefined
+
+  constructor(environment: Environment) {
+    this.#environment = environment
+    environment.prefetch = () => new Promise(resolve => this.fetches.push(resolve))
+  }
+
+  /** Lets the checkpoint encode one slice, commit, or learn of its commit. */
+  step(reclaimRowsMax: number): void {
+    if (this.phase === 'encoding') this.#sliceAllowed = true
+    else if (this.phase === 'encoded') this.#commit(reclaimRowsMax)
+    else if (this.phase === 'committed') this.#end(undefined)
+  }
+
+  fail(): void {
+    if (this.phase === 'encoding' || this.phase === 'encoded') this.#end('simulated failure')
+  }
+
+  warmUp(): void {}
+
+  begin(): Promise<WriterReply> {
+    this.phase = 'encoding'
+    this.#reclaimed = NOTHING
+    return new Promise(resolve => (this.#finish = resolve))
+  }
+
+  /** Asked once before each slice. */
+  get isBehind(): boolean {
+    const allowed = this.#sliceAllowed
+    this.#sliceAllowed = false
+    return !allowed
+  }
+
+  spareMemory(): SharedArrayBuffer | undefined {
+    return spares.pop()
+  }
+
+  send(pack: Pack | undefined, next: PackMessage['next']): void {
+    if (this.phase !== 'encoding') return
+    if (pack !== undefined) {
+      const { bytes, used } = pack
+      this.#packs.push({ bytes: new Uint8Array(bytes, 0, used).slice().buffer, used })
+      if (bytes instanceof SharedArrayBuffer && bytes.byteLength === PACK_BYTES) spares.push(bytes)
+    }
+    if (next === 'commit') this.phase = 'encoded'
+    else if (next === 'abort') this.fail()
+  }
+
+  async close(): Promise<void> {
+    if (this.phase === 'committed') this.#end(undefined)
+    else this.fail()
+  }
+
+  #commit(reclaimRowsMax: number): void {
+    const { root, tables } = this.#environment
+    root.transactionSync(() => {
+      for (const pack of this.#packs) {
+        readPack(pack, (table, key, value) => {
+          if (value === undefined) return void tables[table].removeSync(key)
+          sealValue(value)
+          tables[table].putSync(key, value)
+        })
+      }
+      this.#reclaimed = reclaimSome(this.#environment, reclaimRowsMax)
+    })
+    this.phase = 'committed'
+  }
+
+  #end(failure: string | undefined): void {
+    this.phase = 'idle'
+    this.#packs = []
+    this.#sliceAllowed = false
+    this.#finish?.({ run: 0, failure, reclaimed: this.#reclaimed })
+  }
+}

@@ -1,0 +1,175 @@
+// What the simulation sends: at least one template for each command of the table. Templates end at a line break or `;`.
+//
+//   $name   a generated argument (workload.ts)      a|b,c|   one of: a, the two arguments b c, nothing
+//   *word   the word, repeated                      #word    the same, after the number of repetitions
+//   A & B   commands sent together                  3x ...   the template's weight
+
+export interface Family {
+  /** Gives a value some size. Sent when a run begins, and now and then. */
+  readonly fill: string
+  readonly commands: string
+}
+
+export const FAMILIES: Readonly<Record<string, Family>> = {
+  stream: {
+    fill: `EVAL $xaddMany 1 $stream $many $value & XGROUP CREATE $same $group 0`,
+    commands: `
+      8x XADD $stream ||||NOMKSTREAM |||$trim * $member $value
+      3x XADD $stream IDMP,$consumer,$member|IDMPAUTO,$consumer * f $value
+      XIDMPRECORD $stream $consumer $member $id; XCFGSET $stream IDMP-DURATION|IDMP-MAXSIZE $count
+      2x XTRIM $stream $trim $policy; XDEL $stream *$id; XDELEX $stream $policy IDS #$id
+      XSETID $stream $id|$soonMs |ENTRIESADDED,100000; XLEN $stream; XINFO STREAM $stream |FULL
+      XRANGE $stream -|$id + |COUNT,$count; XREVRANGE $stream +|$id - |COUNT,$count
+      XREAD COUNT $count |BLOCK,0 STREAMS $stream 0|$id|$
+      COPY $stream $stream REPLACE; DEL $stream`,
+  },
+  group: {
+    fill: `EVAL $xaddMany 1 $stream $many $value & XGROUP CREATE $same g0 0 & XGROUP CREATE $same g1 0`,
+    commands: `
+      4x XGROUP CREATE $stream $group 0|0|$ MKSTREAM ||ENTRIESREAD,$count; XGROUP DESTROY $stream $group
+      2x XGROUP CREATECONSUMER $stream $group $consumer; XGROUP DELCONSUMER $stream $group $consumer
+      XGROUP SETID $stream $group 0|$id|$; 3x XADD $stream * f $value
+      8x XREADGROUP GROUP $group $consumer COUNT $count|$many |||NOACK|BLOCK,0|CLAIM,$idle STREAMS $stream >
+      XREADGROUP GROUP $group $consumer COUNT $count STREAMS $stream 0|$id
+      XREADGROUP GROUP $group $consumer COUNT $count STREAMS $stream $stream > >
+      3x XACK $stream $group *$id; 2x XACKDEL $stream $group $policy IDS #$id; XTRIM $stream $trim $policy
+      2x XNACK $stream $group SILENT|FAIL|FATAL IDS #$id ||FORCE|RETRYCOUNT,$count
+      3x XCLAIM $stream $group $consumer $idle *$id ||IDLE,$idle|RETRYCOUNT,$count|LASTID,$id |FORCE |JUSTID
+      3x XAUTOCLAIM $stream $group $consumer $idle 0|$id COUNT $count|$many |JUSTID
+      XPENDING $stream $group; 3x XPENDING $stream $group |IDLE,$idle - + $many |$consumer
+      XINFO GROUPS $stream; XINFO CONSUMERS $stream $group; XINFO STREAM $stream FULL`,
+  },
+  crowd: {
+    fill: `EVAL $xaddMany 1 $stream $many v & EVAL $manyGroups|$manyConsumers 1 $same 70|270`,
+    commands: `
+      XTRIM $stream $trim DELREF|ACKED; XDELEX $stream DELREF|ACKED IDS #$id; XGROUP DESTROY $stream $group
+      XACKDEL $stream $group DELREF|ACKED IDS #$id; UNLINK $stream; XPENDING $stream $group - + 9`,
+  },
+  string: {
+    fill: `SET $string $blob`,
+    commands: `
+      3x SET $string $value|$int|$blob ||NX|XX |GET ||KEEPTTL|PX,$ms; SETNX $string $value; GETSET $string $value
+      SETEX $string $count $value; PSETEX $string $ms $int; MSET *$string,$value; MSETNX *$string,$int
+      2x APPEND $string $value|$blob; 2x SETRANGE $string $offset $value; SETBIT $string $offset 0|1
+      INCR $string; DECR $string; INCRBY $string $int; DECRBY $string $int; INCRBYFLOAT $string $score
+      GET $string; MGET $string $string; GETDEL $string; GETEX $string PERSIST|PX,$ms; STRLEN $string
+      GETRANGE $string $int $offset; SUBSTR $string $int $int; MSET a $member b $member & LCS a b
+      GETBIT $string $offset; BITCOUNT $string; BITPOS $string 0|1; BITOP AND|OR|XOR $string $string $string`,
+  },
+  hash: {
+    fill: `EVAL $hsetMany 1 $hash $many $value`,
+    commands: `
+      4x HSET $hash *$member,$value; HMSET $hash *$member,$int; HSETNX $hash $member $value; 2x HDEL $hash *$member
+      HINCRBY $hash $member $int; HINCRBYFLOAT $hash $member $score; HGET $hash $member; HMGET $hash *$member
+      HEXISTS $hash $member; HSTRLEN $hash $member; HLEN $hash; HGETALL $hash; HKEYS $hash; HVALS $hash
+      HRANDFIELD $hash $int; HSCAN $hash 0; HPERSIST $hash FIELDS #$member
+      HEXPIRE $hash $count $when FIELDS #$member; HPEXPIRE $hash $ms $when FIELDS #$member
+      HEXPIREAT $hash $soonS FIELDS #$member; HPEXPIREAT $hash $soonMs FIELDS #$member
+      HTTL $hash FIELDS #$member; HPTTL $hash FIELDS #$member
+      HEXPIRETIME $hash FIELDS #$member; HPEXPIRETIME $hash FIELDS #$member`,
+  },
+  list: {
+    fill: `EVAL $rpushMany 1 $list $many $value`,
+    commands: `
+      2x LPUSH $list *$value; 2x RPUSH $list *$member; LPUSHX $list $member; RPUSHX $list $value
+      LPOP $list |$many; RPOP $list |$count; LMPOP 2 $list $list $side COUNT $count; LTRIM $list $count $int
+      LMOVE $list $list $side $side; RPOPLPUSH $list $list; LSET $list $int $value; LREM $list $int $member
+      LINSERT $list BEFORE|AFTER $member $value; LINDEX $list $int; LLEN $list; LPOS $list $member
+      LRANGE $list 0|$int -1|$int; BLPOP $list $list 0; BRPOP $list 0; BLMPOP 0 1 $list $side
+      BLMOVE $list $list $side $side 0; BRPOPLPUSH $list $list 0
+      SORT $list ALPHA |STORE,$list; SORT_RO $list ALPHA LIMIT 0 $count`,
+  },
+  set: {
+    fill: `EVAL $saddMany 1 $set $many $value`,
+    commands: `
+      3x SADD $set *$member; 2x SADD $set *$int; 2x SREM $set *$member|$int; SMOVE $set $set $member|$int
+      2x SPOP $set |$count|$many; SRANDMEMBER $set $int; SCARD $set; SMEMBERS $set; SSCAN $set 0
+      SISMEMBER $set $member; SMISMEMBER $set *$member; SINTERCARD 2 $set $set
+      SDIFF $set $set; SINTER $set $set; SUNION $set $set
+      SDIFFSTORE $set $set $set; SINTERSTORE $set $set $set; SUNIONSTORE $set $set $set`,
+  },
+  zset: {
+    fill: `EVAL $zaddMany 1 $zset $many $value`,
+    commands: `
+      5x ZADD $zset $when *$score,$member; ZINCRBY $zset $score $member; 2x ZREM $zset *$member
+      GEOADD $zset $count $count $member; ZPOPMIN $zset |$many; ZPOPMAX $zset |$count; ZMPOP 1 $zset MIN|MAX
+      BZPOPMIN $zset 0; BZPOPMAX $zset $zset 0; BZMPOP 0 1 $zset MIN|MAX COUNT $count
+      2x ZREMRANGEBYRANK $zset $int $int; 2x ZREMRANGEBYSCORE $zset $score $score|+inf
+      ZCARD $zset; ZCOUNT $zset $score +inf; ZSCORE $zset $member; ZMSCORE $zset *$member; ZSCAN $zset 0
+      ZRANK $zset $member; ZREVRANK $zset $member; ZRANDMEMBER $zset $int; ZRANGESTORE $zset $zset $int $int
+      ZRANGE $zset 0 -1 WITHSCORES; ZREVRANGE $zset $int $int
+      ZRANGEBYSCORE $zset $score +inf; ZREVRANGEBYSCORE $zset $score -inf
+      ZDIFF 2 $zset $zset; ZINTER 2 $zset $zset; ZUNION 2 $zset $set WITHSCORES; ZINTERCARD 2 $zset $zset
+      ZDIFFSTORE $zset 2 $zset $zset; ZINTERSTORE $zset 2 $zset $zset; ZUNIONSTORE $zset 2 $zset $zset|$set
+      ZADD lex *0,$member; ZLEXCOUNT lex [m2 +; ZRANGEBYLEX lex - (m5; ZREVRANGEBYLEX lex + [m3
+      ZREMRANGEBYLEX lex [m1 [m3`,
+  },
+}
+
+/** Part of every run. */
+export const KEYSPACE = `
+  3x DEL $key; UNLINK $key $key; 5x COPY $key $peer ||DB,$db |REPLACE; 2x COPY $key $peer REPLACE & DEL $same
+  3x RENAME $key $peer; RENAMENX $key $peer; MOVE $key $db; 2x DUMP $key; 3x RESTORE $dumped 0|$ms $dump REPLACE
+  EXPIRE $key $count $when; PEXPIRE $key $ms; EXPIREAT $key $soonS; PEXPIREAT $key $soonMs; PERSIST $key
+  TTL $key; PTTL $key; EXPIRETIME $key; PEXPIRETIME $key; EXISTS $key $key; TOUCH $key; TYPE $key
+  OBJECT ENCODING|FREQ|IDLETIME|REFCOUNT $key; MEMORY USAGE $key; KEYS *; SCAN 0; RANDOMKEY; DBSIZE
+  SWAPDB $db $db; 2x CONFIG SET $limit; MULTI & XADD $stream IDMP p $member * f v & CONFIG SET $limit & EXEC`
+
+export const OCCASIONAL = `
+  FLUSHDB |ASYNC|SYNC; FLUSHALL |ASYNC|SYNC; SELECT $db & SET $string $value & SELECT 0
+  SELECT $db & FLUSHDB & SELECT 0; DEBUG POPULATE $count|300
+  WATCH $key & MULTI & DEL $key & EXEC; WATCH $key & UNWATCH; MULTI & DEL $key & DISCARD
+  SCRIPT LOAD $call & EVALSHA $callSha 0 DEL $key & EVALSHA_RO $callSha 0 TYPE $key; EVAL_RO $call 0 TYPE $key
+  2x FUNCTION LOAD REPLACE $library; FCALL put 1 $string; FCALL_RO version 0; FUNCTION DELETE lib; FUNCTION FLUSH
+  FUNCTION DUMP; FUNCTION RESTORE $functions FLUSH|REPLACE; FUNCTION LIST WITHCODE
+  MIGRATE 127.0.0.1 $port absent 0 1`
+
+/** These change no data. They go to the crashing server alone, on a connection of their own. */
+export const ADMINISTRATIVE = `
+  5x SAVE; BGSAVE; BGREWRITEAOF; LASTSAVE; WAIT 0 0; WAITAOF 0 0 0; INFO everything; TIME; LOLWUT; ROLE; SYNC; MONITOR
+  PING; ECHO a; HELLO 3; AUTH nobody x; RESET; QUIT; REPLICAOF NO ONE; SLAVEOF NO ONE; ASKING; READONLY; READWRITE
+  SUBSCRIBE c & UNSUBSCRIBE; PSUBSCRIBE * & PUNSUBSCRIBE; SSUBSCRIBE c & SUNSUBSCRIBE; PUBLISH c m; SPUBLISH c m
+  PUBSUB CHANNELS|HELP|NUMPAT|NUMSUB|SHARDCHANNELS|SHARDNUMSUB; XGROUP HELP; XINFO HELP; OBJECT HELP; MODULE HELP|LIST
+  FUNCTION HELP|KILL|STATS; SCRIPT DEBUG,NO|EXISTS,$callSha|FLUSH|HELP|KILL; CONFIG GET,dir|HELP|RESETSTAT|REWRITE
+  CLIENT CACHING,YES|GETNAME|GETREDIR|HELP|ID|INFO|KILL,ID,99999|LIST|NO-EVICT,ON|NO-TOUCH,ON|REPLY,ON
+  CLIENT SETINFO,LIB-VER,1|SETNAME,n|TRACKING,ON|TRACKINGINFO|UNBLOCK,99999; CLIENT PAUSE 9 WRITE & CLIENT UNPAUSE
+  COMMAND |COUNT|DOCS,get|GETKEYS,get,k|GETKEYSANDFLAGS,get,k|HELP|INFO,get|LIST; SLOWLOG GET|HELP|LEN|RESET
+  ACL CAT|DELUSER,u|DRYRUN,default,ping|GENPASS|GETUSER,u|HELP|LIST|LOAD|LOG|SAVE|SETUSER,u|USERS|WHOAMI
+  LATENCY DOCTOR|GRAPH,command|HELP|HISTOGRAM|HISTORY,command|LATEST|RESET
+  MEMORY DOCTOR|HELP|MALLOC-STATS|PURGE|STATS; 3x DEBUG DIGEST; SHUTDOWN ABORT
+  CLUSTER ADDSLOTS,1|ADDSLOTSRANGE,1,2|BUMPEPOCH|COUNT-FAILURE-REPORTS,n|COUNTKEYSINSLOT,1|DELSLOTS,1|SLOTS|SHARDS
+  CLUSTER DELSLOTSRANGE,1,2|FAILOVER|FLUSHSLOTS|FORGET,n|GETKEYSINSLOT,1,1|HELP|INFO|KEYSLOT,k|LINKS|MYID|NODES
+  CLUSTER MEET,127.0.0.1,$port|REPLICAS,n|REPLICATE,n|RESET|SAVECONFIG|SET-CONFIG-EPOCH,1|SETSLOT,1,STABLE|SLAVES,n`
+
+/** Arguments that are templates themselves. */
+export const MACROS: Readonly<Record<string, string>> = {
+  trim: 'MAXLEN,$many|MAXLEN,~,$many|MAXLEN,~,$count,LIMIT,$many|MINID,$id|MINID,~,$id|MAXLEN,0',
+  policy: '|KEEPREF|DELREF|ACKED',
+  when: '||||NX|XX|GT|LT',
+  side: 'LEFT|RIGHT',
+  group: 'g0|g0|g0|g1|g2',
+  consumer: 'c0|c1|c2|c3',
+  db: '0|0|1|15',
+  idle: '0|0|5|100|3000',
+  ms: '3|50|1000|60000',
+  limit:
+    'stream-node-max-entries,$count|stream-node-max-bytes,$many|stream-idmp-maxsize,$count|stream-idmp-duration,$count',
+}
+
+const repeated = (body: string): string => `local k = KEYS[1] for i = 1, ARGV[1] do ${body} end`
+const MEMBER = `'m' .. i .. (i % 2 == 0 and '' or ARGV[2])`
+
+export const SCRIPTS: Readonly<Record<string, string>> = {
+  call: 'return redis.call(unpack(ARGV))',
+  xaddMany: `${repeated(`redis.call('XADD', k, '*', 'f', ARGV[2])`)} return redis.call('XRANGE', k, '-', '+', 'COUNT', 9)`,
+  hsetMany: repeated(`redis.call('HSET', k, 'm' .. i, ARGV[2])`),
+  rpushMany: repeated(`redis.call('RPUSH', k, ${MEMBER})`),
+  saddMany: repeated(`redis.call('SADD', k, ${MEMBER})`),
+  zaddMany: repeated(`redis.call('ZADD', k, i % 97, ${MEMBER})`),
+  manyGroups: repeated(`
+    redis.pcall('XGROUP', 'CREATE', k, 'g' .. i, 0)
+    redis.call('XREADGROUP', 'GROUP', 'g' .. i, 'c0', 'COUNT', 2, 'STREAMS', k, '>')`),
+  manyConsumers: repeated(`
+    if i == 1 then redis.pcall('XGROUP', 'CREATE', k, 'g0', 0) end
+    redis.call('XREADGROUP', 'GROUP', 'g0', 'c' .. i, 'COUNT', 1, 'STREAMS', k, '>')`),
+}
