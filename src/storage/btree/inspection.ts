@@ -13,20 +13,25 @@ export class Inspection {
   /** Ids of objects, in the order met. */
   readonly objects: number[] = []
   readonly trees = new Map<number, TreeSize>()
-  readonly #onFound: (what: string) => void
+  readonly #onFound: (what: string, recoverable: boolean) => void
   readonly #onPage: () => void
 
   /**
    * @param onFound called for each thing that is wrong, with a sentence without its full stop
    * @param onPage called after each page that was read
    */
-  constructor(onFound: (what: string) => void, onPage: () => void) {
+  constructor(onFound: (what: string, recoverable: boolean) => void, onPage: () => void) {
     this.#onFound = onFound
     this.#onPage = onPage
   }
 
   found(what: string): void {
-    this.#onFound(what)
+    this.#onFound(what, false)
+  }
+
+  /** An inconsistency that a server copes with, so that it needs no repair. */
+  foundRecoverable(what: string): void {
+    this.#onFound(what, true)
   }
 
   pageRead(): void {

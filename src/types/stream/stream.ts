@@ -1,6 +1,4 @@
-// A stream: its head row, its entries, its macro nodes and its consumer groups. Used by: commands, keyspace.
-// Uses: entries (wire pages), macro-nodes (trim counts), group (one row and one object each), idempotence (a row for
-// each producer), stream-head (bytes).
+// What commands can do with a stream: its entries, trimming and consumer groups. stream-record.ts holds what is stored.
 // Invariants: (1) the macro nodes' live counts add up to the length; (2) every ID is <= lastId; (3) the head is touched
 // before anything that it holds changes.
 
@@ -9,14 +7,13 @@ import { CorruptionError, unlessDamaged } from '../../base/errors.js'
 import { compareIds, equalIds, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
-import { idKey, Row, StoreObject, Table } from '../../storage/row.js'
+import { idKey, StoreObject, Table } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 import type { KeyValue, TypeSpec } from '../key-value.js'
 import type { LongRead } from '../long-read.js'
 import { addCounts } from './count.js'
 import type { Count } from './count.js'
-import { catchUp, DroppedReferences, NOTHING_DROPPED } from './groups/dropped-references.js'
-import { Entries } from './entries/entries.js'
+import { catchUp } from './groups/dropped-references.js'
 import type { EntryFinder } from './entries/entry-finder.js'
 import type { EntryRun, WireSlice } from './entries/entry-run.js'
 import type { VisitFound, VisitSlice } from './entries/entry-read.js'
@@ -24,58 +21,30 @@ import type { ConsumerGroup } from './groups/group.js'
 import { referencesMayCome } from './groups/group-search.js'
 import type { GroupStream } from './groups/group-stream.js'
 import { Groups } from './groups/groups.js'
-import type { HeadRow } from './head-row.js'
-import { Idempotence } from './idempotence.js'
-import { LastId } from './last-id.js'
-import { MacroNodes } from './trim/macro-nodes.js'
 import type { MacroNode, NodeLimits } from './trim/macro-nodes.js'
-import { salvageGroup } from './groups/group-salvage.js'
 import { capacityOf } from './stream-capacity.js'
 import type { StreamCapacity } from './stream-capacity.js'
+import { checkStream } from './stream-check.js'
 import { digestStream } from './stream-digest.js'
-import { decodeHead, encodeHead } from './stream-head.js'
+import { decodeHead } from './stream-head.js'
 import type { OpenNode, StreamHead } from './stream-head.js'
+import { StreamRecord } from './stream-record.js'
+import { salvageStream } from './stream-repair.js'
 import type { Trim } from './trim/trim.js'
 
-/** What a stream takes in memory beside its entries and their tree, as measured. */
-const STREAM_BYTES = 1100
 /** Objects of a group that are dropped at once. */
 const PIECES_AT_ONCE = 200
-/** What stream-node-max-entries and -bytes are unless they are set. */
-const NODE_LIMITS_DEFAULT: NodeLimits = { entriesMax: 100, bytesMax: 4096 }
 
-export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
+export class Stream extends StreamRecord implements KeyValue, GroupStream {
   readonly type = 'stream'
   readonly encoding = 'stream'
-  readonly #last = new LastId()
-  #maxDeletedId: StreamId = ID_MIN
-  #entriesAdded: Count = 0
   /** Derived, never stored: the first entry's ID, once somebody asked. */
   #firstId: StreamId | undefined
-  readonly #entries: Entries
-  readonly #nodes: MacroNodes
   #usedGroups: Groups | undefined
-  #dropped: DroppedReferences | undefined
-  /** Undefined while nobody asked for it: most streams go without. */
-  #idempotence: Idempotence | undefined
 
-  private constructor(
-    readonly rows: Rows,
-    readonly object: StoreObject,
-    head: StreamHead | undefined,
-  ) {
-    super()
-    this.#entries = new Entries(this, head?.entriesRoot)
-    this.#nodes = new MacroNodes(this, head)
-    if (head?.idempotence !== undefined) this.#idempotence = this.#idempotenceOf(head.idempotence)
-    rows.cache.heldBytes += STREAM_BYTES
-    if (head !== undefined) {
-      if (head.groupCount > 0) this.#usedGroups = new Groups(this, head.groupCount)
-      this.#last.set(head.lastId)
-      this.#maxDeletedId = head.maxDeletedId
-      this.#entriesAdded = head.entriesAdded
-      if (head.dropped !== undefined) this.#dropped = DroppedReferences.decode(head.dropped, `stream ${object.id}`)
-    }
+  private constructor(rows: Rows, object: StoreObject, head: StreamHead | undefined) {
+    super(rows, object, head)
+    if (head !== undefined && head.groupCount > 0) this.#usedGroups = new Groups(this, head.groupCount)
   }
 
   /** A new, empty stream. */
@@ -96,71 +65,19 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
     return stream
   }
 
-  get table(): Table {
-    return Table.Heads
-  }
-
-  get owner(): StoreObject {
-    return this.object
-  }
-
-  rowKey(): Buffer {
-    return idKey(this.object.id)
-  }
-
-  encodeRow(): Buffer {
-    return encodeHead({
-      length: this.length,
-      lastId: this.lastId,
-      maxDeletedId: this.#maxDeletedId,
-      entriesAdded: this.#entriesAdded,
-      groupCount: this.groupCount,
-      entriesRoot: this.#entries.encodeRoot(),
-      closedRoot: this.#nodes.closed?.encodeRoot(),
-      latestNodes: this.#nodes.closed?.encodeLatest(),
-      openNode: this.#nodes.open,
-      idempotence: this.#idempotence?.encode(),
-      dropped: this.#dropped?.encode(),
-    })
-  }
-
-  rowBytes(): number {
-    return STREAM_BYTES
-  }
-
-  touch(): void {
-    this.rows.touch(this)
-  }
-
-  get length(): number {
-    return this.#entries.count
-  }
-
-  get lastId(): StreamId {
-    return this.#last.get()
-  }
-
   /** See LastId.following(). */
   idAt(nowMs: number): StreamId | undefined {
-    return this.#last.following(nowMs)
-  }
-
-  get maxDeletedId(): StreamId {
-    return this.#maxDeletedId
-  }
-
-  get entriesAdded(): Count {
-    return this.#entriesAdded
+    return this.topId.following(nowMs)
   }
 
   /** ID of the first live entry, 0-0 when empty. */
   get firstId(): StreamId {
-    return (this.#firstId ??= this.#entries.first()?.firstId ?? ID_MIN)
+    return (this.#firstId ??= this.entries.first()?.firstId ?? ID_MIN)
   }
 
   /** Macro nodes, as XINFO's radix-tree-keys shows them. */
   get nodeCount(): number {
-    return this.#nodes.count
+    return this.nodes.count
   }
 
   /**
@@ -169,105 +86,105 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
    * The ID must be above lastId (asserted).
    */
   append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number, limits: NodeLimits): void {
-    assert(this.#last.isBelow(id), 'an ID is above the last one')
-    this.#entries.prepareAppend()
-    this.#nodes.prepareAppend(to - from, limits)
+    assert(this.topId.isBelow(id), 'an ID is above the last one')
+    this.entries.prepareAppend()
+    this.nodes.prepareAppend(to - from, limits)
     this.touch()
-    this.#nodes.append(id, pairs, fields, from, limits, this.#entries)
+    this.nodes.append(id, pairs, fields, from, limits, this.entries)
     this.adoptEntry(id, pairs, fields, from, to)
-    this.#entriesAdded = addCounts(this.#entriesAdded, 1)
+    this.addedCount = addCounts(this.addedCount, 1)
   }
 
   prefetch(depth: number): number {
-    if (depth === 0) return this.#last.prefetch() ^ (this.#nodes.open?.live ?? 0)
-    return this.#entries.prefetch(depth) ^ (this.#nodes.open?.prefetch() ?? 0)
+    if (depth === 0) return this.topId.prefetch() ^ (this.nodes.open?.live ?? 0)
+    return this.entries.prefetch(depth) ^ (this.nodes.open?.prefetch() ?? 0)
   }
 
   /** All macro nodes, ascending. The stream must not change meanwhile. */
   macroNodes(): Iterable<MacroNode> {
-    return this.#nodes.all()
+    return this.nodes.all()
   }
 
   /** A macro node as another server packed it, for RESTORE: it counts what adoptEntry() brought since the last one. */
   adoptNode(node: OpenNode): void {
     this.touch()
-    this.#nodes.adopt(node)
+    this.nodes.adopt(node)
   }
 
   /** As append(), of an entry that the node adopted next counts. Leaves entriesAdded to setId(). */
   adoptEntry(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
-    assert(this.#last.isBelow(id), 'an ID is above the last one')
+    assert(this.topId.isBelow(id), 'an ID is above the last one')
     this.touch()
-    this.#entries.append(id, pairs, fields, from, to)
-    this.#last.set(id)
+    this.entries.append(id, pairs, fields, from, to)
+    this.topId.set(id)
     if (this.#firstId === ID_MIN) this.#firstId = id
   }
 
   has(id: StreamId): boolean {
-    return this.#entries.has(id)
+    return this.entries.has(id)
   }
 
   get(id: StreamId): WireSlice | undefined {
-    return this.#entries.get(id)
+    return this.entries.get(id)
   }
 
   finder(): EntryFinder {
-    return this.#entries.finder()
+    return this.entries.finder()
   }
 
   first(): WireSlice | undefined {
-    return this.#entries.first()
+    return this.entries.first()
   }
 
   last(): WireSlice | undefined {
-    return this.#entries.last()
+    return this.entries.last()
   }
 
   /** Number of entries in [start, end]. O(log n). */
   countRange(start: StreamId, end: StreamId): number {
-    return this.#entries.countRange(start, end)
+    return this.entries.countRange(start, end)
   }
 
   countAfter(id: StreamId): number {
-    return compareIds(id, this.lastId) >= 0 ? 0 : this.#entries.countAfter(id)
+    return compareIds(id, this.lastId) >= 0 ? 0 : this.entries.countAfter(id)
   }
 
   /** At most `max` entries of [start, end] in ascending order, in slices as long as the pages allow. */
   range(start: StreamId, end: StreamId, max: number): Iterable<WireSlice> {
-    return this.#entries.range(start, end, max)
+    return this.entries.range(start, end, max)
   }
 
   /** Bytes of its entries. */
   get entryBytes(): number {
-    return this.#entries.bodyBytes
+    return this.entries.bodyBytes
   }
 
   /** Number of entries below `id`. O(log n). */
   rank(id: StreamId): number {
-    return this.#entries.rank(id)
+    return this.entries.rank(id)
   }
 
   /** See Entries.longRead. */
   longRead(from: number, to: number, backwards: boolean): LongRead<VisitSlice> {
-    return this.#entries.longRead(from, to, backwards)
+    return this.entries.longRead(from, to, backwards)
   }
 
   /** See Entries.longReadOf. */
   longReadOf(ids: readonly StreamId[]): LongRead<VisitFound> {
-    return this.#entries.longReadOf(ids)
+    return this.entries.longReadOf(ids)
   }
 
   /** As range(), descending, one entry per slice. */
   rangeReverse(start: StreamId, end: StreamId, max: number): Iterable<WireSlice> {
-    return this.#entries.rangeReverse(start, end, max)
+    return this.entries.rangeReverse(start, end, max)
   }
 
   runsFrom(start: StreamId, max: number): EntryRun[] {
-    return this.#entries.runsFrom(start, max)
+    return this.entries.runsFrom(start, max)
   }
 
   hasFrom(id: StreamId): boolean {
-    return this.#entries.hasFrom(id)
+    return this.entries.hasFrom(id)
   }
 
   /** False when there is no such entry. */
@@ -279,13 +196,13 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
   deleteAll(ids: readonly StreamId[]): boolean[] {
     const deleted: boolean[] = ids.map(() => false)
     for (let at = 0; at < ids.length && compareIds(ids[at], this.lastId) <= 0;) {
-      const run = this.#entries.runOf(ids, at)
+      const run = this.entries.runOf(ids, at)
       if (run === undefined) {
         at++
         continue
       }
       this.touch()
-      this.#entries.deleteRun(run)
+      this.entries.deleteRun(run)
       for (const end = at + run.entries; at < end; at++) {
         deleted[at] = true
         this.#noteDeleted(ids[at])
@@ -295,26 +212,26 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
   }
 
   #noteDeleted(id: StreamId): void {
-    this.#nodes.remove(id)
+    this.nodes.remove(id)
     if (this.#firstId !== undefined && equalIds(id, this.#firstId)) this.#firstId = undefined
-    if (compareIds(id, this.#maxDeletedId) > 0) this.#maxDeletedId = id
+    if (compareIds(id, this.maxDeleted) > 0) this.maxDeleted = id
   }
 
   /** Returns the number of entries removed. */
   trim(trim: Trim): number {
     const { length } = this
     if (trim.by === 'maxlen' && length <= trim.length) return 0
-    const plan = this.#nodes.plan(trim, length)
+    const plan = this.nodes.plan(trim, length)
     let partial = 0
     if (!trim.approximate) {
-      const total = trim.by === 'maxlen' ? length - trim.length : this.#entries.rank(trim.id)
+      const total = trim.by === 'maxlen' ? length - trim.length : this.entries.rank(trim.id)
       partial = total - plan.entries
     }
     const removed = plan.entries + partial
     if (removed === 0 && plan.closedNodes === 0 && !plan.openNode) return 0
     this.touch()
-    this.#entries.dropFirst(removed)
-    this.#nodes.apply(plan, partial)
+    this.entries.dropFirst(removed)
+    this.nodes.apply(plan, partial)
     if (removed > 0) this.#firstId = undefined
     return removed
   }
@@ -322,31 +239,18 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
   /** XSETID (checked by the caller). */
   setId(lastId: StreamId, entriesAdded: Count | undefined, maxDeletedId: StreamId | undefined): void {
     this.touch()
-    this.#nodes.dropAbove(lastId)
+    this.nodes.dropAbove(lastId)
     referencesMayCome(this)
     if (compareIds(lastId, this.lastId) < 0) {
       catchUp(this, Infinity)
       for (const group of this.#groups.all()) group.idsMayComeAgain()
     }
-    this.#last.set(lastId)
+    this.topId.set(lastId)
     if (entriesAdded !== undefined) {
-      this.#entriesAdded = entriesAdded
+      this.addedCount = entriesAdded
       for (const group of this.#groups.all()) group.boundPosition(entriesAdded)
     }
-    if (maxDeletedId !== undefined) this.#maxDeletedId = maxDeletedId
-  }
-
-  get idempotence(): Idempotence {
-    return (this.#idempotence ??= this.#idempotenceOf(undefined))
-  }
-
-  #idempotenceOf(stored: Buffer | undefined): Idempotence {
-    return new Idempotence(this.rows, this.object, () => this.touch(), stored)
-  }
-
-  /** Whether anything was ever set or noted about idempotence. */
-  get usesIdempotence(): boolean {
-    return this.#idempotence?.used ?? false
+    if (maxDeletedId !== undefined) this.maxDeleted = maxDeletedId
   }
 
   get #groups(): Groups {
@@ -364,17 +268,6 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
   /** Names ascending by bytes. */
   groups(): readonly ConsumerGroup[] {
     return this.#groups.all()
-  }
-
-  /** What groups have to catch up with. */
-  get dropped(): DroppedReferences {
-    return this.#dropped ?? NOTHING_DROPPED
-  }
-
-  /** Adds to `dropped`. */
-  noteDropped(add: (dropped: DroppedReferences) => void): void {
-    this.touch()
-    add((this.#dropped ??= new DroppedReferences()))
   }
 
   /** In no order; those that come or go meanwhile may be among them. */
@@ -424,24 +317,12 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
 
   drop(): void {
     if (this.groupCount > 0) unlessDamaged(() => this.#groups.drop(), undefined)
-    this.rows.cache.heldBytes -= STREAM_BYTES
-    const treeIds = [this.#entries.treeId]
-    if (this.#nodes.closed?.treeId !== undefined) treeIds.push(this.#nodes.closed.treeId)
-    this.#entries.release()
-    this.#nodes.closed?.release()
-    this.#idempotence?.release()
-    this.rows.withdraw(this)
-    this.rows.drop(this.object, treeIds)
+    this.dropRecord()
   }
 
   copy(): Stream {
     const copy = Stream.create(this.rows)
-    copy.#last.set(this.lastId)
-    copy.#maxDeletedId = this.#maxDeletedId
-    copy.#entriesAdded = this.#entriesAdded
-    copy.#entries.copyFrom(this.#entries)
-    copy.#nodes.copyFrom(this.#nodes)
-    if (this.#idempotence !== undefined) copy.idempotence.copyFrom(this.#idempotence)
+    copy.copyRecord(this)
     for (const group of this.groups()) {
       group.copyTo(copy.createGroup(group.name, group.lastDeliveredId, group.entriesRead))
     }
@@ -450,39 +331,24 @@ export class Stream extends Row implements KeyValue, GroupStream, HeadRow {
 
   /** What is kept for replay, and what for deliveries: two budgets that grow apart. */
   capacity(): StreamCapacity {
-    return capacityOf(this.#entries, this.groups())
+    return capacityOf(this.entries, this.groups())
   }
 
   memoryUsage(): number {
-    let bytes = STREAM_BYTES + this.#entries.memoryUsage() + (this.#nodes.closed?.bodyBytes ?? 0)
-    bytes += this.#idempotence?.memoryUsage() ?? 0
+    let bytes = this.recordMemoryUsage()
     for (const group of this.groups()) bytes += group.memoryUsage()
     return bytes
   }
 
-  /** Groups whose rows can be read come with all that is known of their pending entries; idempotence is not kept. */
   salvaged(step: () => void): Stream {
-    const twin = Stream.create(this.rows)
-    this.#entries.eachWhole((id, pairs, bytes, from, to) => {
-      twin.append(id, pairs, bytes, from, to, NODE_LIMITS_DEFAULT)
-      step()
-    })
-    twin.setId(this.lastId, this.#entriesAdded, this.#maxDeletedId)
-    for (const group of this.#groups.readable()) {
-      salvageGroup(group, twin.createGroup(group.name, group.lastDeliveredId, group.entriesRead), step)
-    }
-    const dropped = this.dropped.encode()
-    if (dropped !== undefined) twin.#dropped = DroppedReferences.decode(dropped, 'the damaged stream')
-    return twin
+    const target = Stream.create(this.rows)
+    salvageStream({ record: this, entries: this.entries, groups: this.#groups }, target, step)
+    target.copyDropped(this)
+    return target
   }
 
   check(inspection: Inspection): void {
-    inspection.owns(this.object.id)
-    const entriesWhole = this.#entries.check(inspection, this.lastId)
-    this.#nodes.check(inspection, entriesWhole ? this.#entries : undefined)
-    inspection.attempt(() => {
-      for (const group of this.groups()) group.check(inspection)
-    })
+    checkStream({ record: this, entries: this.entries, nodes: this.nodes, groups: this.#groups }, inspection)
   }
 
   digest(feed: (bytes: Uint8Array) => void): void {

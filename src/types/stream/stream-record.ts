@@ -1,0 +1,160 @@
+// The stored state of a stream: its counters and the roots of its trees, as one record of the table Heads.
+// touch() must precede every change of what encodeRow() reads. Groups have records of their own.
+
+import { ID_MIN } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
+import { idKey, Row, Table } from '../../storage/row.js'
+import type { StoreObject } from '../../storage/row.js'
+import type { Rows } from '../../storage/rows.js'
+import type { Count } from './count.js'
+import { Entries } from './entries/entries.js'
+import { DroppedReferences, NOTHING_DROPPED } from './groups/dropped-references.js'
+import type { HeadRow } from './head-row.js'
+import { Idempotence } from './idempotence.js'
+import { LastId } from './last-id.js'
+import { encodeHead } from './stream-head.js'
+import type { StreamHead } from './stream-head.js'
+import { MacroNodes } from './trim/macro-nodes.js'
+
+/** What a stream takes in memory beside its entries and their tree, as measured. */
+const STREAM_BYTES = 1100
+
+export abstract class StreamRecord extends Row implements HeadRow {
+  protected readonly topId = new LastId()
+  protected maxDeleted: StreamId = ID_MIN
+  protected addedCount: Count = 0
+  protected readonly entries: Entries
+  protected readonly nodes: MacroNodes
+  #dropped: DroppedReferences | undefined
+  /** Undefined while nobody asked for it: most streams go without. */
+  #idempotence: Idempotence | undefined
+
+  protected constructor(
+    readonly rows: Rows,
+    readonly object: StoreObject,
+    head: StreamHead | undefined,
+  ) {
+    super()
+    this.entries = new Entries(this, head?.entriesRoot)
+    this.nodes = new MacroNodes(this, head)
+    if (head?.idempotence !== undefined) this.#idempotence = this.#idempotenceOf(head.idempotence)
+    rows.cache.heldBytes += STREAM_BYTES
+    if (head === undefined) return
+    this.topId.set(head.lastId)
+    this.maxDeleted = head.maxDeletedId
+    this.addedCount = head.entriesAdded
+    if (head.dropped !== undefined) this.#dropped = DroppedReferences.decode(head.dropped, `stream ${object.id}`)
+  }
+
+  abstract get groupCount(): number
+
+  get table(): Table {
+    return Table.Heads
+  }
+
+  get owner(): StoreObject {
+    return this.object
+  }
+
+  rowKey(): Buffer {
+    return idKey(this.object.id)
+  }
+
+  encodeRow(): Buffer {
+    return encodeHead({
+      length: this.length,
+      lastId: this.lastId,
+      maxDeletedId: this.maxDeleted,
+      entriesAdded: this.addedCount,
+      groupCount: this.groupCount,
+      entriesRoot: this.entries.encodeRoot(),
+      closedRoot: this.nodes.closed?.encodeRoot(),
+      latestNodes: this.nodes.closed?.encodeLatest(),
+      openNode: this.nodes.open,
+      idempotence: this.#idempotence?.encode(),
+      dropped: this.#dropped?.encode(),
+    })
+  }
+
+  rowBytes(): number {
+    return STREAM_BYTES
+  }
+
+  touch(): void {
+    this.rows.touch(this)
+  }
+
+  get length(): number {
+    return this.entries.count
+  }
+
+  get lastId(): StreamId {
+    return this.topId.get()
+  }
+
+  get maxDeletedId(): StreamId {
+    return this.maxDeleted
+  }
+
+  get entriesAdded(): Count {
+    return this.addedCount
+  }
+
+  get idempotence(): Idempotence {
+    return (this.#idempotence ??= this.#idempotenceOf(undefined))
+  }
+
+  #idempotenceOf(stored: Buffer | undefined): Idempotence {
+    return new Idempotence(this.rows, this.object, () => this.touch(), stored)
+  }
+
+  /** Whether anything was ever set or noted about idempotence. */
+  get usesIdempotence(): boolean {
+    return this.#idempotence?.used ?? false
+  }
+
+  /** What groups have to catch up with. */
+  get dropped(): DroppedReferences {
+    return this.#dropped ?? NOTHING_DROPPED
+  }
+
+  /** Adds to `dropped`. */
+  noteDropped(add: (dropped: DroppedReferences) => void): void {
+    this.touch()
+    add((this.#dropped ??= new DroppedReferences()))
+  }
+
+  /** Drops the record and its trees. It stays encodable, for a checkpoint that is running. */
+  protected dropRecord(): void {
+    this.rows.cache.heldBytes -= STREAM_BYTES
+    const treeIds = [this.entries.treeId]
+    if (this.nodes.closed?.treeId !== undefined) treeIds.push(this.nodes.closed.treeId)
+    this.entries.release()
+    this.nodes.closed?.release()
+    this.#idempotence?.release()
+    this.rows.withdraw(this)
+    this.rows.drop(this.object, treeIds)
+  }
+
+  /** Fills this new record with a deep copy of `source`, except for `dropped`. */
+  protected copyRecord(source: StreamRecord): void {
+    this.topId.set(source.lastId)
+    this.maxDeleted = source.maxDeleted
+    this.addedCount = source.addedCount
+    this.entries.copyFrom(source.entries)
+    this.nodes.copyFrom(source.nodes)
+    if (source.#idempotence !== undefined) this.idempotence.copyFrom(source.#idempotence)
+  }
+
+  protected copyDropped(source: StreamRecord): void {
+    const dropped = source.dropped.encode()
+    if (dropped === undefined) return
+    this.touch()
+    this.#dropped = DroppedReferences.decode(dropped, `stream ${source.object.id}`)
+  }
+
+  protected recordMemoryUsage(): number {
+    const trees = this.entries.memoryUsage() + (this.nodes.closed?.bodyBytes ?? 0)
+    return STREAM_BYTES + trees + (this.#idempotence?.memoryUsage() ?? 0)
+  }
+}
