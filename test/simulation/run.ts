@@ -44,7 +44,8 @@ process.on('SIGINT', () => process.exit(130))
 process.on('SIGTERM', () => process.exit(143))
 process.on('exit', code => {
   rmSync(root, { recursive: true, force: true })
-  if (code === 1) writeSync(2, `Repeat with: npm run simulate -- --seed ${seed} --crashes ${CRASHES_PER_SEED} --trace\n`)
+  if (code === 1)
+    writeSync(2, `Repeat with: npm run simulate -- --seed ${seed} --crashes ${CRASHES_PER_SEED} --trace\n`)
 })
 
 const loop = new EventLoop()

@@ -86,7 +86,11 @@ export class Simulation {
     const rng = this.#rng
     // Eager encoding flushes buffered state, which could hide a fault: some runs go without.
     process.env.MILLRACE_VERIFY_CHECKPOINTS = rng.chance(0.75) && this.#options.verify ? '1' : '0'
-    this.#rates = { checkpoint: rng.pick([0.03, 0.2, 1]), step: rng.pick([0.1, 0.4, 0.8]), evict: rng.pick([0, 0.2, 1]) }
+    this.#rates = {
+      checkpoint: rng.pick([0.03, 0.2, 1]),
+      step: rng.pick([0.1, 0.4, 0.8]),
+      evict: rng.pick([0, 0.2, 1]),
+    }
     const values = { ...randomConfig(rng), dir: this.#dir }
     this.#subject = await this.#loop.settle(Instance.start(values, this.#loop.clock(rng.pick([5, 200, 2000]))))
     // These limits change what later commands do, so the reference takes them over.
@@ -117,7 +121,8 @@ export class Simulation {
   }
 
   #evict(): void {
-    if (this.#subject.server.keyspace.rows.cache.shed(this.#rng.pick([5000, Infinity])) > 0) this.#options.note('eviction')
+    if (this.#subject.server.keyspace.rows.cache.shed(this.#rng.pick([5000, Infinity])) > 0)
+      this.#options.note('eviction')
   }
 
   /** Turns the loop until `done`. Checkpoints advance only when a client seems to wait for one. */
@@ -208,7 +213,10 @@ export class Simulation {
     const lookups = [this.#subject, this.#reference].flatMap(({ server }) =>
       server.keyspace.databases.flatMap(db => {
         const hashes = Array.from(db.keys()).filter(entry => entry.type === 'hash')
-        return hashes.flatMap(({ name }) => [['SELECT', String(db.index)], ['HLEN', name]])
+        return hashes.flatMap(({ name }) => [
+          ['SELECT', String(db.index)],
+          ['HLEN', name],
+        ])
       }),
     )
     await this.#exchange([['FUNCTION', 'LIST', 'WITHCODE'], ...lookups], false)

@@ -41,7 +41,8 @@ function describeValue(value: KeyValue): string[] {
 function describeStream(stream: Stream): string[] {
   const parts = [`${formatId(stream.lastId)} ${formatId(stream.maxDeletedId)} ${stream.entriesAdded} ${stream.length}`]
   let entries = ''
-  for (const { bytes, from, to } of stream.range(ID_MIN, ID_MAX, Infinity)) entries += bytes.toString('latin1', from, to)
+  for (const { bytes, from, to } of stream.range(ID_MIN, ID_MAX, Infinity))
+    entries += bytes.toString('latin1', from, to)
   parts.push(entries)
   for (const node of stream.macroNodes()) parts.push(`node ${formatId(node.firstId)} ${node.live}`)
   for (const group of stream.groups()) parts.push(describeGroup(group))
@@ -54,7 +55,8 @@ function describeStream(stream: Stream): string[] {
 /** Leaves out when consumers were last seen: a poll that delivers nothing is not journaled. */
 function describeGroup(group: ConsumerGroup): string {
   let text = `group ${group.name} ${formatId(group.lastDeliveredId)} ${group.entriesRead} ${group.position}`
-  for (const { name, activeMs, pendingCount } of group.consumers()) text += `|consumer ${name} ${activeMs} ${pendingCount}`
+  for (const { name, activeMs, pendingCount } of group.consumers())
+    text += `|consumer ${name} ${activeMs} ${pendingCount}`
   for (const { id, ownerName, deliveredMs, deliveries } of group.pendingRange(ID_MIN, ID_MAX)) {
     text += `|pending ${formatId(id)} ${ownerName} ${deliveredMs} ${deliveries}`
   }

@@ -30,6 +30,11 @@ export function isWhole({ store, journal }: FolderReport): boolean {
   return store.findings.length === 0 && journal.findings.length === 0
 }
 
+/** Whether a server can use the directory without a repair. */
+export function isUsable({ store, journal }: FolderReport): boolean {
+  return store.findings.every(({ recoverable }) => recoverable === true) && journal.findings.length === 0
+}
+
 function printReport(report: FolderReport, output: ToolOutput): void {
   const { folder, inUse, store, journal } = report
   for (const finding of store.findings) output.out(`damaged: ${findingText(finding)}\n`)

@@ -13,6 +13,7 @@ import { idKey, isDropped, Table } from '../../storage/row.js'
 import type { Row, StoreObject } from '../../storage/row.js'
 import { PageMisses } from '../../storage/cache/page-misses.js'
 import type { BorrowedRow, Rows, RowsView } from '../../storage/rows.js'
+import { firstFreeId } from '../../storage/lmdb/first-free-id.js'
 import { encodePosition, POSITION_KEY } from '../../storage/lmdb/store-position.js'
 import type { StorePosition } from '../../storage/lmdb/store-position.js'
 
@@ -37,7 +38,7 @@ export class RepairRows implements Rows {
     this.#environment = environment
     // It counts as a checkpoint: what it sets aside is named after the one before, and must not be written over.
     this.#position = { ...position, checkpoints: position.checkpoints + 1 }
-    this.#nextId = position.nextId
+    this.#nextId = firstFreeId(environment)
   }
 
   fetch(): Promise<void> {
@@ -120,7 +121,9 @@ export class RepairRows implements Rows {
         if (!isDropped(row)) put(row.table, row.rowKey(), row.removed ? undefined : row.encodeRow())
       }
       for (const { table, key, value } of raw) put(table, key, value)
-      put(Table.Meta, POSITION_KEY, encodePosition({ ...this.#position, nextId: this.#nextId }))
+      // A repaired directory starts a new history.
+      const { sequence, checkpoints } = this.#position
+      put(Table.Meta, POSITION_KEY, encodePosition({ sequence, checkpoints, nextId: this.#nextId }))
     })
     this.#environment.refresh()
     this.cache.advance()

@@ -51,8 +51,8 @@ export async function repairFolder(from: string, to: string, output: ToolOutput,
       copyJournal(places.journal, journal, report.position.sequence, new LostEffects(damagedKeys, setAside), done)
       setAside.finish()
       environment.refresh()
-      const after = checkStore(environment, () => undefined)
-      if (after.findings.length > 0) throw new CorruptionError(`After the repair: ${findingText(after.findings[0])}.`)
+      const left = checkStore(environment, () => undefined).findings.find(({ recoverable }) => recoverable !== true)
+      if (left !== undefined) throw new CorruptionError(`After the repair: ${findingText(left)}.`)
     } finally {
       await environment.close()
     }
@@ -78,8 +78,8 @@ class Repair {
   run(): Set<string> {
     const damaged = new Set<string>()
     const directoryKeys = new Set<string>()
-    for (const { key, directoryKey } of this.#report.findings) {
-      if (key === undefined || directoryKey === undefined) continue
+    for (const { key, directoryKey, recoverable } of this.#report.findings) {
+      if (key === undefined || directoryKey === undefined || recoverable === true) continue
       damaged.add(key)
       directoryKeys.add(directoryKey.toString('latin1'))
     }

@@ -14,6 +14,7 @@ import type { DirectoryRow } from '../../keyspace/directory-row.js'
 import { QUARANTINED } from '../../keyspace/key-entry.js'
 import { Libraries } from '../../keyspace/libraries.js'
 import { typeByCode } from '../../types/types.js'
+import { firstFreeId } from '../../storage/lmdb/first-free-id.js'
 import { ReadRows } from '../../storage/read-rows.js'
 
 export interface Finding {
@@ -22,6 +23,8 @@ export interface Finding {
   /** latin1; undefined when it concerns no key. */
   readonly key: string | undefined
   readonly what: string
+  /** A server copes with it: it needs no repair, and does not prevent a restore. */
+  readonly recoverable?: boolean
   /** Of its row in the directory. */
   readonly directoryKey: Buffer | undefined
 }
@@ -67,7 +70,7 @@ class StoreCheck {
     this.#environment = environment
     this.#rows = new ReadRows(environment)
     this.#inspection = new Inspection(
-      what => void this.#findings.push({ ...this.#place, what }),
+      (what, recoverable) => void this.#findings.push({ ...this.#place, what, recoverable }),
       () => {
         this.#pages++
         this.#rows.cache.advance()
@@ -138,21 +141,30 @@ class StoreCheck {
     }
     const retired = this.#retired
     for (const key of this.#environment.keys(Table.Retired)) retired.add(getU48(key, 0))
+    const unallocated = new Set<number>()
+    for (const ids of [objects, this.#inspection.trees.keys(), retired]) {
+      for (const id of ids) if (id >= nextId) unallocated.add(id)
+    }
     const known = (id: number) => has(objects, id) || retired.has(id)
     for (const table of [Table.Heads, Table.Parts]) {
       for (const [id, rows] of this.#rowsById(table)) {
-        if (id >= nextId) this.#inspection.found(`id ${id} is in use before it was given out`)
+        if (id >= nextId) unallocated.add(id)
         if (!known(id)) this.#waste.push(`${rows} rows of object ${id}, which belongs to no key`)
       }
     }
     for (const table of [Table.Pages, Table.Blocks]) {
       const what = table === Table.Pages ? 'pages' : 'blocks'
       for (const [id, rows] of this.#rowsById(table)) {
-        if (id >= nextId) this.#inspection.found(`tree ${id} is in use before it was given out`)
+        if (id >= nextId) unallocated.add(id)
         const size = this.#inspection.trees.get(id)
         const more = rows - (size?.[what] ?? 0)
         if (more > 0 && !retired.has(id)) this.#waste.push(`${more} ${what} of tree ${id}, which nothing refers to`)
       }
+    }
+    for (const id of unallocated) {
+      const what = `id ${id} is in use before it was given out (the saved next id is ${nextId})`
+      if (id >= firstFreeId(this.#environment)) this.#inspection.found(what)
+      else this.#inspection.foundRecoverable(`${what}; starting a server and running SAVE corrects this`)
     }
   }
 

@@ -56,8 +56,6 @@ class TreeWalk<K, P extends Page<K>> {
       this.#whole = false
       return
     }
-    const lowest = nodes.reduce((low, node) => Math.min(low, node.summary), Infinity)
-    if (block.summaryMin > lowest) this.#found(`block ${block.number} of tree ${this.#tree.treeId} promises too much`)
     for (let i = 0; i < nodes.length; i++) this.#page(nodes[i], nodes[i + 1]?.firstKey ?? next?.firstKey)
   }
 
@@ -75,6 +73,11 @@ class TreeWalk<K, P extends Page<K>> {
     }
     if (node.summary > page.summary) {
       this.#found(`${node.what} has a record below the bound of its descriptor, ${node.summary}`)
+    }
+    // Compared with the page, not its descriptor: a root may be stored with a tighter bound than its unchanged block.
+    const block = node.body?.block
+    if (block !== undefined && !block.inline && block.summaryMin > page.summary) {
+      this.#found(`block ${block.number} of tree ${this.#tree.treeId} promises too much`)
     }
     if (codec.keyless !== true) this.#order(node, page, limit)
     this.#check.each?.(page, node)

@@ -176,7 +176,9 @@ export class Idempotence {
     this.#limits = { ...source.#limits }
     this.#added = source.#added
     this.#duplicates = source.#duplicates
-    for (const producer of source.#open().values()) this.#create(producer.name).copyFrom(producer)
+    for (const producer of source.#open().values()) {
+      if (producer.size > 0) this.#create(producer.name).copyFrom(producer)
+    }
   }
 
   /** The stream is being dropped: its producers count no more. */

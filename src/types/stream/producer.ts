@@ -50,7 +50,7 @@ export class Producer extends Row {
     rows.cache.heldBytes += PRODUCER_BYTES + name.length
   }
 
-  /** @throws CorruptionError */
+  /** Accepts a row without entries, which a version 1 store may hold. @throws CorruptionError */
   static decode(rows: Rows, object: StoreObject, key: Buffer, value: Buffer): Producer {
     const what = `producer row ${key.toString('hex')}`
     checkVersion(value, PRODUCER.SECTIONS, PRODUCER_VERSION, what)
@@ -62,7 +62,6 @@ export class Producer extends Row {
       const id = getId(entries, at + IDEMPOTENT_ENTRY.ID)
       producer.#put(digest, id, Number(getCount(entries, at + IDEMPOTENT_ENTRY.ADDED_MS)))
     }
-    if (producer.#entries.size === 0) throw new CorruptionError(`${what} has no entries`)
     return producer
   }
 

@@ -71,6 +71,7 @@ t.test('once all is encoded, touching a row of the cut encodes nothing', async t
   })(Table.Heads, idKey(1), undefined, 1)
   dirty.touch(counted)
   const cut = dirty.cut()
+  encodings = 0
   t.same(encodeAll(cut), [1])
   dirty.encoded()
   dirty.touch(counted)

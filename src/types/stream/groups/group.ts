@@ -476,7 +476,9 @@ export class ConsumerGroup extends Row {
     inspection.owns(this.object.id)
     inspection.attempt(() => {
       if (this.#contents.hasPel) return this.#contents.pel().check(inspection)
-      for (const { name, pendingCount } of this.#contents.consumers().all()) {
+      for (const consumer of this.#contents.consumers().all()) {
+        const { name, pendingCount } = consumer
+        consumer.check(inspection)
         if (pendingCount > 0) inspection.found(`consumer '${name}' owns ${pendingCount} pending entries of none`)
       }
     }, ` (group '${this.name}')`)
