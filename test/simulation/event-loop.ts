@@ -1,6 +1,7 @@
 // A virtual event loop and clock. It replaces the process's timers, so it needs a process of its own.
 
 import type { Clock } from '../../src/base/clock.js'
+import { CommandClock } from '../../src/exec/command-clock.js'
 
 const realImmediate = setImmediate
 const START_MS = 1_800_000_000_000
@@ -45,6 +46,16 @@ export class EventLoop {
       clearTimeout: clear,
       clearInterval: clear,
     })
+    this.#pinCommandTime()
+  }
+
+  /** A server extrapolates a command's time from its monotonic clock, which runs differently in each server here. */
+  #pinCommandTime(): void {
+    const { beginTick } = CommandClock.prototype
+    const pinned = { get: () => this.wallMs, set: () => undefined }
+    CommandClock.prototype.beginTick = function () {
+      beginTick.call(Object.defineProperty(this, 'nowMs', pinned))
+    }
   }
 
   reset(): void {
