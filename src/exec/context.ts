@@ -10,6 +10,7 @@ import type { StreamId } from '../base/stream-id.js'
 import type { CommandContext, Transaction, Wait } from '../commands/table/context.js'
 import type { LongReply } from '../commands/shared/long-reply.js'
 import type { Server } from '../commands/table/server.js'
+import type { WriteSettings } from '../commands/table/settings.js'
 import type { LargeArgument } from '../resp/large-argument.js'
 import type { Reply } from '../resp/reply.js'
 import { Request } from '../resp/request.js'
@@ -39,7 +40,7 @@ export interface ContextParts {
   readonly streams: ReplyStreams
   /** Takes the running command's wait. */
   park(wait: Wait): void
-  /** Effects that must stand before the next record's own; undefined in most cases. Asked for at each record. */
+  /** An effect that must precede the next one; usually undefined. Settings can change inside a transaction. */
   preamble(): readonly EffectArgument[] | undefined
   /** What the running command changed is going to be in the journal. */
   recorded(): void
@@ -53,6 +54,7 @@ export class ExecContext implements CommandContext {
   readonly keyspace: Keyspace
   readonly transaction: Transaction
   db: Database
+  settings: WriteSettings
   nowMs = 0
   replaying = false
   mayBlock = false
@@ -75,6 +77,7 @@ export class ExecContext implements CommandContext {
     this.#parts = parts
     this.#sink = parts.sink
     this.server = parts.server
+    this.settings = parts.server.config.values
     this.keyspace = parts.keyspace
     this.transaction = transaction
     this.db = parts.keyspace.database(0)
@@ -139,6 +142,29 @@ export class ExecContext implements CommandContext {
   effect(...args: (EffectArgument | LargeArgument)[]): void {
     this.#explicit()
     if (!this.replaying) this.#addArguments(this.db.index, args)
+  }
+
+  effectList(args: readonly EffectArgument[]): void {
+    this.#explicit()
+    if (!this.replaying) this.#sink.addArguments(this.db.index, args)
+  }
+
+  reserveEffects(bytes: number): void {
+    if (!this.replaying) this.#sink.reserve?.(bytes)
+  }
+
+  /** Before a write command: makes room in the journal for its request. @throws ReplyError as reserveEffects() */
+  reserveRequest(): void {
+    const { from, to, large } = this.request
+    this.reserveEffects(to - from + (large === undefined ? 0 : this.#unstagedBytes(large.values())))
+  }
+
+  #unstagedBytes(args: Iterable<LargeArgument>): number {
+    let bytes = 0
+    for (const { staged, length } of args) {
+      if (staged === undefined || staged.cuts !== this.#sink.staging?.cuts) bytes += length
+    }
+    return bytes
   }
 
   effectIn(database: number, ...args: EffectArgument[]): void {
@@ -257,9 +283,10 @@ export class ExecContext implements CommandContext {
   }
 
   #open(): void {
-    if (this.#recordOpen) return
-    this.#recordOpen = true
-    this.#sink.begin(this.nowMs)
+    if (!this.#recordOpen) {
+      this.#recordOpen = true
+      this.#sink.begin(this.nowMs)
+    }
     const preamble = this.#parts.preamble()
     if (preamble !== undefined) this.#sink.addArguments(0, preamble)
   }

@@ -13,7 +13,9 @@ const REMOVALS = new Set(['del', 'unlink'])
 /** Whether the command would go by a key in quarantine. */
 export function meetsQuarantine(keyspace: Keyspace, row: TableRow, request: Request, database: number): boolean {
   if (!keyspace.hasQuarantined || REMOVALS.has(row.name)) return false
-  return namedKeys(row, request, database).some(key => keyspace.databases[key.database]?.held(key.name)?.quarantined)
+  return namedKeys(row, request, database).some(
+    key => keyspace.hasDatabase(key.database) && keyspace.database(key.database).held(key.name)?.quarantined,
+  )
 }
 
 /** @throws CorruptionError when meetsQuarantine() */

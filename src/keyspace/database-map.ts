@@ -46,7 +46,21 @@ export class DatabaseMap extends Row {
     this.#number(databases)
   }
 
+  /** Maps a slot to its database as of now; undefined for a dead one. Slots not numbered yet follow in order. */
+  reverseLookup(): (slot: number) => number | undefined {
+    const known = new Map(this.#slots.map((slot, database) => [slot, database]))
+    const next = this.#nextSlot
+    return slot => (slot < next ? known.get(slot) : known.size + slot - next)
+  }
+
+  /** As slotOf(), without assigning a slot; undefined when the database cannot have one. */
+  peekSlot(database: number): number | undefined {
+    const slot = this.#slots[database] ?? this.#nextSlot + database - this.#slots.length
+    return database >= 0 && slot <= SLOT_MAX ? slot : undefined
+  }
+
   slotOf(database: number): number {
+    this.#number(database + 1)
     return this.#slots[database]
   }
 

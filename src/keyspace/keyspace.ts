@@ -5,6 +5,7 @@
 
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
+import { CorruptionError } from '../base/errors.js'
 import { LongList } from '../base/long-list.js'
 import { getU48, Table } from '../storage/row.js'
 import type { BorrowedRow, Rows } from '../storage/rows.js'
@@ -26,6 +27,8 @@ export { KeyEntry } from './key-entry.js'
 
 /** Keys between two steps of a load. */
 const LOAD_KEYS_PER_STEP = 512
+/** No heap holds more databases: a higher number comes from a corrupt key. */
+const PLAUSIBLE_DATABASES = 1 << 24
 
 export interface KeyspaceHooks {
   /** A key was found expired and has been removed: journal a DEL, notify 'expired', count it. */
@@ -67,6 +70,8 @@ export class Keyspace {
   /** The last stamp of an access and its time: making one is a division. */
   #stamp = 0
   #stampedMs = NaN
+  /** Databases beyond the configured number, written under a higher one. Kept and replayed, but not selectable. */
+  readonly #hidden = new Map<number, Database>()
   readonly #map: DatabaseMap
   readonly #lazyFree: LazyFree
 
@@ -83,10 +88,30 @@ export class Keyspace {
     this.databases = databases
   }
 
-  /** The index must be one of the configured databases' (asserted). */
+  /** Whether a command may name this database. Replay may name any: the journal does not depend on `databases`. */
+  hasDatabase(index: number): boolean {
+    return Number.isInteger(index) && index >= 0 && (index < this.databases.length || this.replaying)
+  }
+
+  /** The index must satisfy hasDatabase() (asserted). */
   database(index: number): Database {
-    const db = this.databases[index]
-    assert(db !== undefined, 'the database exists')
+    return this.databases[index] ?? this.#replayedDatabase(index)
+  }
+
+  /** The configured databases, then the hidden ones. */
+  *allDatabases(): Generator<Database, void, undefined> {
+    yield* this.databases
+    yield* this.#hidden.values()
+  }
+
+  #replayedDatabase(index: number): Database {
+    assert(this.hasDatabase(index), 'the database exists')
+    return this.#hidden.get(index) ?? this.#addHidden(index)
+  }
+
+  #addHidden(index: number): Database {
+    const db = new Database(this, index, new Slot(this.#map.slotOf(index), this.rows))
+    this.#hidden.set(index, db)
     return db
   }
 
@@ -113,8 +138,9 @@ export class Keyspace {
   /** SWAPDB. O(1). */
   swap(a: number, b: number): void {
     if (a === b) return
+    const [first, second] = [this.database(a), this.database(b)]
     this.#map.swap(a, b)
-    this.database(a).exchangeSlots(this.database(b))
+    first.exchangeSlots(second)
   }
 
   /** As loading(), in one go. */
@@ -130,10 +156,16 @@ export class Keyspace {
     this.#map.load(this.databases.length)
     this.libraries.load()
     let keys = 0
-    for (const db of this.databases) {
+    const occupied = occupiedSlots(this.rows)
+    const databaseOf = this.#map.reverseLookup()
+    for (const slot of occupied) {
+      const index = databaseOf(slot)
+      if (index !== undefined && index >= this.databases.length && index < PLAUSIBLE_DATABASES) this.#addHidden(index)
+    }
+    for (const db of this.allDatabases()) {
       const slot = new Slot(this.#map.slotOf(db.index), this.rows)
       db.reset(slot)
-      keys = yield* this.#loadSlot(slot, keys, db)
+      if (occupied.has(slot.number)) keys = yield* this.#loadSlot(slot, keys, db)
     }
     for (const number of this.#map.deadSlots) {
       const slot = new Slot(number, this.rows)
@@ -190,6 +222,21 @@ export class Keyspace {
   lazyFreeSome(max: number): boolean {
     return this.#lazyFree.some(max)
   }
+}
+
+/** The slots that have directory rows; one seek for each. */
+function occupiedSlots(rows: Rows): Set<number> {
+  const slots = new Set<number>()
+  for (let next = 0; next <= 0xffffffff; next++) {
+    const [row] = rows.scan(Table.Directory, Buffer.alloc(0), directoryPrefix(next))
+    if (row === undefined) break
+    if (row.key.length < DIRECTORY_KEY.NAME || row.key.readUInt32BE(DIRECTORY_KEY.SLOT) < next) {
+      throw new CorruptionError(`directory row ${row.key.toString('hex')}: its key is corrupt`)
+    }
+    next = row.key.readUInt32BE(DIRECTORY_KEY.SLOT)
+    slots.add(next)
+  }
+  return slots
 }
 
 /** False when the key needs its entry from the start. */

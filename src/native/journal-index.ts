@@ -1,6 +1,5 @@
 // One pass of the addon over a segment of the journal: which records are sound, and which are about the same thing.
-// A call for each checksum and a parse of each command would be most of a start. Used by: store/recovery. Without the
-// addon no record is known, and each is looked at by itself.
+// A call for each checksum and a parse of each command would be most of a start. Used by: store/recovery.
 
 import { addon } from './addon.js'
 
@@ -19,5 +18,5 @@ export const NO_SUBJECT = 0
  * Records of one effect each have the same subject, counted from 1, when database, command and first argument agree.
  */
 export function indexRecords(bytes: Buffer, from: number, firstSequence: number): Uint32Array {
-  return new Uint32Array(addon?.indexRecords(bytes, from, firstSequence) ?? new ArrayBuffer(0))
+  return new Uint32Array(addon.indexRecords(bytes, from, firstSequence) ?? new ArrayBuffer(0))
 }

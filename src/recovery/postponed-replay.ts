@@ -5,16 +5,14 @@
 // Invariants: (1) the records of a key run in their order, under the limits of their time; (2) no cut is made while any
 // is left, since the journal would go; (3) whoever is interrupted by them finds clock and counters as they were.
 
-import { isDeepStrictEqual } from 'node:util'
 import { assert } from '../base/assert.js'
-import type { Config } from '../config/config.js'
-import { journaledLimits, setLimits } from '../commands/stream/node-limits.js'
+import type { WriteSettings } from '../commands/table/settings.js'
 import { RECORD } from '../native/journal-write.js'
 import { Request } from '../resp/request.js'
 import { readRecord } from '../storage/wal/journal-record.js'
 import type { JournalRecord } from '../storage/wal/journal-record.js'
 import type { Store } from '../storage/store.js'
-import type { KeyEntry, Keyspace } from '../keyspace/keyspace.js'
+import type { Database, KeyEntry, Keyspace } from '../keyspace/keyspace.js'
 import type { Executor } from '../exec/executor.js'
 import { viewCommand } from './replay.js'
 import type { Replay } from './replay.js'
@@ -28,13 +26,12 @@ export interface PostponedParts {
   readonly store: Store
   readonly keyspace: Keyspace
   readonly executor: Executor
-  readonly config: Config
 }
 
 /** A part of one segment within which the limits and the numbers of databases stay the same. */
 interface Stretch {
   readonly bytes: Buffer
-  readonly limits: readonly number[]
+  readonly settings: WriteSettings
   /** Null for records that never wait. */
   readonly bySubject: Map<number, Run | null>
 }
@@ -62,9 +59,9 @@ export class PostponedReplay {
   }
 
   /** As Postpone of store/recovery. */
-  take(bytes: Buffer, at: number, subject: number): boolean {
+  take(bytes: Buffer, at: number, subject: number, settings: WriteSettings): boolean {
     if (this.#stretch?.bytes !== bytes) {
-      this.#stretch = { bytes, limits: journaledLimits(this.#parts.config.values), bySubject: new Map() }
+      this.#stretch = { bytes, settings, bySubject: new Map() }
     }
     let run = this.#stretch.bySubject.get(subject)
     if (run === null) return false
@@ -146,27 +143,25 @@ export class PostponedReplay {
 
   #runFirst(entry: KeyEntry, runs: Run[], max: number): number {
     const [run] = runs
-    const db = this.#parts.keyspace.databases.find(one => one.holds(entry))
+    const db = databaseOf(this.#parts.keyspace, entry)
     const offsets = run.offsets.slice(run.done, run.done + max)
     run.done += offsets.length
     if (run.done === run.offsets.length) runs.shift()
     // Those of a key that has gone are of no use, and who has removed it cannot come back for more.
     if (db === undefined) for (const left of runs.splice(0)) left.done = left.offsets.length
     else {
-      this.#asAtReplay(run.stretch.limits, () => {
+      this.#asAtReplay(run.stretch.settings, () => {
         for (const at of offsets) this.#replay.run(recordAt(run.stretch.bytes, at), db.index)
       })
     }
     return offsets.length
   }
 
-  #asAtReplay(limits: readonly number[], work: () => void): void {
-    const { keyspace, config, store, executor } = this.#parts
+  #asAtReplay(settings: WriteSettings, work: () => void): void {
+    const { keyspace, store, executor } = this.#parts
     const { nowMs, replaying, notesAccess } = keyspace
-    const configured = journaledLimits(config.values)
-    const differ = !isDeepStrictEqual(limits, configured)
     Object.assign(keyspace, { replaying: true, notesAccess: false })
-    if (differ) setLimits(config, limits)
+    this.#replay.settings = settings
     try {
       store.misses.suspended(work)
     } catch (error) {
@@ -175,9 +170,13 @@ export class PostponedReplay {
       if (executor.loading) throw error
       executor.runner.failures.stop(error, 'the replay of the journal')
     }
-    if (differ) setLimits(config, configured)
     Object.assign(keyspace, { nowMs, replaying, notesAccess })
   }
+}
+
+function databaseOf(keyspace: Keyspace, entry: KeyEntry): Database | undefined {
+  for (const db of keyspace.allDatabases()) if (db.holds(entry)) return db
+  return undefined
 }
 
 function recordAt(bytes: Buffer, at: number): JournalRecord {

@@ -3,7 +3,7 @@
 
 import type { Clock } from '../base/clock.js'
 import type { Log } from '../base/log.js'
-import { journaledLimits, setLimits } from '../commands/stream/node-limits.js'
+import type { Config } from '../config/config.js'
 import type { Loading } from './loading.js'
 import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
 import { PostponedReplay } from './postponed-replay.js'
@@ -14,6 +14,7 @@ import { ClientSession } from '../exec/clients/session.js'
 import { SetAside } from './set-aside.js'
 
 export interface RecoveredParts extends PostponedParts {
+  readonly config: Config
   readonly clock: Clock
   readonly log: Log
 }
@@ -24,7 +25,6 @@ export function* recoverySteps(parts: RecoveredParts, loading?: Loading): Genera
   // Nothing expires before the journal is open: its DEL would have nowhere to go.
   keyspace.replaying = true
   for (const keys of keyspace.loading()) yield loading?.keysLoaded(keys)
-  const limits = journaledLimits(config.values)
   const setAside = new SetAside(config.values.dir, store.figures().checkpoints)
   const quarantine = new Quarantine(keyspace, setAside, parts.log)
   const newReplay = () =>
@@ -42,17 +42,32 @@ export function* recoverySteps(parts: RecoveredParts, loading?: Loading): Genera
   try {
     const steps = store.replaying(
       record => replay.run(record),
-      (bytes, at, subject) => postponed.take(bytes, at, subject),
+      (bytes, at, subject) => postponed.take(bytes, at, subject, replay.settings),
     )
     let step = steps.next()
     for (; step.done !== true; step = steps.next()) yield loading?.journalRead(step.value)
     records = step.value
   } finally {
     replay.end()
-    // The journal had those of the time.
-    setLimits(config, limits)
   }
   keyspace.nowMs = parts.clock.nowMs()
+  warnOfHiddenKeys(parts)
   postponed.workOff(() => setAside.finish())
   return records
+}
+
+function warnOfHiddenKeys({ keyspace, log }: RecoveredParts): void {
+  const configured = keyspace.databases.length
+  let keys = 0
+  let needed = 0
+  for (const { index, size } of keyspace.allDatabases()) {
+    if (index < configured || size === 0) continue
+    keys += size
+    needed = Math.max(needed, index + 1)
+  }
+  if (keys === 0) return
+  log.warning(
+    `${keys} keys are in databases beyond the configured ${configured}. They are kept until FLUSHALL; ` +
+      `start with "databases ${needed}" to reach them.`,
+  )
 }

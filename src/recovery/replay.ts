@@ -5,6 +5,8 @@
 
 import { CorruptionError, ReplyError } from '../base/errors.js'
 import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
+import { replaySettings } from '../commands/table/settings.js'
+import type { WriteSettings } from '../commands/table/settings.js'
 import type { CommandTable } from '../commands/table/table.js'
 import { parseOne } from '../resp/request-parser.js'
 import { Request } from '../resp/request.js'
@@ -49,6 +51,7 @@ export class Replay {
     this.#table = table
     this.#keyspace = keyspace
     this.#session = session
+    context.settings = replaySettings(context.settings)
     context.replaying = true
     keyspace.replaying = true
   }
@@ -61,6 +64,15 @@ export class Replay {
     this.#context.nowMs = record.nowMs
     this.#keyspace.nowMs = record.nowMs
     for (const { database, bytes } of record.effects) this.#runEffect(record.sequence, movedTo ?? database, bytes)
+  }
+
+  /** The settings in force at this point of the journal. */
+  get settings(): WriteSettings {
+    return this.#context.settings
+  }
+
+  set settings(settings: WriteSettings) {
+    this.#context.settings = settings
   }
 
   /** Back to ordinary work. */
@@ -83,7 +95,6 @@ export class Replay {
   }
 
   #run(sequence: number, database: number, request: Request): void {
-    if (database >= this.#keyspace.databases.length) throw refused(sequence, `is for database ${database}`)
     const row = this.#table.lookup(request)
     if (row === undefined) throw refused(sequence, `holds a command this version does not know: ${request.text(0)}`)
     if (!row.takes(request.argc)) throw refused(sequence, `holds a ${row.name} of ${request.argc} arguments`)

@@ -47,6 +47,10 @@ export class ChangeFeed implements EffectSink {
     this.#database = -1
   }
 
+  reserve(bytes: number): void {
+    this.inner.reserve?.(bytes)
+  }
+
   begin(nowMs: number): void {
     this.inner.begin(nowMs)
   }

@@ -47,12 +47,12 @@ function bytesOf(request: Request): Buffer {
 t.test('effects run in their database with the clock of their record, and are not journaled again', async t => {
   const { harness, replay, seen, run } = setUp(t)
   t.equal(harness.executor.runner.context.replaying, true)
-  run([3, 'note', 'a'], [0, 'NOTE', 'b', 'c'])
-  t.same(seen, ['777 3 a', '777 0 b c'])
+  run([300, 'note', 'a'], [0, 'NOTE', 'b', 'c'])
+  t.same(seen, ['777 300 a', '777 0 b c'])
   t.equal(replay.effects, 2)
   t.same(harness.sink.records, [])
   replay.end()
-  t.match(harness.executor, { context: { replaying: false }, keyspace: { replaying: false } })
+  t.match(harness.executor.runner, { context: { replaying: false }, keyspace: { replaying: false } })
 })
 
 t.test('what cannot be run again stops the start and names the record', async t => {
@@ -60,7 +60,6 @@ t.test('what cannot be run again stops the start and names the record', async t 
   const refused = (text: string) => ({ name: 'CorruptionError', message: `Journal record 42 ${text}` })
   t.throws(() => run([0, 'nonsense']), refused('holds a command this version does not know: nonsense'))
   t.throws(() => run([0, 'note']), refused('holds a note of 1 arguments'))
-  t.throws(() => run([16, 'note', 'a']), refused('is for database 16'))
   t.throws(() => run([0, 'fail']), refused('(fail) cannot be done again: ERR no such luck'))
   t.throws(() => run([0, 'bug']), new TypeError('a defect'), 'our own defects are not the data’s')
 })

@@ -32,6 +32,7 @@ export class FakeContext implements CommandContext {
   readonly transaction = {} as Transaction
   readonly table: CommandTable
   request: Request = requestOf(['PING'])
+  settings: CommandContext['settings'] = this.config.values
   replaying = false
   mayBlock = true
   mayStream = false
@@ -120,6 +121,10 @@ export class FakeContext implements CommandContext {
   changed(): void {
     this.#changed = true
   }
+  effectList(args: readonly FakeArgument[]): void {
+    this.effect(...args)
+  }
+  reserveEffects(): void {}
   effect(...args: FakeArgument[]): void {
     this.effectIn(this.session.databaseIndex, ...args)
   }

@@ -25,7 +25,7 @@ const limits: ListpackLimits = { entriesMax: 0, valueBytesMax: 0 }
 
 /** As configured now. The object is valid until the next call: none is made per HSET. */
 export function listpackLimits(ctx: CommandContext): ListpackLimits {
-  const values = ctx.server.config.values
+  const values = ctx.settings
   limits.entriesMax = values.hashMaxListpackEntries
   limits.valueBytesMax = values.hashMaxListpackValue
   return limits

@@ -15,7 +15,7 @@ function parseFlush(args: Args): undefined {
   return undefined
 }
 
-function flush(ctx: CommandContext, databases: readonly Database[]): void {
+function flush(ctx: CommandContext, databases: Iterable<Database>): void {
   let removed = 0
   for (const db of databases) {
     const count = db.flush()
@@ -58,7 +58,7 @@ const flushall = defineCommand({
   complexity: 'O(1); space is reclaimed in the background',
   tips: TIPS,
   parse: parseFlush,
-  run: ctx => flush(ctx, ctx.keyspace.databases),
+  run: ctx => flush(ctx, ctx.keyspace.allDatabases()),
 })
 
 function parseIndex(args: Args, which: 'first' | 'second'): number {
@@ -80,8 +80,7 @@ const swapdb = defineCommand({
   complexity: 'O(1), and O(N) in the number of clients that watch or wait for keys of the two',
   parse: (args: Args) => ({ a: parseIndex(args, 'first'), b: parseIndex(args, 'second') }),
   run(ctx, { a, b }) {
-    const count = ctx.keyspace.databases.length
-    if (a < 0 || a >= count || b < 0 || b >= count) throw new ReplyError(DATABASE_OUT_OF_RANGE)
+    if (!ctx.keyspace.hasDatabase(a) || !ctx.keyspace.hasDatabase(b)) throw new ReplyError(DATABASE_OUT_OF_RANGE)
     ctx.keyspace.swap(a, b)
     ctx.changed()
     if (a !== b) {

@@ -42,7 +42,7 @@ const dump = defineCommand({
   run(ctx, key) {
     const entry = ctx.db.find(key)
     if (entry === undefined) return ctx.reply.nullBulk()
-    ctx.reply.bulk(dumpOf(entry.value, ctx.server.config.values.protoMaxBulkLen))
+    ctx.reply.bulk(dumpOf(entry.value, ctx.settings.protoMaxBulkLen))
   },
 })
 
@@ -96,9 +96,7 @@ function expireAtMsOf(ttl: number | bigint, absolute: boolean, nowMs: number): n
 
 function restoredValue(ctx: CommandContext, payload: Buffer): KeyValue {
   if (!isIntact(payload)) throw new ReplyError(NOT_INTACT)
-  const { protoMaxBulkLen } = ctx.server.config.values
-  // What was restored once must be so again, whatever is configured now.
-  const stringBytesMax = ctx.replaying ? Infinity : protoMaxBulkLen
+  const stringBytesMax = ctx.settings.protoMaxBulkLen
   const limits = { stringBytesMax, unpackedBytesMax: UNPACKED_RATIO * stringBytesMax }
   const packing = { integersMax: integersMax(ctx), listpack: listpackLimits(ctx), zset: zsetLimits(ctx) }
   try {

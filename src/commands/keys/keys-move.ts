@@ -20,7 +20,7 @@ function parseInt32(args: Args): number {
 }
 
 function databaseOf(ctx: CommandContext, index: number): Database {
-  if (index < 0 || index >= ctx.keyspace.databases.length) throw new ReplyError(DATABASE_OUT_OF_RANGE)
+  if (!ctx.keyspace.hasDatabase(index)) throw new ReplyError(DATABASE_OUT_OF_RANGE)
   return ctx.keyspace.database(index)
 }
 

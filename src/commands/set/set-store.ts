@@ -21,5 +21,5 @@ export function createSet(ctx: CommandContext, key: string, first?: string): Set
 }
 
 export function integersMax(ctx: CommandContext): number {
-  return ctx.server.config.values.setMaxIntsetEntries
+  return ctx.settings.setMaxIntsetEntries
 }

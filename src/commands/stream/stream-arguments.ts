@@ -147,7 +147,7 @@ const limits: NodeLimits = { entriesMax: 0, bytesMax: 0 }
 
 /** The bounds of macro nodes as configured now. The object is valid until the next call: none is made per XADD. */
 export function nodeLimits(ctx: CommandContext): NodeLimits {
-  const values = ctx.server.config.values
+  const values = ctx.settings
   limits.entriesMax = values.streamNodeMaxEntries
   limits.bytesMax = values.streamNodeMaxBytes
   return limits

@@ -44,7 +44,7 @@ export function digestOfAdd(add: IdempotentAdd, request: Request, fieldsFrom: nu
 
 /** The limits of a stream that has none of its own yet. */
 export function idempotenceDefaults(ctx: CommandContext): IdempotenceLimits {
-  const { streamIdmpDuration, streamIdmpMaxsize } = ctx.server.config.values
+  const { streamIdmpDuration, streamIdmpMaxsize } = ctx.settings
   return { durationS: streamIdmpDuration, sizeMax: streamIdmpMaxsize }
 }
 

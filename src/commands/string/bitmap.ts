@@ -30,7 +30,7 @@ function parseOffset(args: Args): number {
 }
 
 function checkOffset(ctx: CommandContext, offset: number): void {
-  if (Math.floor(offset / 8) >= ctx.server.config.values.protoMaxBulkLen) throw new ReplyError(BAD_OFFSET)
+  if (Math.floor(offset / 8) >= ctx.settings.protoMaxBulkLen) throw new ReplyError(BAD_OFFSET)
 }
 
 const setbit = defineCommand({

@@ -134,12 +134,12 @@ function putValue(ctx: CommandContext, key: string, value: AnyString, expireAtMs
 
 /** Whether a string of so many bytes is kept in pieces. */
 export function isLong(ctx: CommandContext, length: number): boolean {
-  return length > STRING_ROW_BYTES_MIN && length > ctx.server.config.values.stringRowMaxBytes
+  return length > STRING_ROW_BYTES_MIN && length > ctx.settings.stringRowMaxBytes
 }
 
 /** Of a string that is made now, `length` bytes long. */
 export function pieceBytes(ctx: CommandContext, length: number): number {
-  const few = ctx.server.config.values.stringRowMaxBytes / PIECES_MIN
+  const few = ctx.settings.stringRowMaxBytes / PIECES_MIN
   const many = Math.ceil(length / PIECES_MAX)
   return Math.min(Math.ceil(Math.max(few, many) / WORD_BYTES) * WORD_BYTES, PIECE_BYTES)
 }
@@ -225,5 +225,5 @@ function writeHead(reply: Reply, bytes: number): void {
 
 /** @throws ReplyError when a string of `length` bytes would be longer than any may be */
 export function checkLength(ctx: CommandContext, length: number): void {
-  if (length > ctx.server.config.values.protoMaxBulkLen) throw new ReplyError(TOO_LONG)
+  if (length > ctx.settings.protoMaxBulkLen) throw new ReplyError(TOO_LONG)
 }

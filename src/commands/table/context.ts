@@ -8,6 +8,7 @@ import type { Request } from '../../resp/request.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import type { LongReply } from '../shared/long-reply.js'
 import type { Server, Session } from './server.js'
+import type { WriteSettings } from './settings.js'
 
 export interface CommandContext {
   /** The command as received; valid until run() returns. */
@@ -22,6 +23,8 @@ export interface CommandContext {
   readonly nowMs: number
   /** True while the journal is replayed: no expiry, no waiting, no effects, replies go nowhere. */
   readonly replaying: boolean
+  /** The live configuration; at replay, the values in force when the command first ran. */
+  settings: WriteSettings
   /** False inside MULTI and scripts and at replay: then a command that would wait answers as if its time were up. */
   readonly mayBlock: boolean
 
@@ -35,6 +38,14 @@ export interface CommandContext {
    * Implies changed().
    */
   effect(...args: (Buffer | string | number | bigint | LargeArgument)[]): void
+  /** As effect(), for an argument list of any length. */
+  effectList(args: readonly (Buffer | string | number | bigint)[]): void
+  /**
+   * Makes room in the journal for `bytes` of effects. Room for the request itself is made before any write command
+   * runs; one whose effects can be much larger calls this before it changes anything.
+   * @throws ReplyError when the record would be too large, or memory is short
+   */
+  reserveEffects(bytes: number): void
   /** As effect(), in another database than the selected one. */
   effectIn(database: number, ...args: (Buffer | string | number | bigint)[]): void
   /**

@@ -41,7 +41,7 @@ const limits: ZsetLimits = { entriesMax: 0, memberBytesMax: 0 }
 
 /** As configured now. The object is valid until the next call: none is made per member. */
 export function zsetLimits(ctx: CommandContext): ZsetLimits {
-  const values = ctx.server.config.values
+  const values = ctx.settings
   limits.entriesMax = values.zsetMaxListpackEntries
   limits.memberBytesMax = values.zsetMaxListpackValue
   return limits

@@ -13,6 +13,8 @@ export interface Staging {
 export interface EffectSink {
   /** Undefined where a command must have all its bytes: others than the journal read it. */
   readonly staging?: Staging | undefined
+  /** Makes room for `bytes` of further effects; absent in a sink without limits. @throws ReplyError when it cannot */
+  reserve?(bytes: number): void
   /** Opens a record; effects until `end` belong together. `nowMs` is the frozen clock of the command. */
   begin(nowMs: number): void
   /** Adds an effect: one command as a complete RESP array in `bytes[from, to)`, which are copied. */

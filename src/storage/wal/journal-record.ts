@@ -6,10 +6,12 @@
 // in;
 // (2) an open record lies behind them and is forgotten by abandon(); (3) sequence numbers are gapless.
 
+import { isAllocationFailure } from '../../base/allocation.js'
 import { assert } from '../../base/assert.js'
 import { bulkBytesMax, putBulk } from '../../base/bulk.js'
 import { copyIntoView, viewOf } from '../../base/copy-bytes.js'
 import { putHeader } from '../../base/decimal.js'
+import { ReplyError, replyErrors } from '../../base/errors.js'
 import { crc32c } from '../../native/crc32c.js'
 import { RECORD } from '../../native/journal-write.js'
 
@@ -19,8 +21,13 @@ export const EFFECT = { DATABASE: 0, LENGTH: 1, BODY: 5 } as const
 const BUFFER_BYTES_START = 1 << 20
 /** Buffers that one huge record made larger than this are given back. */
 const BUFFER_BYTES_KEPT_MAX = 16 << 20
-/** A record is read back through one Buffer, and its length is an unsigned 32-bit number. */
-export const RECORD_BYTES_MAX = 0x7fff_ffff
+/** A segment is read into one Buffer, which must stay below 2 GiB with its header and preallocated tail. */
+const RECORD_BYTES_MAX = 2032 << 20
+/** Writes are refused beyond this. The rest of a record is for effects that cannot be refused, such as expiry. */
+export const EFFECTS_BYTES_MAX = 2000 << 20
+export const EFFECTS_TOO_LARGE = `ERR the writes of one command, transaction or script may not exceed ${EFFECTS_BYTES_MAX >> 20} MiB`
+/** Allocated beyond a reservation, for headers, settings and rewritten arguments. */
+const RESERVE_SLACK_BYTES = 4096
 const TWO_32 = 4294967296
 const MULTI_BULK = 42 // '*'
 /** A kind, a count, a line end. */
@@ -47,9 +54,27 @@ export class RecordBuffer {
   /** Start of the open record's header is `used`; this is its end so far. 0 when none is open. */
   #at = 0
   #effects = 0
+  /** An effect did not fit: the open record is incomplete and must not be written. */
+  #overflowed = false
 
   get open(): boolean {
     return this.#at !== 0
+  }
+
+  /** Makes room for `bytes` of further effects. @throws ReplyError when there is none; nothing is changed then */
+  reserve(bytes: number): void {
+    const at = this.#at === 0 ? this.used : this.#at
+    const end = at + bytes + RESERVE_SLACK_BYTES
+    if (end > this.bytes.length || end > EFFECTS_BYTES_MAX) this.#growOrRefuse(at, end)
+  }
+
+  #growOrRefuse(at: number, end: number): void {
+    if (end > EFFECTS_BYTES_MAX) throw new ReplyError(EFFECTS_TOO_LARGE)
+    try {
+      this.#reallocate(at, end)
+    } catch (error) {
+      throw isAllocationFailure(error) ? new ReplyError(replyErrors.noMemory) : error
+    }
   }
 
   begin(sequence: number, nowMs: number): void {
@@ -63,6 +88,7 @@ export class RecordBuffer {
     view.setUint32(start + RECORD.NOW_MS + 4, nowMs / TWO_32, true)
     this.#at = start + RECORD.BODY
     this.#effects = 0
+    this.#overflowed = false
   }
 
   add(database: number, bytes: Buffer, from: number, to: number): void {
@@ -102,7 +128,7 @@ export class RecordBuffer {
   /** True when the record had effects and is kept. */
   end(): boolean {
     assert(this.#at !== 0, 'no journal record is open')
-    const kept = this.#effects > 0
+    const kept = this.#effects > 0 && !this.#overflowed
     if (kept) {
       this.#view.setUint32(this.used + RECORD.LENGTH, this.#at - this.used, true)
       this.#view.setUint32(this.used + RECORD.EFFECTS, this.#effects, true)
@@ -155,8 +181,18 @@ export class RecordBuffer {
   }
 
   #grow(at: number, more: number): void {
-    assert(at + more - this.used <= RECORD_BYTES_MAX, 'a journal record of 2 GiB')
-    const larger = Buffer.allocUnsafeSlow(Math.max(this.bytes.length * 2, at + more))
+    try {
+      assert(at + more - this.used <= RECORD_BYTES_MAX, 'a journal record of 2 GiB')
+      this.#reallocate(at, at + more)
+    } catch (error) {
+      this.#overflowed = true
+      throw error
+    }
+  }
+
+  #reallocate(at: number, needed: number): void {
+    const doubled = Math.max(this.bytes.length * 2, needed)
+    const larger = Buffer.allocUnsafeSlow(needed > RECORD_BYTES_MAX ? doubled : Math.min(doubled, RECORD_BYTES_MAX))
     this.bytes.copy(larger, 0, 0, at)
     this.bytes = larger
     this.#view = viewOf(larger)

@@ -14,6 +14,10 @@ export class JournalSink implements EffectSink {
     return this.opened
   }
 
+  reserve(bytes: number): void {
+    this.journal.reserve(bytes)
+  }
+
   begin(nowMs: number): void {
     this.journal.begin(nowMs)
   }

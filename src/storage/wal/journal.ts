@@ -92,6 +92,10 @@ export class Journal implements EffectSink {
 
   // --- recording
 
+  reserve(bytes: number): void {
+    this.#records.reserve(bytes)
+  }
+
   begin(nowMs: number): void {
     this.#records.begin(this.nextSequence, nowMs)
   }
@@ -372,6 +376,11 @@ export class Journal implements EffectSink {
 
   get bytes(): number {
     return this.#segments.bytes
+  }
+
+  /** Bytes recorded and not yet written. */
+  get bufferedBytes(): number {
+    return this.#records.used - this.#written
   }
 
   get segmentCount(): number {
