@@ -22,7 +22,7 @@ const CLUSTER = 'There is no cluster mode.'
 const ALLOCATOR = 'Memory is managed by the JavaScript engine and the page cache.'
 const LAZY = 'Dropped objects are always reclaimed in background slices.'
 const THREADS = 'The threads are fixed: commands, journal, LMDB, prefetch.'
-const TLS = 'There is no TLS; let a proxy end it.'
+const TLS = 'There is no TLS; terminate it in a proxy.'
 const SYSLOG = 'The log goes to standard output or to a file.'
 const PROCESS = 'The process is left to the service manager.'
 
@@ -50,7 +50,7 @@ const persistence = {
   'rdb-key-save-delay': option(integer(-INT32_MAX - 1, INT32_MAX), 0, RDB, { hidden: true }),
   'key-load-delay': option(integer(-INT32_MAX - 1, INT32_MAX), 0, RDB, { hidden: true }),
   'sanitize-dump-payload': option(oneOf('no', 'yes', 'clients'), 'no', 'A payload given to RESTORE is always checked.'),
-  'aof-load-truncated': flag(true, 'A torn tail of the journal is always cut with a warning.'),
+  'aof-load-truncated': flag(true, 'An incomplete last journal record is always truncated, with a warning.'),
   'aof-rewrite-incremental-fsync': flag(true, AOF),
   'aof-timestamp-enabled': flag(false, AOF),
   'aof-use-rdb-preamble': flag(true, AOF),
@@ -144,7 +144,7 @@ const processRows = {
   server_cpulist: word('', THREADS, FIXED),
   'io-threads': option(integer(1, 128), 1, THREADS, FIXED),
   'io-threads-do-reads': flag(false, THREADS, FIXED),
-  'bind-source-addr': word('', 'The server opens no connections of its own.'),
+  'bind-source-addr': word('', 'MIGRATE uses the source address that the system chooses.'),
   'crash-log-enabled': flag(true, 'A crash is always logged.'),
   'crash-memcheck-enabled': flag(true, 'There is no memory test.'),
   daemonize: flag(false, PROCESS, { immutable: true, ...onlyOff('running in the background by itself') }),
@@ -153,11 +153,11 @@ const processRows = {
   'oom-score-adj-values': option(oomScores, [0, 200, 800], PROCESS),
   'proc-title-template': option(text(titleFault), '{title} {listen-addr} {server-mode}', PROCESS),
   'set-proc-title': flag(true, PROCESS, FIXED),
-  'dynamic-hz': flag(true, 'Background work follows its load by itself.'),
+  'dynamic-hz': flag(true, 'Background work always adapts to the load.'),
   'enable-module-command': option(oneOf('no', 'yes', 'local'), 'no', 'There are no modules.', FIXED),
   'ignore-warnings': word('', 'There is no start-up check to silence.'),
   'shutdown-timeout': int(10, 'There are no replicas to wait for.'),
-  'socket-mark-id': option(integer(0, 4294967295), 0, 'Sockets cannot be marked from here.', FIXED),
+  'socket-mark-id': option(integer(0, 4294967295), 0, 'Socket marks are not supported.', FIXED),
   'syslog-enabled': flag(false, SYSLOG, FIXED),
   'syslog-facility': option(
     oneOf('user', 'local0', 'local1', 'local2', 'local3', 'local4', 'local5', 'local6', 'local7'),

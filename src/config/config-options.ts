@@ -69,25 +69,29 @@ const network = {
   bind: option(
     list('addresses; a leading - makes one optional', 16),
     ['127.0.0.1', '-::1'],
-    'Addresses to listen on; none closes TCP and leaves the Unix socket.',
+    'Addresses to listen on. An empty list disables TCP and leaves only the Unix socket.',
   ),
   'protected-mode': option(
     yesNo(),
     true,
-    'Without a password and with the default `bind`, connections from other machines are refused.',
+    'While the default user has no password, refuse connections from other machines.',
   ),
   unixsocket: option(path(), '', 'Path of a Unix socket to listen on as well.', FIXED),
   unixsocketperm: option(octal(0o777), 0, 'Permissions of the Unix socket; 0 leaves those of the umask.', FIXED),
   'tcp-backlog': option(integer(0, INT32_MAX), 511, 'Length of the queue of connections not yet accepted.', FIXED),
   'tcp-keepalive': option(integer(0, INT32_MAX), 300, 'Idle time in seconds before TCP probes a client; 0 for never.'),
-  timeout: option(integer(0, INT32_MAX), 0, 'Idle clients are closed after so many seconds; 0 for never.'),
+  timeout: option(
+    integer(0, INT32_MAX),
+    0,
+    'Close clients that are idle for this many seconds; 0 disables the timeout.',
+  ),
   maxclients: option(integer(1, 4294967295), 10000, 'Connections above this number are refused.'),
   requirepass: option(text(), '', 'Password of the default user; empty for none.'),
-  'proto-max-bulk-len': option(memory(MIB, LONG_MAX), 512 * MIB, 'Longest single argument.'),
+  'proto-max-bulk-len': option(memory(MIB, LONG_MAX), 512 * MIB, 'Maximum size of one argument.'),
   'client-query-buffer-limit': option(
     memory(MIB, LONG_MAX),
     1024 * MIB,
-    'A client with more bytes received and not yet executed is closed.',
+    'Close a client whose unprocessed input exceeds this size.',
   ),
   'client-output-buffer-limit': option(
     outputLimits,
@@ -96,16 +100,12 @@ const network = {
       replica: { hardBytes: 256 * MIB, softBytes: 64 * MIB, softSeconds: 60 },
       pubsub: { hardBytes: 32 * MIB, softBytes: 8 * MIB, softSeconds: 60 },
     },
-    'A client with more unsent bytes is closed: at once above the hard limit, or after so long above the soft one.',
+    'Close a client whose unsent output exceeds the hard limit, or the soft limit for the given time.',
   ),
 }
 
 const memoryOptions = {
-  maxmemory: option(
-    memory(0, 2 ** 64),
-    0,
-    'Bound of directory, values and pages in memory, buffers and Lua together; 0 for none. See docs/operating.md.',
-  ),
+  maxmemory: option(memory(0, 2 ** 64), 0, 'Limit on `used_memory`; 0 for none. See [Memory](memory.md).'),
   'maxmemory-policy': option(
     oneOf(
       'volatile-lru',
@@ -118,17 +118,17 @@ const memoryOptions = {
       'noeviction',
     ),
     'noeviction',
-    'Which keys go when clean pages are not enough; with noeviction none, and what needs memory answers OOM.',
+    'Which keys to evict when dropping clean pages is not enough. `noeviction` returns OOM errors instead.',
   ),
   'maxmemory-samples': option(
     integer(1, INT32_MAX),
     5,
-    'Keys drawn per database to find one that goes; more come nearer to the true order.',
+    'Keys sampled per database for each eviction; more samples are more accurate.',
   ),
   'maxmemory-eviction-tenacity': option(
     integer(0, 100),
     10,
-    'How long one command may wait for others to be evicted: 50 us each up to 10, then 15 % more each; 100: no bound.',
+    'Eviction time allowed per command: 50 µs per step up to 10, then 15% more per step; 100 for no limit.',
   ),
   'maxmemory-evict-grouped-streams': option(
     yesNo(),
@@ -138,27 +138,19 @@ const memoryOptions = {
   'maxmemory-clients': option(
     memoryOrPercent(),
     0,
-    'Bound of what clients hold together; beyond it the largest are closed. 0 for none.',
+    'Limit on the total memory of clients, above which the largest are closed; 0 for none.',
   ),
-  'lfu-log-factor': option(
-    integer(0, INT32_MAX),
-    10,
-    'How many accesses it takes to raise the counter of a key under an LFU policy.',
-  ),
-  'lfu-decay-time': option(
-    integer(0, INT32_MAX),
-    1,
-    'Minutes after which the counter of an unused key loses one; 0 for never.',
-  ),
+  'lfu-log-factor': option(integer(0, INT32_MAX), 10, 'How slowly LFU counters grow with accesses.'),
+  'lfu-decay-time': option(integer(0, INT32_MAX), 1, 'Idle minutes per decrement of an LFU counter; 0 disables decay.'),
   'lazyfree-lazy-eviction': option(
     yesNo(),
     false,
-    'Whether an eviction is journaled as UNLINK instead of DEL; what is dropped is reclaimed in slices either way.',
+    'Journal evictions as UNLINK instead of DEL. Space is reclaimed in the background either way.',
   ),
   'page-cache-bytes': option(
     memory(MIB, LONG_MAX),
     256 * MIB,
-    'Budget for pages kept in memory; clean pages beyond it are evicted.',
+    'Size of the page cache. Only clean pages can be evicted.',
   ),
   'runtime-tuning': option(
     yesNo(),
@@ -176,52 +168,48 @@ const memoryOptions = {
 }
 
 const durability = {
-  dir: option(path(), 'data', 'Data folder: journal and LMDB. Made absolute at start.', {
+  dir: option(path(), 'data', 'Data directory, relative to the working directory at startup.', {
     ...FIXED,
     protected: true,
   }),
   appendfsync: option(
     oneOf('everysec', 'always', 'no'),
     'everysec',
-    'When the journal is synced: before each reply, within a second, or when the kernel likes.',
+    'When to sync the journal: once a second, before each reply, or when the kernel decides.',
   ),
-  'checkpoint-interval': option(
-    integer(1, INT32_MAX),
-    60,
-    'Seconds after which changes are brought from the journal into LMDB.',
-  ),
+  'checkpoint-interval': option(integer(1, INT32_MAX), 60, 'Seconds between periodic checkpoints.'),
   'checkpoint-dirty-bytes': option(
     memory(MIB, LONG_MAX),
     512 * MIB,
-    'Changed bytes in memory that start a checkpoint early.',
+    'Amount of dirty data that triggers a checkpoint.',
   ),
   'checkpoint-replay-records': option(
     integer(0, LONG_MAX),
     100_000,
-    'Records to replay after a crash that start a checkpoint, if it is cheap to write beside that. 0: never.',
+    'Journal records that trigger a checkpoint, if it is much cheaper than replaying them; 0 disables this.',
   ),
   'scan-share-percent': option(
     integer(1, 100),
     10,
-    'Of the main thread, for cold ranges and long replies while other clients are being served. 100: no limit.',
+    'Share of the main thread for cold scans and large replies while other clients are active; 100 for no limit.',
   ),
   'reply-stall-timeout': option(
     integer(0, INT32_MAX),
     60,
-    'Seconds after which a client is closed that takes nothing of a long reply. 0: never.',
+    'Close a client that stops reading a large reply for this many seconds; 0 disables the timeout.',
   ),
-  'journal-max-bytes': option(memory(MIB, LONG_MAX), 1024 * MIB, 'Size of the journal that starts a checkpoint early.'),
+  'journal-max-bytes': option(memory(MIB, LONG_MAX), 1024 * MIB, 'Journal size that triggers a checkpoint.'),
   'stop-writes-on-bgsave-error': option(
     yesNo(),
     true,
-    'Kept and shown. A failed checkpoint loses nothing; writes stop when twice what starts one waits for it.',
+    'No effect. After a failed checkpoint, writes continue until the backlog is twice the checkpoint threshold.',
   ),
-  'shutdown-on-sigint': option(signals(), [], 'How SIGINT ends the server, in the words of SHUTDOWN.'),
-  'shutdown-on-sigterm': option(signals(), [], 'How SIGTERM ends the server, in the words of SHUTDOWN.'),
+  'shutdown-on-sigint': option(signals(), [], 'SHUTDOWN options to apply on SIGINT.'),
+  'shutdown-on-sigterm': option(signals(), [], 'SHUTDOWN options to apply on SIGTERM.'),
   'min-replicas-to-write': option(
     integer(0, INT32_MAX),
     0,
-    'Replicas that must be connected for a write; there are none here, so that anything above 0 refuses all writes.',
+    'Replicas required for a write. There is no replication, so any value above 0 refuses all writes.',
     { aliases: ['min-slaves-to-write'] },
   ),
 }
@@ -231,62 +219,58 @@ const dataTypes = {
   'string-row-max-bytes': option(
     memory(64, LONG_MAX),
     256 * KIB,
-    'A string that becomes longer is kept in pieces: what changes it then costs the pieces it concerns.',
+    'Longer strings are stored in chunks, so that an update rewrites only the affected chunks.',
   ),
   'stream-node-max-entries': option(
     count(),
     100,
-    'Entries of a stream node, the unit that `XTRIM ~` removes; new nodes only. 0 for no bound.',
+    'Maximum entries in a new stream node, the unit that `XTRIM ~` removes; 0 for no limit.',
   ),
   'stream-node-max-bytes': option(
     memory(0, LONG_MAX),
     4096,
-    'Bytes of a stream node, the unit that `XTRIM ~` removes; new nodes only. 0 for no bound.',
+    'Maximum size of a new stream node, the unit that `XTRIM ~` removes; 0 for no limit.',
   ),
   'stream-idmp-duration': option(
     integer(1, 86_400),
     100,
-    'Seconds for which a stream knows the idempotent IDs of XADD, unless XCFGSET says otherwise.',
+    'Seconds that a stream remembers an idempotent ID. XCFGSET overrides it per stream.',
   ),
   'stream-idmp-maxsize': option(
     integer(1, 10_000),
     100,
-    'Idempotent IDs that a stream knows of each producer, unless XCFGSET says otherwise.',
+    'Idempotent IDs remembered per producer. XCFGSET overrides it per stream.',
   ),
   'stream-exact-lag': option(
     yesNo(),
     true,
-    'Whether lag and entries-read of XINFO are counted; no: estimated by the rule of Redis 7.0, null where that fails.',
+    'Report exact `lag` and `entries-read` in XINFO. With `no`, use the Redis 7.0 estimate, which may be null.',
   ),
   'stream-group-ages': option(
     yesNo(),
     false,
-    'Whether XINFO GROUPS tells the ages of the oldest pending and the oldest undelivered entry of a group.',
+    'Add the ages of the oldest pending and oldest undelivered entries to XINFO GROUPS.',
   ),
-  'stream-capacity': option(
-    yesNo(),
-    false,
-    'Whether XINFO STREAM FULL tells what a stream takes: entries and their bytes, groups, pending entries and theirs.',
-  ),
-  'hash-max-listpack-entries': option(count(), 512, 'Fields up to which a hash is kept as one packed value.', {
+  'stream-capacity': option(yesNo(), false, 'Add payload and consumer group sizes to XINFO STREAM FULL.'),
+  'hash-max-listpack-entries': option(count(), 512, 'Maximum fields of a listpack-encoded hash.', {
     aliases: ['hash-max-ziplist-entries'],
   }),
-  'hash-max-listpack-value': option(memory(), 64, 'Longest field or value of a packed hash.', {
+  'hash-max-listpack-value': option(memory(), 64, 'Maximum field or value size in a listpack-encoded hash.', {
     aliases: ['hash-max-ziplist-value'],
   }),
   'list-max-listpack-size': option(
     integer(-INT32_MAX - 1, INT32_MAX),
     -2,
-    'Elements, or with -1 to -5 bytes (4, 8, 16, 32, 64 KiB), up to which a list is kept as one packed value.',
+    'No effect. A list stays packed up to 3,900 bytes.',
     { aliases: ['list-max-ziplist-size'] },
   ),
-  'set-max-intset-entries': option(count(), 512, 'Members up to which a set of integers is packed as such.'),
-  'set-max-listpack-entries': option(count(), 128, 'Members up to which a set is kept as one packed value.'),
-  'set-max-listpack-value': option(memory(), 64, 'Longest member of a packed set.'),
-  'zset-max-listpack-entries': option(count(), 128, 'Members up to which a sorted set is kept as one packed value.', {
+  'set-max-intset-entries': option(count(), 512, 'Maximum members of an intset-encoded set.'),
+  'set-max-listpack-entries': option(count(), 128, 'No effect. A set stays packed up to 256 members.'),
+  'set-max-listpack-value': option(memory(), 64, 'No effect. A set stays packed up to 3,900 bytes.'),
+  'zset-max-listpack-entries': option(count(), 128, 'Maximum members of a listpack-encoded sorted set.', {
     aliases: ['zset-max-ziplist-entries'],
   }),
-  'zset-max-listpack-value': option(memory(), 64, 'Longest member of a packed sorted set.', {
+  'zset-max-listpack-value': option(memory(), 64, 'Maximum member size in a listpack-encoded sorted set.', {
     aliases: ['zset-max-ziplist-value'],
   }),
 }
@@ -295,7 +279,7 @@ const users = {
   aclfile: option(
     path(),
     '',
-    'File of the users, for ACL LOAD and ACL SAVE; relative to `dir`. Empty for none.',
+    'ACL file, used at startup and by ACL LOAD and ACL SAVE; relative to `dir`. Empty for none.',
     FIXED,
   ),
   'acl-pubsub-default': option(
@@ -310,17 +294,13 @@ const execution = {
   hz: option(
     { ...integer(0, INT32_MAX), parse: ([word], was) => clamp(integer(0, INT32_MAX).parse([word], was), 1, 500) },
     10,
-    'Rounds of background work (expiry, time-outs) a second; held between 1 and 500.',
+    'Background cycles (expiry, timeouts) per second, clamped to between 1 and 500.',
   ),
-  'active-expire-effort': option(
-    integer(1, 10),
-    1,
-    'How much time a round of background work may spend on expired keys.',
-  ),
+  'active-expire-effort': option(integer(1, 10), 1, 'How much time each background cycle may spend on expired keys.'),
   'busy-reply-threshold': option(
     count(),
     5000,
-    'Milliseconds after which a running script may be killed and others are answered BUSY; 0 for never.',
+    'Milliseconds after which a script can be killed and other clients get BUSY; 0 disables this.',
     { aliases: ['lua-time-limit'] },
   ),
   'lua-enable-deprecated-api': option(yesNo(), false, 'Whether scripts have getfenv, setfenv and newproxy.', {
@@ -344,18 +324,14 @@ const observability = {
   'slowlog-log-slower-than': option(
     count(-1),
     10000,
-    'Commands that take at least these microseconds enter the slow log; 0 for all, -1 for none.',
+    'Slow log threshold in microseconds; 0 logs every command, -1 none.',
   ),
   'slowlog-max-len': option(count(), 128, 'Entries the slow log keeps.'),
-  'latency-monitor-threshold': option(
-    count(),
-    0,
-    'Events of at least these milliseconds are kept for LATENCY; 0 for none.',
-  ),
+  'latency-monitor-threshold': option(count(), 0, 'LATENCY event threshold in milliseconds; 0 disables the monitor.'),
   'tracking-table-max-keys': option(
     count(),
     1_000_000,
-    'Keys remembered for CLIENT TRACKING at most; beyond it those first read are invalidated. 0 for no limit.',
+    'Maximum keys tracked for CLIENT TRACKING, above which the oldest are invalidated; 0 for no limit.',
   ),
   'latency-tracking': option(yesNo(), true, 'Whether the time of each command is counted for LATENCY HISTOGRAM.'),
   'latency-tracking-info-percentiles': option(percentiles, [50, 99, 99.9], 'Percentiles that INFO latencystats shows.'),
@@ -373,7 +349,7 @@ export const OPTION_PARTS = {
   'Data types': dataTypes,
   Users: users,
   Execution: execution,
-  'Logging and observation': observability,
+  'Logging and monitoring': observability,
 } as const
 
 export const OPTIONS = {
