@@ -30,10 +30,10 @@ function tableOf(heading: string): { offset: number; size: number | undefined; n
 }
 
 const LAYOUTS: Record<string, { offsets: Record<string, number>; version?: number; bytes?: number }> = {
-  Head: { offsets: HEAD, version: HEAD_VERSION },
+  'Metadata record': { offsets: HEAD, version: HEAD_VERSION },
   'Dropped references': { offsets: DROPPED_RANGE, bytes: DROPPED_RANGE.BYTES },
-  'Open macro node': { offsets: OPEN_NODE },
-  'Closed macro node': { offsets: CLOSED_NODE, bytes: CLOSED_NODE.PAYLOAD_BYTES },
+  'Open logical node': { offsets: OPEN_NODE },
+  'Closed logical node': { offsets: CLOSED_NODE, bytes: CLOSED_NODE.PAYLOAD_BYTES },
   Group: { offsets: GROUP, version: GROUP_VERSION },
   Idempotence: { offsets: IDEMPOTENCE, bytes: IDEMPOTENCE.BYTES },
   Producer: { offsets: PRODUCER, version: PRODUCER_VERSION },
