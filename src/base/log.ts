@@ -1,7 +1,10 @@
 // The server's log: Redis' four levels on pino, one readable line per event. Handed to whoever has something to say.
 // Lines go out at once and in order, so that the last one before a crash is there.
 
+import { openSync, writeSync } from 'node:fs'
 import pino from 'pino'
+import { FILE_MODE, hasCode } from './durable-file.js'
+import { printableJson, printableLines } from './printable.js'
 
 export const LOG_LEVELS = ['debug', 'verbose', 'notice', 'warning'] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]
@@ -22,6 +25,7 @@ export interface LogDestination {
 
 // pino's numbers of its own levels debug, info, warn and error, so that its tools understand ours.
 const VALUES: Record<LogLevel, number> = { debug: 20, verbose: 30, notice: 40, warning: 50 }
+const PIPE_WAIT_MS = 10
 const MARKS: Record<LogLevel, string> = { debug: '.', verbose: '-', notice: '*', warning: '#' }
 
 /**
@@ -29,11 +33,9 @@ const MARKS: Record<LogLevel, string> = { debug: '.', verbose: '-', notice: '*',
  * @param form 'line' for people, 'json' for machines
  */
 export function createLog(level: LogLevel, destination?: string | LogDestination, form: 'line' | 'json' = 'line'): Log {
-  const target =
-    typeof destination === 'object'
-      ? destination
-      : pino.destination({ dest: destination ?? 1, sync: true, mkdir: false, append: true })
-  const stream = form === 'json' ? target : { write: (line: string) => void target.write(readable(line)) }
+  const target = typeof destination === 'object' ? destination : fileDestination(destination)
+  const format = form === 'json' ? printableJson : readable
+  const stream = { write: (line: string) => void target.write(format(line)) }
   const log = pino<LogLevel>(
     {
       level,
@@ -58,6 +60,26 @@ export function createLog(level: LogLevel, destination?: string | LogDestination
   }
 }
 
+/** Drops what cannot be written (a full disk, a closed pipe), and waits for a pipe that is merely full. */
+function fileDestination(path: string | undefined): LogDestination {
+  const fd = path === undefined ? 1 : openSync(path, 'a', FILE_MODE)
+  let midLine = false
+  return {
+    write(line) {
+      const bytes = Buffer.from(midLine ? `\n${line}` : line)
+      for (let done = 0; done < bytes.length;) {
+        try {
+          done += writeSync(fd, bytes, done)
+          midLine = done < bytes.length
+        } catch (error) {
+          if (!hasCode(error, 'EAGAIN')) return
+          Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PIPE_WAIT_MS)
+        }
+      }
+    },
+  }
+}
+
 /** A log that says nothing; for tests and embedding. */
 export function silentLog(): Log {
   const nothing = (): void => undefined
@@ -67,5 +89,5 @@ export function silentLog(): Log {
 /** `<pid> <time> <mark> <message>`, the marks as in Redis' log. */
 function readable(line: string): string {
   const { pid, time, level, msg } = JSON.parse(line) as { pid: number; time: string; level: LogLevel; msg: string }
-  return `${pid} ${time} ${MARKS[level]} ${msg.replaceAll('\n', '\n  ')}\n`
+  return `${pid} ${time} ${MARKS[level]} ${printableLines(msg).replaceAll('\n', '\n  ')}\n`
 }

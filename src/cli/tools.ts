@@ -40,6 +40,14 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
     },
   ],
   [
+    'compact',
+    {
+      takes: '<folder> [--json]',
+      summary: 'Returns the free space inside the store of a stopped server to the file system.',
+      load: async () => (await import('./admin/compact.js')).compactTool,
+    },
+  ],
+  [
     'stats',
     {
       takes: '<folder> [--top <n>] [--json]',

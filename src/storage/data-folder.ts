@@ -5,24 +5,22 @@
 //   journal/    segments (docs/format/journal.md)
 //   store/      the LMDB environment (docs/format/store.md)
 
-import {
-  closeSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  statSync,
-  writeSync,
-} from 'node:fs'
+import { chmodSync, existsSync, fsyncSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { hasCode, makeDirectory, withFile, writeAll, writeFileAtomically } from '../base/durable-file.js'
 import { UsageError } from '../base/errors.js'
+import { fileBytes } from './disk/volume.js'
+import { allocateReaderTable, DATA_FILE } from './lmdb/store-files.js'
 import { FolderLock, LOCK_NAME } from './lock.js'
 import { systemErrorText } from './system-error.js'
 
-export const FOLDER_VERSION = 1
+export { syncPath } from '../base/durable-file.js'
+
+export const FOLDER_VERSION = 2
+/** In store/: where `millrace compact` builds its copy. */
+export const COMPACTION_NAME = 'compacting'
 export const FORMAT_NAME = 'FORMAT'
+const FORMAT_LINE = Buffer.from(`millrace data folder, version ${FOLDER_VERSION}\n`)
 const FORMAT = /^millrace data folder, version (\d+)\n$/
 /** What may be in a folder that we take as new: our own beginnings, and what mkfs makes. */
 const NOBODYS = new Set([LOCK_NAME, `${FORMAT_NAME}.new`, 'lost+found'])
@@ -60,9 +58,12 @@ export class DataFolder {
     })
     try {
       accessing(path, () => {
-        if (!isFormatted(path)) writeFormat(path)
-        mkdirSync(this.journal, { recursive: true })
-        mkdirSync(this.store, { recursive: true })
+        if (!isFormatted(path)) writeFileAtomically(join(path, FORMAT_NAME), FORMAT_LINE)
+        makeDirectory(this.journal)
+        makeDirectory(this.store)
+        rmSync(join(this.store, COMPACTION_NAME), { recursive: true, force: true })
+        makePrivate(path)
+        allocateReaderTable(this.store)
       })
     } catch (error) {
       this.#lock.release()
@@ -72,7 +73,7 @@ export class DataFolder {
 
   /** Bytes of the store's file; most of them may be free inside it. */
   get fileBytes(): number {
-    return statSync(join(this.store, 'data.mdb'), { throwIfNoEntry: false })?.size ?? 0
+    return fileBytes(join(this.store, DATA_FILE))
   }
 
   release(): void {
@@ -82,7 +83,7 @@ export class DataFolder {
 
 function make(path: string): void {
   try {
-    mkdirSync(path, { recursive: true })
+    makeDirectory(path)
     if (!statSync(path).isDirectory()) throw new Error('not a folder')
   } catch (error) {
     throw new UsageError(`The data folder ${path} cannot be made or opened: ${(error as Error).message}.`)
@@ -115,30 +116,40 @@ function isFormatted(path: string): boolean {
   if (statSync(file, { throwIfNoEntry: false }) === undefined) return false
   const match = FORMAT.exec(readFileSync(file, 'latin1'))
   if (match === null) throw new UsageError(`The file ${file} is not that of a Millrace data folder.`)
-  if (Number(match[1]) !== FOLDER_VERSION) {
+  if (Number(match[1]) < 1 || Number(match[1]) > FOLDER_VERSION) {
     throw new UsageError(
-      `The data folder ${path} has format version ${match[1]}; this program reads version ${FOLDER_VERSION}.`,
+      `The data folder ${path} has format version ${match[1]}; this program reads versions 1 to ${FOLDER_VERSION}.`,
     )
   }
   return true
 }
 
-function writeFormat(path: string): void {
-  const temporary = join(path, `${FORMAT_NAME}.new`)
-  const fd = openSync(temporary, 'w', 0o640)
-  writeSync(fd, `millrace data folder, version ${FOLDER_VERSION}\n`)
-  fsyncSync(fd)
-  closeSync(fd)
-  renameSync(temporary, join(path, FORMAT_NAME))
-  syncPath(path)
+/** Marks a folder as being of the current version. One digit changes in place: atomic, and needs no free space. */
+export function upgradeFormat(path: string): void {
+  const file = join(path, FORMAT_NAME)
+  if (readFileSync(file).equals(FORMAT_LINE)) return
+  withFile(file, 'r+', fd => {
+    writeAll(fd, FORMAT_LINE, 0)
+    fsyncSync(fd)
+  })
 }
 
-/** Brings a file, or a folder's names, to the device. */
-export function syncPath(path: string): void {
-  const fd = openSync(path, 'r')
+/** Takes other users' access away. The folder itself stays searchable if it was: it may hold a Unix socket. */
+export function makePrivate(path: string): void {
+  for (const folder of [path, join(path, 'store'), join(path, 'journal')].filter(one => existsSync(one))) {
+    clearModeBits(folder, folder === path ? 0o006 : 0o007)
+    for (const entry of readdirSync(folder, { withFileTypes: true })) {
+      if (entry.isFile()) clearModeBits(join(folder, entry.name), 0o007)
+    }
+  }
+}
+
+function clearModeBits(path: string, bits: number): void {
   try {
-    fsyncSync(fd)
-  } finally {
-    closeSync(fd)
+    const { mode } = statSync(path)
+    if ((mode & bits) !== 0) chmodSync(path, mode & 0o7777 & ~bits)
+  } catch (error) {
+    // Owned by another user, mounted read-only, gone, or on a file system without modes.
+    if (!hasCode(error, 'EPERM', 'EROFS', 'ENOENT', 'ENOTSUP', 'ENOSYS')) throw error
   }
 }

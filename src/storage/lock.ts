@@ -1,8 +1,9 @@
 // One server per data folder. The lock is the kernel's, on an open file, so it ends with the process however that ends;
-// the process id in the file serves the message, and is all there is where the addon is missing. Used by: store.ts.
+// the process id in the file serves the message. Used by: store.ts.
 
-import { closeSync, existsSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs'
+import { closeSync, existsSync, ftruncateSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { FILE_MODE, isOutOfSpace, writeAll } from '../base/durable-file.js'
 import { UsageError } from '../base/errors.js'
 import { lockFile } from '../native/file-lock.js'
 import { systemErrorText } from './system-error.js'
@@ -21,7 +22,7 @@ export class FolderLock {
   constructor(folder: string) {
     this.#path = join(folder, LOCK_NAME)
     if (held.has(this.#path)) throw inUse(folder, process.pid)
-    this.#fd = openSync(this.#path, 'a+', 0o640)
+    this.#fd = openSync(this.#path, 'a+', FILE_MODE)
     try {
       this.#lock(folder)
     } catch (error) {
@@ -38,7 +39,12 @@ export class FolderLock {
     if (result < 0) throw new UsageError(`The data folder ${folder} cannot be locked: ${systemErrorText(result)}.`)
     if (owner !== undefined && owner.pid !== process.pid && isAlive(owner)) throw inUse(folder, owner.pid)
     ftruncateSync(this.#fd)
-    writeSync(this.#fd, `${process.pid} ${startOf(process.pid)}\n`)
+    try {
+      writeAll(this.#fd, Buffer.from(`${process.pid} ${startOf(process.pid)}\n`))
+    } catch (error) {
+      // The kernel's lock holds without the process id.
+      if (!isOutOfSpace(error)) throw error
+    }
   }
 
   /** Whether a server, or this process, uses the folder at this moment. Changes nothing. */

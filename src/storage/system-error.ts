@@ -9,6 +9,14 @@ export function systemErrorText(errno: number): string {
   return `${text} (${name})`
 }
 
+export const NO_SPACE = 'No space left on device'
+export const MAP_FULL = 'The store has reached the address space limit (ulimit -v)'
+
+/** Whether a text of storeFailureText() means that the store could not grow. */
+export function isSpaceFailure(text: string | undefined): boolean {
+  return text === NO_SPACE || text === MAP_FULL
+}
+
 /** Less room than this is none: what could not be written was larger. */
 const ROOM_BYTES_MIN = 1 << 20
 
@@ -18,7 +26,8 @@ const ROOM_BYTES_MIN = 1 << 20
  */
 export function storeFailureText(error: unknown, folder: string): string {
   const text = error instanceof Error ? error.message : String(error)
+  if (text.startsWith(NO_SPACE) || text.startsWith('Disk quota exceeded')) return NO_SPACE
   if (!text.startsWith('Input/output error')) return text
   const { bavail, bsize } = statfsSync(folder)
-  return bavail * bsize < ROOM_BYTES_MIN ? 'No space left on device' : text
+  return bavail * bsize < ROOM_BYTES_MIN ? NO_SPACE : text
 }

@@ -16,23 +16,23 @@ import {
   openSync,
   readdirSync,
   readSync,
-  renameSync,
   rmdirSync,
   rmSync,
   statSync,
-  writeSync,
 } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import type { Clock } from '../../base/clock.js'
+import { FILE_MODE, makeDirectory, renameDurably, syncPath, writeAll } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
-import { placesIn, syncPath } from '../../storage/data-folder.js'
+import { FORMAT_NAME, makePrivate, placesIn } from '../../storage/data-folder.js'
 import type { FolderPlaces } from '../../storage/data-folder.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
 import { LOCK_NAME } from '../../storage/lock.js'
 import { Table } from '../../storage/row.js'
 import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb/store-position.js'
+import { storeFailureText } from '../../storage/system-error.js'
 import { STORE_FILE } from './folder-check.js'
 import { checkJournal } from './journal-check.js'
 import { Progress } from './progress.js'
@@ -60,23 +60,32 @@ export async function copyFolder(from: string, to: string, output: ToolOutput, c
 /** Has `fill` make a folder, which gets the name `to` when it is whole. @throws UsageError when `to` is not empty */
 export async function makeFolder<T>(to: string, fill: (draft: string) => Promise<T>): Promise<T> {
   const target = resolve(to)
-  if (existsSync(target)) {
-    if (!statSync(target).isDirectory() || readdirSync(target).length > 0) {
-      throw new UsageError(`${to} exists and is not an empty folder: a copy is made in a new one.`)
-    }
+  const exists = existsSync(target)
+  if (exists && (!statSync(target).isDirectory() || readdirSync(target).some(name => name !== 'lost+found'))) {
+    throw new UsageError(`${to} exists and is not an empty folder: a copy is made in a new one.`)
   }
-  mkdirSync(dirname(target), { recursive: true })
-  const draft = mkdtempSync(join(dirname(target), `.${basename(target)}-`))
+  makeDirectory(dirname(target))
+  // An existing folder is filled from within: it may be a mount point, a link, or in a parent that is not ours.
+  const draft = mkdtempSync(exists ? join(target, 'incomplete-copy-') : join(dirname(target), `.${basename(target)}-`))
   try {
     const report = await fill(draft)
-    if (existsSync(target)) rmdirSync(target)
-    renameSync(draft, target)
-    syncPath(dirname(target))
+    makePrivate(draft)
+    syncPath(draft)
+    if (exists) moveContents(draft, target)
+    else renameDurably(draft, target)
     return report
   } catch (error) {
     rmSync(draft, { recursive: true, force: true })
     throw error
   }
+}
+
+/** FORMAT moves last: until then neither a server nor a tool takes `target` for a data folder. */
+function moveContents(draft: string, target: string): void {
+  makePrivate(target)
+  const names = readdirSync(draft).sort((a, b) => Number(a === FORMAT_NAME) - Number(b === FORMAT_NAME))
+  for (const name of names) renameDurably(join(draft, name), join(target, name))
+  rmdirSync(draft)
 }
 
 async function copyInto(draft: string, places: FolderPlaces, output: ToolOutput, clock: Clock): Promise<CopyReport> {
@@ -113,12 +122,14 @@ export async function copyStore(from: string, to: string, output: ToolOutput, cl
   const file = join(from, STORE_FILE)
   if (!existsSync(file)) return
   const copied = join(to, STORE_FILE)
+  const environment = new Environment(from, 'read')
   const progress = new Progress(output, clock, 'copied % bytes', statSync(file).size)
   const timer = setInterval(() => progress.look(statSync(copied, { throwIfNoEntry: false })?.size ?? 0), 200)
-  const environment = new Environment(from, 'read')
   try {
     // Compact: the free pages of the file are left out.
     await environment.root.backup(to, true)
+  } catch (error) {
+    throw new UsageError(`The file ${file} cannot be copied: ${storeFailureText(error, to)}.`)
   } finally {
     clearInterval(timer)
     await environment.close()
@@ -189,13 +200,13 @@ class HeldSegments {
 }
 
 function copyBytes(from: number, length: number, path: string): number {
-  const to = openSync(path, 'wx', 0o640)
+  const to = openSync(path, 'wx', FILE_MODE)
   try {
     const buffer = Buffer.allocUnsafe(COPY_BYTES)
     for (let at = 0; at < length;) {
       const read = readSync(from, buffer, 0, Math.min(COPY_BYTES, length - at), at)
       if (read === 0) break
-      writeSync(to, buffer, 0, read)
+      writeAll(to, buffer.subarray(0, read))
       at += read
     }
     fsyncSync(to)

@@ -13,9 +13,11 @@ import { lowerThisThread } from '../../runtime/thread-priority.js'
 import { Environment, sealValue } from '../lmdb/environment.js'
 import { reclaimSome } from '../lmdb/retirement.js'
 import type { Reclaimed } from '../lmdb/retirement.js'
+import { POSITION_KEY } from '../lmdb/store-position.js'
+import { Table } from '../row.js'
 import { PACK_BYTES, readPack, unshared } from './row-pack.js'
 import type { Pack } from './row-pack.js'
-import { storeFailureText } from '../system-error.js'
+import { isSpaceFailure, MAP_FULL, storeFailureText } from '../system-error.js'
 
 export interface WriterData {
   readonly folder: string
@@ -51,6 +53,8 @@ const KEPT_BYTES = 32 * 1024 * 1024
 
 const SLICE_US = 1_000_000
 
+const RECLAIM_ROWS_AFTER_FAILURE = 500
+
 const NOTHING: Reclaimed = { rows: 0, ids: 0 }
 
 class Writer {
@@ -58,6 +62,10 @@ class Writer {
   readonly #data: WriterData
   /** Of the rows of the run. */
   #bytesWritten = 0
+  /** Bytes that the run may write before LMDB would have to enlarge a map that cannot grow. */
+  #bytesMax = Infinity
+  /** Ids reclaimed after a failed run; the next successful one reports them. */
+  #unreportedIds = 0
   readonly #own = Buffer.from(new ArrayBuffer(PACK_BYTES))
 
   constructor(data: WriterData) {
@@ -73,6 +81,9 @@ class Writer {
     restorePages()
     const faults = readFaults()
     try {
+      // A killed tool leaves its read transaction behind, which keeps every page freed since from being reused.
+      this.#environment.root.readerCheck()
+      this.#bytesMax = this.#mapRoom()
       this.#environment.root.transactionSync(() => {
         const last = this.#drain(run)
         aborted = last.next === 'abort'
@@ -83,9 +94,44 @@ class Writer {
         return undefined
       })
     } catch (error) {
-      return { run, failure: storeFailureText(error, this.#data.folder), reclaimed: NOTHING }
+      const failure = storeFailureText(error, this.#data.folder)
+      if (isSpaceFailure(failure)) this.#freePages()
+      return { run, failure, reclaimed: NOTHING }
     }
-    return aborted ? { run, failure: 'given up', reclaimed: NOTHING } : { run, failure: undefined, reclaimed }
+    if (aborted) return { run, failure: 'given up', reclaimed: NOTHING }
+    const ids = reclaimed.ids + this.#unreportedIds
+    this.#unreportedIds = 0
+    return { run, failure: undefined, reclaimed: { rows: reclaimed.rows, ids } }
+  }
+
+  #mapRoom(): number {
+    const environment = this.#environment
+    if (environment.fileBytesMax === Infinity) return Infinity
+    const { fileBytes, freeBytes } = environment.space()
+    environment.refresh()
+    // A row can take twice its size in pages.
+    return (environment.fileBytesMax - fileBytes + freeBytes) / 2
+  }
+
+  /**
+   * LMDB reuses a page only two commits after freeing it, so a checkpoint that needs those pages would fail for ever.
+   * A small commit that changes no live data releases them.
+   */
+  #freePages(): void {
+    const environment = this.#environment
+    const meta = environment.tables[Table.Meta]
+    const faults = readFaults()
+    try {
+      this.#unreportedIds += environment.root.transactionSync(() => {
+        const position = meta.getBinary(POSITION_KEY)
+        if (position !== undefined) meta.putSync(POSITION_KEY, position)
+        const { ids } = reclaimSome(environment, RECLAIM_ROWS_AFTER_FAILURE)
+        if (readFaults() !== faults) throw new Error('read fault')
+        return ids
+      })
+    } catch {
+      // The run's own failure is reported, and its retry comes here again.
+    }
   }
 
   /** Writes packs until one says that it is the last. */
@@ -116,6 +162,7 @@ class Writer {
 
   #write(pack: Pack): void {
     this.#bytesWritten += pack.used
+    if (this.#bytesWritten > this.#bytesMax) throw new Error(MAP_FULL)
     const { tables } = this.#environment
     readPack(unshared(pack, this.#own), (table, key, value) => {
       if (value === undefined) {

@@ -6,12 +6,22 @@
 import { join } from 'node:path'
 import { open } from 'lmdb'
 import type { Database, RootDatabase, Transaction } from 'lmdb'
-import { CorruptionError } from '../../base/errors.js'
+import { FILE_MODE } from '../../base/durable-file.js'
+import { CorruptionError, UsageError } from '../../base/errors.js'
 import { guardMapped, restorePages, unguardMapped } from '../../native/bus-error.js'
 import { crc32c } from '../../native/crc32c.js'
 import { BorrowedRows } from './borrowed-rows.js'
 import { Table } from '../row.js'
 import type { BorrowedRow } from '../rows.js'
+import { damagedStore } from './meta-pages.js'
+import {
+  commitStoreFiles,
+  DATA_FILE,
+  isAddressSpaceLimited,
+  mapSizeFor,
+  prepareStoreFiles,
+  READERS_MAX,
+} from './store-files.js'
 import { rowName, TABLE_NAMES } from './table-name.js'
 
 /** What the store's file holds, in whole pages of LMDB. */
@@ -33,23 +43,17 @@ interface TreeStats {
 
 interface RootStats extends TreeStats {
   readonly pageSize: number
+  readonly mapSize: number
   readonly lastPageNumber: number
   readonly free: TreeStats
 }
 
 const NOTHING = Buffer.alloc(0)
-/** LMDB's name for it. */
-const DATA_FILE = 'data.mdb'
 /** LMDB keeps its two roots there. */
 const META_PAGES = 2
 
 /** Bytes of checksum behind every value. */
 export const VALUE_CRC_BYTES = 4
-/** Virtual address space only: the file grows as it is needed, and so does the map, should that be full. */
-const MAP_BYTES = 2 ** 40
-
-/** Each read transaction takes a place; those of long replies are shared, see read-view.ts. */
-const READERS_MAX = 2048
 
 export type ReadTransaction = Transaction
 
@@ -64,21 +68,32 @@ export class Environment {
   readonly root: RootDatabase<Buffer, Buffer>
   /** Indexed by Table. */
   readonly tables: Tables
+  /** The size that the file must not exceed because a larger map would not fit the address space, or Infinity. */
+  readonly fileBytesMax: number
   readonly #borrowed: BorrowedRows[] = []
   readonly #folder: string
   #guarded = false
 
   /**
    * @param folder must exist
-   * @param use 'read' makes nothing: then there must be a store already, made by us; 'write' cannot read pages
+   * @param use 'read' makes nothing: then there must be a store already, made by us; 'write' cannot read pages and
+   * joins the environment that this process has open
    * @param mapBytes of address space at first
+   * @throws UsageError, CorruptionError, or the system's error
    */
-  constructor(folder: string, use: 'read' | 'write' | 'both' = 'both', mapBytes = MAP_BYTES) {
+  constructor(folder: string, use: 'read' | 'write' | 'both' = 'both', mapBytes?: number) {
     this.#folder = folder
+    if (use !== 'write') {
+      prepareStoreFiles(folder, use === 'both')
+      mapBytes ??= mapSizeFor(folder)
+    }
+    const untyped = { permissionsMode: FILE_MODE }
     // No overlapping sync: a checkpoint is committed when it is on the device, and not before.
     this.root = open<Buffer, Buffer>({
       path: folder,
-      mapSize: mapBytes,
+      noSubdir: false,
+      mapSize: mapBytes ?? 0,
+      ...untyped,
       maxDbs: TABLE_NAMES.length + 1,
       maxReaders: READERS_MAX,
       readOnly: use === 'read',
@@ -86,11 +101,33 @@ export class Environment {
       encoding: 'binary',
       keyEncoding: 'binary',
     })
-    this.tables = TABLE_NAMES.map((name, table) => {
+    try {
+      this.tables = this.#openTables(use)
+      if (use === 'both') commitStoreFiles(folder)
+    } catch (error) {
+      void this.root.close()
+      throw error
+    }
+    this.fileBytesMax = isAddressSpaceLimited() ? (this.root.getStats() as RootStats).mapSize : Infinity
+    // An open read transaction would keep the writer from reusing pages.
+    this.refresh()
+  }
+
+  #openTables(use: 'read' | 'write' | 'both'): Tables {
+    return TABLE_NAMES.map((name, table) => {
       // lmdb's dictionary would be hashed anew for each page, which costs more than packing a short one.
       const compression = table === Table.Pages && (use !== 'write' || { dictionary: NOTHING })
       const options = { encoding: 'binary', keyEncoding: 'binary', compression } as const
-      return this.root.openDB<Buffer, Buffer>(name, options) as TableOf
+      try {
+        const opened = this.root.openDB<Buffer, Buffer>(name, options) as TableOf | undefined
+        if (opened === undefined) throw new Error('it is missing')
+        return opened
+      } catch (error) {
+        // LMDB's own codes are negative, the system's positive.
+        const { code = 0, message } = error as { code?: number; message: string }
+        if (code > 0) throw new UsageError(`The store ${this.#folder} cannot be opened: ${message}.`)
+        throw damagedStore(join(this.#folder, DATA_FILE), `table ${name} cannot be opened (${message})`)
+      }
     })
   }
 

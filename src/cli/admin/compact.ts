@@ -1,0 +1,116 @@
+// `millrace compact`: rewrites the store of a stopped server without its free pages. The copy is synced and compared
+// with the original before one rename puts it in place, so a crash leaves the old file or the new one.
+
+import { existsSync, fsyncSync, rmSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { systemClock } from '../../base/clock.js'
+import { copyPermissions, makeDirectory, renameDurably, withFile } from '../../base/durable-file.js'
+import { CorruptionError, UsageError } from '../../base/errors.js'
+import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { crc32c } from '../../native/crc32c.js'
+import { COMPACTION_NAME, DataFolder, placesIn } from '../../storage/data-folder.js'
+import { ReserveFile } from '../../storage/disk/reserve-file.js'
+import { volumeOf } from '../../storage/disk/volume.js'
+import { Environment } from '../../storage/lmdb/environment.js'
+import { reclaimSome } from '../../storage/lmdb/retirement.js'
+import { DATA_FILE, READERS_FILE } from '../../storage/lmdb/store-files.js'
+import { Table } from '../../storage/row.js'
+import { storeFailureText } from '../../storage/system-error.js'
+import { copyStore } from './folder-copy.js'
+import { parsed, toolCommand } from './tool-arguments.js'
+
+const ROWS_PER_TRANSACTION = 5000
+
+export const compactTool: ToolRun = async (argv, output) => {
+  const command = toolCommand('compact', 'Returns the free space inside the store to the file system.', output)
+    .argument('<folder>', 'the data folder of a stopped server')
+    .option('--json', 'the report as JSON')
+  if (!parsed(command, argv)) return 0
+  const [path] = command.args
+  if (placesIn(path).inUse) throw new UsageError(`The data folder ${path} is in use: stop the server to compact it.`)
+  const folder = new DataFolder(path)
+  try {
+    const bytesBefore = folder.fileBytes
+    if (existsSync(join(folder.store, DATA_FILE))) await compact(folder.store, output)
+    const bytesAfter = folder.fileBytes
+    if (command.opts().json === true) output.out(`${JSON.stringify({ folder: path, bytesBefore, bytesAfter })}\n`)
+    else output.out(`${path}: the store had ${bytesBefore} bytes and now has ${bytesAfter}\n`)
+  } finally {
+    folder.release()
+  }
+  return 0
+}
+
+async function compact(store: string, output: ToolOutput): Promise<void> {
+  const draft = join(store, COMPACTION_NAME)
+  const reserve = new ReserveFile(store)
+  const reserved = reserve.bytes
+  reserve.resize(0)
+  try {
+    const needed = await deleteDroppedRows(store)
+    const { freeBytes } = volumeOf(store)
+    if (needed > freeBytes) {
+      throw new UsageError(
+        `Compacting needs ${needed} bytes of free space and the disk has ${freeBytes}. Delete more data first, or ` +
+          'back up to another disk and restore from there.',
+      )
+    }
+    makeDirectory(draft)
+    const digest = await digestOf(store)
+    await copyStore(store, draft, output, systemClock)
+    if ((await digestOf(draft)) !== digest) throw new CorruptionError('The compacted copy differs and was discarded.')
+    install(draft, store)
+  } catch (error) {
+    rmSync(draft, { recursive: true, force: true })
+    reserve.resize(reserved)
+    throw error
+  }
+}
+
+/** Finishes the deletions that a server does in the background. Returns the bytes still in use. */
+async function deleteDroppedRows(store: string): Promise<number> {
+  const environment = new Environment(store)
+  try {
+    while (environment.countOf(Table.Retired) > 0) {
+      environment.root.transactionSync(() => reclaimSome(environment, ROWS_PER_TRANSACTION))
+      environment.refresh()
+    }
+    const { fileBytes, freeBytes } = environment.space()
+    return fileBytes - freeBytes
+  } catch (error) {
+    throw new UsageError(`The store ${store} cannot be compacted: ${storeFailureText(error, store)}.`)
+  } finally {
+    await environment.close()
+  }
+}
+
+/** Of all keys and values. @throws CorruptionError at a damaged row */
+async function digestOf(store: string): Promise<number> {
+  const environment = new Environment(store, 'read')
+  try {
+    let digest = 0
+    for (const table of environment.tables.keys()) {
+      for (const { key, value } of environment.scanAll(table)) {
+        if (value instanceof CorruptionError) throw value
+        digest = Math.imul(digest, 31) ^ crc32c(key, 0, key.length) ^ crc32c(value, 0, value.length)
+      }
+    }
+    return digest
+  } finally {
+    await environment.close()
+  }
+}
+
+function install(draft: string, store: string): void {
+  const original = statSync(join(store, DATA_FILE))
+  // A tool that still reads the old file keeps the old reader table, whose transaction id does not fit the new file.
+  rmSync(join(store, READERS_FILE), { force: true })
+  for (const name of [DATA_FILE, READERS_FILE]) {
+    withFile(join(draft, name), 'r', fd => {
+      copyPermissions(original, fd)
+      fsyncSync(fd)
+    })
+    renameDurably(join(draft, name), join(store, name))
+  }
+  rmSync(draft, { recursive: true })
+}

@@ -1,0 +1,52 @@
+// Free space of a file system, and allocating it to a file.
+
+import { fstatSync, ftruncateSync, statfsSync, statSync } from 'node:fs'
+import { constants } from 'node:os'
+import { isOutOfSpace, writeAll } from '../../base/durable-file.js'
+import { reserveRoom } from '../../native/journal-write.js'
+
+const CHUNK_BYTES = 1 << 20
+
+export interface Volume {
+  readonly totalBytes: number
+  /** Available to an unprivileged process. */
+  readonly freeBytes: number
+}
+
+/** A file system that reports no size (ramfs, some FUSE mounts) counts as unlimited. */
+export function volumeOf(path: string): Volume {
+  const { blocks, bavail, bsize } = statfsSync(path)
+  if (blocks === 0) return { totalBytes: Number.MAX_SAFE_INTEGER, freeBytes: Number.MAX_SAFE_INTEGER }
+  return { totalBytes: blocks * bsize, freeBytes: bavail * bsize }
+}
+
+/** 0 for a missing file. */
+export function fileBytes(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.size ?? 0
+}
+
+/** @param result of a system call of the addon */
+export function isNoSpaceResult(result: number): boolean {
+  return result === -constants.errno.ENOSPC || result === -constants.errno.EDQUOT
+}
+
+/** Backs the bytes [from, to) with disk blocks; existing contents stay. False, at the old length, on a full disk. */
+export function allocate(fd: number, from: number, to: number): boolean {
+  const { size } = fstatSync(fd)
+  const result = reserveRoom(fd, from, to - from)
+  if (result === 0 || (!isNoSpaceResult(result) && appendZeros(fd, size, to))) return true
+  ftruncateSync(fd, size)
+  return false
+}
+
+/** For file systems without fallocate. */
+function appendZeros(fd: number, from: number, to: number): boolean {
+  const zeros = Buffer.alloc(CHUNK_BYTES)
+  try {
+    for (let at = from; at < to; at += CHUNK_BYTES) writeAll(fd, zeros.subarray(0, to - at), at)
+    return true
+  } catch (error) {
+    if (isOutOfSpace(error)) return false
+    throw error
+  }
+}
