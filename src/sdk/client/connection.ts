@@ -7,7 +7,7 @@
 import { Command } from 'ioredis'
 import type { Cluster, Redis, RedisOptions } from 'ioredis'
 import { UsageError } from '../../base/errors.js'
-import { nodeConnecting } from './cluster-nodes.js'
+import { ClusterOrder } from './cluster-order.js'
 import { closeClient, CLOSED, openClient } from './open-client.js'
 import type { OpenOptions } from './open-client.js'
 import { isRedisClient } from './redis-client.js'
@@ -27,11 +27,13 @@ export class Connection {
   readonly #client: Redis | Cluster
   readonly #options: ClientOptions
   readonly #isOwned: boolean
+  readonly #order: ClusterOrder | undefined
   #isClosed = false
 
   private constructor(client: Redis | Cluster, isOwned: boolean) {
     this.#client = client
     this.#isOwned = isOwned
+    this.#order = client.isCluster && !isOwned ? new ClusterOrder(client as Cluster) : undefined
     this.#options = client.isCluster ? ((client as Cluster).options.redisOptions ?? {}) : (client as Redis).options
     this.keyPrefix = String(client.options.keyPrefix ?? '')
   }
@@ -115,11 +117,7 @@ export class Connection {
 
   async #dispatch(command: Command): Promise<unknown> {
     if (this.#isClosed) throw new Error(CLOSED)
-    if (this.isCluster && !this.#client.options.enableOfflineQueue) {
-      const connecting = nodeConnecting(this.#client as Cluster, command.getSlot())
-      if (connecting !== undefined) await connecting
-    }
-    const reply = await this.#client.sendCommand(command)
+    const reply = await (this.#order?.send(command) ?? this.#client.sendCommand(command))
     const isMapped = this.#options.stringNumbers || this.#options.replyMapping === 'resp3'
     return withResp2Nesting(command.name, isMapped ? withPlainTypes(reply) : reply)
   }

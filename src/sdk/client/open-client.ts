@@ -50,7 +50,7 @@ function openRedis(source: Redis, { blockMs = 0, lazyConnect = false }: OpenOpti
   })
   // Failures reach the caller with the request they ended. The search for a sentinel never counts as a retry.
   redis.on('error', error => {
-    if (error.message.startsWith('All sentinels are unreachable')) rejectUnsent(redis)
+    if (/^All sentinels are unreachable.*Last error/.test(error.message)) rejectUnsent(redis)
   })
   // ioredis fails them only when the server stays away; when it is back at once their promises are never settled.
   redis.on('close', () => rejectAll(redis.commandQueue))
