@@ -44,6 +44,7 @@
         "src/storage/file_lock.cc",
         "src/storage/journal_index.cc",
         "src/storage/journal_write.cc",
+        "src/storage/lmdb_error_bound.cc",
         "src/storage/page_items.cc",
         "src/storage/wire_entries.cc"
       ],
@@ -51,7 +52,8 @@
       "libraries": ["-lluajit-5.1"],
       "cflags": ["-Wall", "-Wextra", "-Werror", "-O3", "-fno-plt", "-flto", "-fvisibility=hidden"],
       "ldflags": ["-flto=auto"],
-      "cflags_cc": ["-std=c++17"],
+      # A Node linked to a shared libuv keeps uv.h in the include directory of its prefix.
+      "cflags_cc": ["-std=c++17", "-idirafter<(node_root_dir)/include"],
       "defines": ["NAPI_VERSION=8"],
       "configurations": {
         "Debug": {

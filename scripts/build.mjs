@@ -1,15 +1,14 @@
 // npm run build: compiles src/ into dist/, and joins the server's modules into one function with its bytecode, which
-// dist/millrace.js runs (docs/decisions/0016 and 0018).
+// dist/millrace.js runs (docs/design/runtime.md).
 
 import { spawnSync } from 'node:child_process'
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
+import { createRequire, SourceMap } from 'node:module'
 import { isAbsolute, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { setFlagsFromString } from 'node:v8'
 import { Script } from 'node:vm'
 import { rollup } from 'rollup'
-import { withInlineAsserts } from './inline-asserts.mjs'
 import { withPlainMembers } from './plain-members.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
@@ -28,6 +27,7 @@ for (const library of ['mailbox', 'queue', 'worker']) {
     writeFileSync(join(dist, library, file), `export * from '../sdk/${library}/index.js'\n`)
   }
 }
+writeFileSync(join(dist, 'main.js'), "import './cli/main.js'\n")
 
 /** Modules find the addon, the checkpoint's thread and package.json from where they lie themselves. */
 const ownPlaces = {
@@ -37,18 +37,43 @@ const ownPlaces = {
 }
 
 let modules = 0
-const plainMembers = { name: 'plain-members', transform: code => withPlainMembers(code, String(modules++)) }
+const plainMembers = {
+  name: 'plain-members',
+  // It moves nothing to another line, and only lines are mapped.
+  transform: code => ({ code: withPlainMembers(code, String(modules++)), map: null }),
+}
+
+/** Which module and line each line of the bundle comes from: the LineRun list of src/runtime/stack-traces.ts. */
+function lineRuns({ code, map }) {
+  const sourceMap = new SourceMap(map)
+  const runs = []
+  for (const [line, text] of code.split('\n').entries()) {
+    const { generatedLine, originalSource, originalLine } = sourceMap.findEntry(line, text.length)
+    if (generatedLine !== line) continue
+    const [bundleLine, module, moduleLine] = runs.at(-1) ?? []
+    const continues = module === originalSource && line - bundleLine === originalLine - moduleLine
+    if (!continues) runs.push([line, originalSource, originalLine])
+  }
+  return runs
+}
 
 const program = await rollup({
   input: join(dist, 'cli/main.js'),
   external: id => (isAbsolute(id) ? APART.includes(id) : !id.startsWith('.')),
   treeshake: false,
-  plugins: [ownPlaces, plainMembers, { name: 'inline-asserts', transform: withInlineAsserts }],
+  plugins: [ownPlaces, plainMembers],
 })
 // Node's global Buffer is a getter, which compiled code calls each time.
 const banner = "(function (require, programUrl) { 'use strict'; const { Buffer } = require('node:buffer');"
 const paths = id => (isAbsolute(id) ? `./${relative(dist, id)}` : id)
-const { output } = await program.generate({ format: 'cjs', paths, banner, footer: '})' })
+const { output } = await program.generate({
+  format: 'cjs',
+  paths,
+  banner,
+  footer: '})',
+  dir: dist,
+  sourcemap: 'hidden',
+})
 // With one character beyond ASCII all of it would have to be decoded, and take two bytes each.
 const escaped = character => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
 const code = output[0].code.replace(/^#!.*/m, '').replace(/[\u0080-\uffff]/g, escaped)
@@ -59,4 +84,5 @@ const script = new Script(code, { filename })
 setFlagsFromString('--lazy')
 writeFileSync(filename, code)
 writeFileSync(`${filename}.v8`, script.createCachedData())
+writeFileSync(`${filename}.lines`, JSON.stringify(lineRuns(output[0])))
 chmodSync(join(dist, 'millrace.js'), 0o755)

@@ -1,4 +1,6 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 
@@ -11,4 +13,25 @@ t.test('V8 takes the bytecode of the build; where it does not, the program runs 
   t.equal(node('-p', IS_REFUSED), 'false\n')
   t.equal(node('--no-opt', '-p', IS_REFUSED), 'true\n')
   t.match(node('--no-opt', 'millrace.js', '--version'), /^millrace \d/)
+})
+
+/** The source lines that the trace of an error thrown by standard output names, by file. */
+function tracedLines(...args: string[]) {
+  const fault = 'data:text/javascript,process.stdout.write = () => { throw new Error("injected") }'
+  const { stderr } = spawnSync(process.execPath, ['--import', fault, 'millrace.js', ...args], { cwd, encoding: 'utf8' })
+  return [...stderr.matchAll(/(\/[^():\n]+\.ts):(\d+):\d+/g)].map(
+    ([, path, line]) => `${relative(cwd, path)}: ${readFileSync(path, 'utf8').split('\n')[Number(line) - 1]}`,
+  )
+}
+
+t.test('stack traces name source lines, inside the bundle and outside it', async t => {
+  t.match(tracedLines('--version').slice(0, 3), [
+    /^\.\.\/src\/cli\/main\.ts: +process\.stdout\.write\(asked/,
+    /^\.\.\/src\/cli\/main\.ts: main\(\)/,
+    /^\.\.\/src\/millrace\.ts: program\(/,
+  ])
+})
+
+t.test('dist/main.js runs the program from its modules', async t => {
+  t.match(node('main.js', '--version'), /^millrace \d/)
 })

@@ -19,6 +19,7 @@
 #include "runtime/heap_trim_door.h"
 #include "storage/journal_index.h"
 #include "storage/journal_write.h"
+#include "storage/lmdb_error_bound.h"
 #include "lua/lua_door.h"
 #include "storage/page_items.h"
 #include "net/peer_exchange.h"
@@ -193,6 +194,9 @@ napi_value CloseScattered(napi_env env, napi_callback_info) { return Number(env,
 
 // startGatheringHugePages(): 1 when it is so
 napi_value StartGathering(napi_env env, napi_callback_info) { return Number(env, millrace::StartGatheringHugePages()); }
+
+// boundLmdbErrors(): see storage/lmdb_error_bound.h
+napi_value BoundLmdbErrors(napi_env env, napi_callback_info) { return Number(env, millrace::BoundLmdbErrors()); }
 
 // lockFile(fd): 0, or -errno
 napi_value LockFile(napi_env env, napi_callback_info info) {
@@ -422,6 +426,7 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "tuneSocket", TuneSocket) &&
                         Export(env, exports, "socketAddress", SocketAddress) &&
                         Export(env, exports, "adjustExternalMemory", AdjustExternalMemory) &&
+                        Export(env, exports, "boundLmdbErrors", BoundLmdbErrors) &&
                         Export(env, exports, "canMap", CanMap) &&
                         Export(env, exports, "gatherItems", GatherItems) &&
                         Export(env, exports, "placeItems", PlaceItems) &&

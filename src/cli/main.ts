@@ -3,6 +3,7 @@
 // What the operator must know goes to standard error as one sentence, with exit status 1.
 
 import { unlinkSync, writeFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
 import { systemClock } from '../base/clock.js'
 import { askedFor, USAGE } from '../config/command-line.js'
 import { Config } from '../config/config.js'
@@ -11,6 +12,7 @@ import { HeapGrowth } from '../runtime/heap-growth.js'
 import { inlineWidely } from '../runtime/inlining.js'
 import { createLog } from '../base/log.js'
 import type { Log } from '../base/log.js'
+import { printableJson, printableLines } from '../base/printable.js'
 import { MILLRACE_VERSION } from '../base/version.js'
 import { YoungHeap } from '../runtime/young-heap.js'
 import { sayAtBusError } from '../native/bus-error.js'
@@ -18,6 +20,8 @@ import { gatherHugePages, keepHeapTogether } from '../runtime/heap-layout.js'
 import { trimHeapEnds } from '../runtime/heap-trim.js'
 import { lowerV8Threads } from '../runtime/thread-priority.js'
 import { MillraceServer } from '../server/server.js'
+import { mapStackTraces } from '../runtime/stack-traces.js'
+import { ignoreInspectorSignal } from './inspector-signal.js'
 import { TOOLS, toolsUsage } from './tools.js'
 
 const UNREADABLE =
@@ -33,6 +37,8 @@ const HEAP_BYTES_PER_KEY = 300
 const startedUs = systemClock.monotonicUs()
 
 async function main(): Promise<void> {
+  ignoreInspectorSignal()
+  if (!import.meta.url.endsWith('.ts')) mapStackTraces(fileURLToPath(new URL('..', import.meta.url)))
   const argv = process.argv.slice(2)
   const asked = askedFor(argv)
   if (asked !== undefined) {
@@ -43,12 +49,16 @@ async function main(): Promise<void> {
   const tool = TOOLS.get(argv[0])
   if (tool !== undefined) {
     const run = await tool.load()
+    const printable = argv.includes('--json') ? printableJson : printableLines
     process.exitCode = await run(argv.slice(1), {
-      out: text => process.stdout.write(text),
-      err: text => process.stderr.write(text),
+      // The worker table draws with its own escape sequences, and escapes names itself.
+      out: text => process.stdout.write(argv[0] === 'worker' ? text : printable(text)),
+      err: text => process.stderr.write(printableLines(text)),
     })
     return
   }
+  // A full disk or closed pipe behind these must not end the server.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
   const config = Config.fromCommandLine(argv)
   const { values } = config
   const log = createLog(values.loglevel, values.logfile === '' ? undefined : values.logfile)
@@ -125,7 +135,8 @@ function leave(code: number, pidFile: string): void {
 main().catch((error: unknown) => {
   // What the system says of a file is for the operator; where in our code it was met is not.
   const known = error instanceof UsageError || error instanceof CorruptionError
-  if (known || (error instanceof Error && 'syscall' in error)) process.stderr.write(`millrace: ${error.message}\n`)
-  else process.stderr.write(`millrace: ${error instanceof Error ? error.stack : String(error)}\n`)
+  let text = error instanceof Error ? error.stack : String(error)
+  if (known || (error instanceof Error && 'syscall' in error)) text = error.message
+  process.stderr.write(printableLines(`millrace: ${text}\n`))
   process.exit(1)
 })

@@ -35,6 +35,7 @@ export interface Addon
   trimHeap(): number
   trimHeapSome(bytesMax: number, usMax: number): number
   trimHeapEnds(freeBytesMax: number, mappedBytesMin: number): number
+  boundLmdbErrors(): number
   lockFile(fd: number): number
   exchange(host: Buffer, port: number, timeoutMs: number, request: Buffer, lines: number): Buffer
 }

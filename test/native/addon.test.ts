@@ -1,8 +1,30 @@
+import { execFileSync, spawnSync } from 'node:child_process'
+import { cpSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { addon } from '../../src/native/addon.js'
+import { tempDir } from '../support/temp-dir.js'
 
-t.test('the addon has what the doors ask of it', async t => {
-  for (const name of ['crc32c', 'writeRecords', 'lockFile'] as const) t.type(addon[name], 'function', name)
-  // The check value of CRC-32C.
-  t.equal(addon.crc32c(Buffer.from('..123456789..'), 2, 11), 0xe3069283)
+const ROOT = fileURLToPath(new URL('../..', import.meta.url))
+
+t.test('the addon imports no C++ symbol of V8 or Node, so one build loads on every Node', async t => {
+  const symbols = execFileSync('nm', ['-DCu', join(ROOT, 'native/build/Release/millrace.node')], { encoding: 'utf8' })
+  t.match(symbols, 'napi_create_function')
+  t.notMatch(symbols, /\b(v8|node)::/)
+})
+
+t.test('without the addon the server fails with one message, and clients work', async t => {
+  const cwd = tempDir(t)
+  for (const name of ['dist', 'package.json']) cpSync(join(ROOT, name), join(cwd, name), { recursive: true })
+  for (const name of ['node_modules', 'lua']) symlinkSync(join(ROOT, name), join(cwd, name))
+  const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd, encoding: 'utf8' })
+  const refusal = { status: 1, stderr: /^millrace: The native addon cannot be loaded; run "npm install".*\n$/ }
+  t.match(node('dist/millrace.js', '--port', '0'), refusal)
+  t.match(node('dist/millrace.js', 'check', '.'), refusal)
+  t.has(node('dist/millrace.js', 'worker', '--help'), { status: 0, stderr: '' })
+  const program = `
+    for (const name of ['queue', 'worker', 'mailbox']) await import('millrace/' + name)
+    const { startServer } = await import('millrace')
+    await startServer({ port: 0 }).catch(error => console.log(error.message))`
+  t.match(node('--input-type=module', '-e', program), { status: 0, stdout: /^The native addon cannot be loaded/ })
 })

@@ -6,9 +6,9 @@
 
 import { assert } from '../../base/assert.js'
 import type { Request } from '../../resp/request.js'
+import { Args } from './args.js'
+import type { CommandContext } from './context.js'
 import { NameIndex } from './name-index.js'
-import { performerOf } from './performer.js'
-import type { Perform } from './performer.js'
 import { Flag } from './spec.js'
 import type { CommandSpec, KeySpec } from './spec.js'
 
@@ -18,8 +18,6 @@ export class TableRow {
   readonly name: string
   readonly arity: number
   readonly flags: number
-  /** Made at its first call: a start would pay for hundreds. */
-  perform: Perform = (ctx, request) => (this.perform = performerOf(this.spec, this.argsAt))(ctx, request)
   /** Index of the first argument behind the name: 1, or 2 for a subcommand. */
   readonly argsAt: number
   /** Runs inside MULTI at once instead of being queued. */
@@ -42,6 +40,11 @@ export class TableRow {
     this.unqueued = UNQUEUED.has(spec.name)
     this.whileSubscribed = WHILE_SUBSCRIBED.has(spec.name)
     this.children = spec.subcommands === undefined ? undefined : new NameIndex()
+  }
+
+  /** Parses the request and runs the command. */
+  perform(ctx: CommandContext, request: Request): void {
+    this.spec.run(ctx, this.spec.parse(new Args(request, this.argsAt, ctx.db)))
   }
 
   /** Whether a request of `argc` arguments, all names included, has the right number of them. */
@@ -168,7 +171,7 @@ export function keysOf(spec: { readonly keys: readonly KeySpec[] }, request: Req
     if (key.locate !== undefined) {
       const located = key.locate(request)
       if (located === undefined) return undefined
-      positions.push(...located)
+      for (const at of located) positions.push(at)
       continue
     }
     const first = firstKeyOf(key, request)
