@@ -9,6 +9,7 @@ import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import type { Pause } from './clients/pause.js'
 import type { ClientSession } from './clients/session.js'
+import { diskRefusal, transactionDiskRefusal } from './disk-admission.js'
 
 /** What the checks depend on beside the client and the row. */
 export interface AdmissionState {
@@ -56,7 +57,11 @@ export class Admission {
       if ((flags & Flag.DenyOom) !== 0 || (multi !== undefined && this.#wouldBeQueued(row))) return OUT_OF_MEMORY
     }
     if ((flags & Flag.Write) !== 0) {
-      const fault = state.server.durability.writeFault
+      const { durability } = state.server
+      const isExec = multi !== undefined && row === this.#execRow
+      const fault =
+        durability.writeFault ??
+        (isExec ? transactionDiskRefusal(durability, multi) : diskRefusal(durability, row, request))
       if (fault !== undefined) return fault
       if (state.server.config.values.minReplicasToWrite > 0) return NO_REPLICAS
     }

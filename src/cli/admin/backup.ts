@@ -4,7 +4,7 @@
 import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
-import { isWhole, STATUS_DAMAGED } from './check.js'
+import { isUsable, isWhole, STATUS_DAMAGED } from './check.js'
 import { checkFolder } from './folder-check.js'
 import { copyFolder } from './folder-copy.js'
 import { parsed, toolCommand } from './tool-arguments.js'
@@ -47,7 +47,7 @@ export const restoreTool: ToolRun = async (argv, output) => {
 }
 
 async function refuseDamaged(backup: string, output: ToolOutput): Promise<void> {
-  if (isWhole(await checkFolder(backup, output, systemClock))) return
+  if (isUsable(await checkFolder(backup, output, systemClock))) return
   throw new UsageError(
     `The backup ${backup} is damaged: millrace check says where, and millrace check --repair makes a new folder of ` +
       'what is whole.',

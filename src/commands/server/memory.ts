@@ -77,7 +77,7 @@ function doctorFigures(server: Server): DoctorFigures {
     dirtyBytes: store.dirtyBytes,
     dirtyBytesDue: values.checkpointDirtyBytes,
     checkpointOk: server.durability.lastCheckpointOk,
-    writeFault: server.durability.writeFault,
+    writeFault: server.durability.writeFault ?? server.durability.growthRefusal?.(0),
     journalBytes: store.journalBytes,
     journalBytesDue: values.journalMaxBytes,
     retiredObjects: store.retiredObjects,

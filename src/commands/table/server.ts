@@ -121,6 +121,10 @@ export interface Durability {
   readonly changesSinceCheckpoint: number
   /** Why writes are refused at present ('MISCONF …'), or undefined. */
   readonly writeFault: string | undefined
+  /** Why a write that adds `bytes` of data is refused although others run ('MISCONF …'), or undefined. */
+  growthRefusal?(bytes: number): string | undefined
+  /** Most of the disk reserve is used up: only writes that free space should run. */
+  readonly reserveExhausted?: boolean
   /** Writes should wait: the running checkpoint must be over first. */
   readonly congested: boolean
   /** Resolves when everything executed until now is on the device. */

@@ -1,6 +1,6 @@
 // Keeps from running away what no checkpoint contains: changed rows in memory and the journal that has them. When there
 // is twice as much of it as starts a checkpoint, writes wait until the running one is committed; when the last
-// one failed, they are refused with the reason, until one succeeds. Used by: store.ts.
+// one failed, those that add data are refused with the reason, until one succeeds.
 //
 // Invariant: writes wait only while a checkpoint is being written, so that its end sets them free.
 
@@ -24,7 +24,7 @@ export interface BacklogHost {
 export class Backlog {
   /** Writes should wait. */
   congested = false
-  /** Why writes are refused, as an error reply. */
+  /** Why writes that add data are refused, as an error reply. */
   fault: string | undefined = undefined
   readonly #host: BacklogHost
   readonly #onRelieved: () => void
@@ -48,6 +48,11 @@ export class Backlog {
     if (!tooMuch) return
     if (failure !== undefined) this.fault = faultText(failure, Math.max(dirtyBytes, journalBytes))
     else if (writing) this.congested = true
+  }
+
+  /** As look(), for the disk space that the changes need. Call only while the checkpoint thread is writing. */
+  lookAtDisk(costBytes: number, dueBytes: number): void {
+    if (costBytes >= FACTOR * dueBytes && this.#host.failure === undefined) this.congested = true
   }
 
   /** A checkpoint is over, one way or the other. */

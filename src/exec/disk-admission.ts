@@ -1,0 +1,59 @@
+// Which writes run when disk space is short. Those that `maxmemory` would refuse are refused, except what a consumer
+// needs to drain a backlog.
+
+import type { Durability } from '../commands/table/server.js'
+import { Flag } from '../commands/table/spec.js'
+import type { TableRow } from '../commands/table/table.js'
+import type { Request } from '../resp/request.js'
+import type { TransactionQueue } from './multi.js'
+
+/** These add a little data, and may draw on the reserve until it is exhausted. */
+const CONSUMER_COMMANDS: ReadonlySet<string> = new Set(
+  'xreadgroup xgroup|create xgroup|createconsumer lmove blmove rpoplpush brpoplpush'.split(' '),
+)
+
+/** Why this write command is refused; undefined when it may run. */
+export function diskRefusal(durability: Durability, row: TableRow, request: Request): string | undefined {
+  return refusalOf(durability, row, requestBytes(request))
+}
+
+/** A transaction runs whole or not at all. */
+export function transactionDiskRefusal(durability: Durability, queue: TransactionQueue): string | undefined {
+  for (const { row } of queue.commands) {
+    const refusal = refusalOf(durability, row, queue.bytes)
+    if (refusal !== undefined) return refusal
+  }
+  return undefined
+}
+
+function refusalOf(durability: Durability, row: TableRow, bytes: number): string | undefined {
+  const refusal = durability.growthRefusal?.(bytes)
+  if (refusal === undefined) return undefined
+  const refused = CONSUMER_COMMANDS.has(row.name) ? durability.reserveExhausted : (row.flags & Flag.DenyOom) !== 0
+  return refused ? refusal : undefined
+}
+
+function requestBytes(request: Request): number {
+  let bytes = request.to - request.from
+  if (request.large !== undefined) for (const argument of request.large.values()) bytes += argument.length
+  return bytes
+}
+
+/**
+ * The rule for scripts without `allow-oom`. One that has written may finish, so that nothing is left half done. A
+ * script that added data that way is refused at its first write once the reserve is exhausted.
+ */
+export class ScriptDiskAdmission {
+  /** Identifies the running script. */
+  script: object = this
+  readonly #growing = new WeakSet<object>()
+
+  refusal(durability: Durability, row: TableRow, request: Request, hasWritten: boolean): string | undefined {
+    const refusal = diskRefusal(durability, row, request)
+    if (hasWritten) {
+      if (refusal !== undefined) this.#growing.add(this.script)
+      return undefined
+    }
+    return durability.reserveExhausted && this.#growing.has(this.script) ? durability.growthRefusal?.(0) : refusal
+  }
+}

@@ -1,0 +1,111 @@
+// Hands the blocks of the reserve file to the journal and to checkpoints when the disk has no others, and takes them
+// back. They are free only for an instant, so a program that keeps filling the disk gets few of them.
+
+import { closeSync, truncateSync, unlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { isOutOfSpace, withFile } from '../../base/durable-file.js'
+import { DATA_FILE } from '../lmdb/store-files.js'
+import type { JournalFiles } from '../wal/journal-segment.js'
+import { ReserveFile } from './reserve-file.js'
+import { allocate, fileBytes, isNoSpaceResult, volumeOf } from './volume.js'
+
+/** The unit in which space moves. */
+const STEP_BYTES = 32 * 1024
+/** Never lent to a checkpoint: if that fails, deletions must still reach the journal. */
+const JOURNAL_SHARE = 1 / 4
+
+export class DiskReserve {
+  /** The journal should preallocate nothing and free deleted segments at once, so that free space is exact. */
+  frugal = false
+  /** The most that the file has held in this process. */
+  peakBytes = 0
+  readonly #folder: string
+  readonly #file: ReserveFile
+  readonly #coversJournal: boolean
+  #targetBytes = 0
+  #lent = false
+
+  /** @param coversJournal whether the journal is on the same file system as `folder` */
+  constructor(folder: string, coversJournal: boolean) {
+    this.#folder = folder
+    this.#file = new ReserveFile(folder)
+    this.#coversJournal = coversJournal
+  }
+
+  get bytes(): number {
+    return this.#file.bytes
+  }
+
+  /** Brings the file as close to `targetBytes` as the disk allows. */
+  hold(targetBytes: number): void {
+    this.#targetBytes = targetBytes
+    if (this.#lent) return
+    const { bytes } = this
+    // Allocating waits for the file system's own journal, so small changes of the target are not followed.
+    if (Math.abs(targetBytes - bytes) > targetBytes / (this.frugal ? 64 : 4)) {
+      this.#file.resize(wholeSteps(Math.min(targetBytes, bytes + volumeOf(this.#folder).freeBytes)))
+    }
+    this.peakBytes = Math.max(this.peakBytes, this.bytes)
+  }
+
+  /** Before an LMDB transaction: on a nearly full disk, moves blocks to the end of the store's file. */
+  lendToStore(): void {
+    this.#lent = true
+    const { freeBytes } = volumeOf(this.#folder)
+    const { bytes } = this
+    const loan = wholeSteps(bytes * (1 - JOURNAL_SHARE))
+    if (freeBytes > 2 * this.#targetBytes || loan === 0) return
+    const path = join(this.#folder, DATA_FILE)
+    const end = fileBytes(path)
+    withFile(path, 'r+', fd => this.#file.resize(bytes - loan) && allocate(fd, end, end + loan))
+  }
+
+  /** After the transaction: cuts off the unused loan, and whatever a failed transaction wrote. */
+  takeBack(committedBytes: number): void {
+    this.#lent = false
+    const path = join(this.#folder, DATA_FILE)
+    if (fileBytes(path) > committedBytes) truncateSync(path, committedBytes)
+    this.hold(this.#targetBytes)
+  }
+
+  /** The same operations, drawing on the reserve when the disk is full. */
+  backing(files: JournalFiles): JournalFiles {
+    return {
+      ...files,
+      create: path => this.#retrying(() => files.create(path)),
+      writeHeader: (fd, header) => this.#retrying(() => files.writeHeader(fd, header)),
+      writeRecords: (fd, bytes, length, offset) => {
+        for (;;) {
+          const result = files.writeRecords(fd, bytes, length, offset)
+          if (result >= 0 || !isNoSpaceResult(result) || !this.#release(length)) return result
+        }
+      },
+      writeZeros: (fd, offset) => (this.frugal ? undefined : files.writeZeros(fd, offset)),
+      reserve: (fd, offset, bytes) => (this.frugal ? 0 : files.reserve(fd, offset, bytes)),
+      close: fd => (this.frugal ? closeSync(fd) : files.close(fd)),
+      remove: path => {
+        if (!this.frugal) return files.remove(path)
+        unlinkSync(path)
+        this.hold(this.#targetBytes)
+      },
+    }
+  }
+
+  #retrying<T>(operation: () => T): T {
+    for (;;) {
+      try {
+        return operation()
+      } catch (error) {
+        if (!isOutOfSpace(error) || !this.#release(0)) throw error
+      }
+    }
+  }
+
+  #release(bytes: number): boolean {
+    return this.#coversJournal && this.#file.resize(Math.max(this.bytes - wholeSteps(bytes) - STEP_BYTES, 0))
+  }
+}
+
+function wholeSteps(bytes: number): number {
+  return Math.floor(bytes / STEP_BYTES) * STEP_BYTES
+}

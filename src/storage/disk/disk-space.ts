@@ -1,0 +1,230 @@
+// Watches the space left under the file system's size and the quota, and says when writes that add data are refused.
+
+import { statSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Log } from '../../base/log.js'
+import type { Environment } from '../lmdb/environment.js'
+import { DATA_FILE } from '../lmdb/store-files.js'
+import { LMDB_PAGE_BYTES, Table } from '../row.js'
+import { isSpaceFailure, MAP_FULL } from '../system-error.js'
+import { DiskReserve } from './disk-reserve.js'
+import { clamp, defaultReserve, judge } from './space-policy.js'
+import type { Limit, StoreUsage, Verdict } from './space-policy.js'
+import { fileBytes, volumeOf } from './volume.js'
+
+const MIB = 1 << 20
+/** With less free space than this many reserves, the whole reserve is held in the reserve file. */
+const LOW_RESERVES = 16
+/** Otherwise the file holds this share of the data's size. */
+const HELD_SHARE = 1 / 32
+/** Of the reserve: the rest is kept for acknowledging and deleting. */
+const EXHAUSTED_SHARE = 3 / 8
+/** What the deletion markers of one key take in LMDB, about. */
+const MARKER_BYTES = 48
+
+const DISK_FULL = 'The disk is full: no space left on device (ENOSPC) beyond the reserve'
+const QUOTA_REACHED = "The disk quota 'max-disk-bytes' is reached"
+
+export interface DiskSpaceParts {
+  readonly folder: { readonly store: string; readonly journal: string }
+  readonly environment: Environment
+  readonly log: Log
+  readonly sink: { readonly opened: { readonly bytes: number; readonly bufferedBytes: number } | undefined }
+}
+
+interface NamedLimit extends Limit {
+  readonly reason: string
+}
+
+export class DiskSpace {
+  readonly reserve: DiskReserve
+  /** Why writes that add data are refused, as an error reply. */
+  fault: string | undefined = undefined
+  /** Most of the reserve is used up as well: only what frees space should run. */
+  exhausted = false
+  /** Changes that should start a checkpoint, as counted by checkpointCost(). */
+  checkpointBytes = Infinity
+  /** The checkpoint thread has a transaction open. */
+  writing = false
+
+  readonly #parts: DiskSpaceParts
+  readonly #sameVolume: boolean
+  #quotaBytes = 0
+  #configuredReserve = 0
+  /** As of the last commit. */
+  #store: StoreUsage = { fileBytes: 0, freeBytes: 0 }
+  /** What a checkpoint needs to delete every key. */
+  #flushBytes = 0
+  #writeFailure: string | undefined = undefined
+  #usedBytesWhenFull = 0
+  #journalBytes = 0
+  #journalBytesMax = Infinity
+  #figures = { diskFreeBytes: 0, diskAvailableBytes: 0, diskReserveBytes: 0 }
+
+  constructor(parts: DiskSpaceParts) {
+    const { store, journal } = parts.folder
+    this.#parts = parts
+    this.#sameVolume = statSync(store).dev === statSync(journal).dev
+    this.reserve = new DiskReserve(store, this.#sameVolume)
+    this.#readStoreUsage()
+  }
+
+  /** 0 means no quota, and the default reserve. */
+  configure(quotaBytes: number, reserveBytes: number): void {
+    this.#quotaBytes = quotaBytes
+    this.#configuredReserve = reserveBytes
+    this.#usedBytesWhenFull = this.#usedBytes + 2 * this.#journalBytes
+    this.measure()
+  }
+
+  /** Why a write that adds `bytes` is refused; undefined when it fits. Makes no system call. */
+  refusal(bytes: number): string | undefined {
+    if (this.fault !== undefined) return this.fault
+    const journal = this.#parts.sink.opened
+    if (journal === undefined) return undefined
+    const room = this.#journalBytesMax - journal.bufferedBytes - bytes
+    if (this.#journalBytes <= room || journal.bytes <= room) return undefined
+    return "MISCONF This write does not fit in the disk space that is left (see INFO storage and 'max-disk-bytes')."
+  }
+
+  journalCommitted(journalBytes: number): void {
+    this.#journalBytes = journalBytes
+  }
+
+  /** Disk space that a checkpoint of these changes needs, about: LMDB copies each page that it changes. */
+  checkpointCost(bytes: number, rows: number): number {
+    return bytes + Math.min(rows * LMDB_PAGE_BYTES, this.#usedBytes)
+  }
+
+  transactionStarted(): void {
+    this.writing = true
+    ignoringSystemErrors(() => this.reserve.lendToStore())
+  }
+
+  transactionEnded(failure: string | undefined): void {
+    this.writing = false
+    this.#writeFailure = isSpaceFailure(failure) ? failure : undefined
+    // After any other failure it is not known which transaction the device has.
+    const isKnown = failure === undefined || this.#writeFailure !== undefined
+    if (isKnown) this.#readStoreUsage()
+    ignoringSystemErrors(() => this.reserve.takeBack(isKnown ? this.#store.fileBytes : Infinity))
+    this.measure()
+  }
+
+  /** Asks the file system and updates the state. */
+  measure(): void {
+    const journal = this.#parts.sink.opened
+    if (journal === undefined) return
+    this.#journalBytes = journal.bytes
+    ignoringSystemErrors(() => this.#update())
+  }
+
+  figures(): Record<string, number> {
+    return {
+      diskFull: this.fault === undefined ? 0 : 1,
+      diskReserveExhausted: this.exhausted ? 1 : 0,
+      diskUsedBytes: this.#usedBytes + (this.#parts.sink.opened?.bytes ?? 0),
+      ...this.#figures,
+      diskReserveFileBytes: this.reserve.bytes,
+      maxDiskBytes: this.#quotaBytes,
+    }
+  }
+
+  get #usedBytes(): number {
+    return this.#store.fileBytes - this.#store.freeBytes
+  }
+
+  #readStoreUsage(): void {
+    const { environment } = this.#parts
+    environment.refresh()
+    const space = environment.space()
+    const keys = space.tables[Table.Directory]
+    this.#store = space
+    this.#flushBytes = keys.bytes + keys.rows * MARKER_BYTES
+  }
+
+  #update(): void {
+    const { freeBytes, totalBytes } = volumeOf(this.#parts.folder.store)
+    const disk = this.#diskLimit(freeBytes, totalBytes)
+    const verdicts = this.#verdicts(disk)
+    const tightest = verdicts.reduce((a, b) => (b.availableBytes < a.availableBytes ? b : a))
+    const isLow = disk.roomBytes < LOW_RESERVES * disk.reserveBytes
+    const heldMax = Math.min(disk.reserveBytes, this.#quotaBytes > 0 ? this.#quotaReserve / 2 : Infinity)
+    const held = isLow ? heldMax : clamp((this.#usedBytes + this.#journalBytes) * HELD_SHARE, MIB, heldMax)
+    // Should another program fill the disk, the reserve file must cover the next checkpoint.
+    this.checkpointBytes = Math.min(isLow ? held / 4 : Infinity, ...verdicts.map(one => one.checkpointBytes))
+    this.#journalBytesMax = Math.min(...verdicts.map(one => one.journalBytesMax))
+    this.reserve.frugal = tightest.roomBytes < Math.max(2 * tightest.reserveBytes, 128 * MIB)
+    this.reserve.hold(held)
+    if (tightest.availableBytes === 0) this.#setFull(tightest.reason)
+    else if (this.#writeFailure === undefined) this.#setFull(undefined)
+    else this.#setFull(`The last checkpoint failed (${this.#writeFailure})`)
+    this.exhausted = this.fault !== undefined && this.#isExhausted(disk)
+    this.#figures = {
+      diskFreeBytes: freeBytes,
+      diskAvailableBytes: this.fault === undefined ? tightest.availableBytes : 0,
+      diskReserveBytes: tightest.reserveBytes,
+    }
+  }
+
+  #diskLimit(freeBytes: number, totalBytes: number): NamedLimit {
+    const uncommitted = Math.max(fileBytes(join(this.#parts.folder.store, DATA_FILE)) - this.#store.fileBytes, 0)
+    // The journal's space comes back with the next checkpoint, provided that checkpoints succeed.
+    const journal = this.#sameVolume && this.#writeFailure === undefined ? this.#journalBytes : 0
+    return {
+      reason: DISK_FULL,
+      roomBytes: freeBytes + this.reserve.bytes + uncommitted + journal,
+      reserveBytes: this.#configuredReserve || Math.max(defaultReserve(totalBytes), 1.5 * this.#flushBytes),
+    }
+  }
+
+  #verdicts(disk: NamedLimit): (NamedLimit & Verdict)[] {
+    const judged = (limit: NamedLimit, store = this.#store): NamedLimit & Verdict => ({
+      ...limit,
+      ...judge(limit, store, this.fault !== undefined),
+    })
+    const cap = (reason: string, bytes: number, reserveBytes: number): NamedLimit & Verdict =>
+      judged({ reason, roomBytes: bytes - this.#store.fileBytes, reserveBytes, isSoft: reason === QUOTA_REACHED })
+    const verdicts = [judged(disk)]
+    const { fileBytesMax } = this.#parts.environment
+    if (this.#quotaBytes > 0) verdicts.push(cap(QUOTA_REACHED, this.#quotaBytes, this.#quotaReserve))
+    if (fileBytesMax < Infinity) verdicts.push(cap(MAP_FULL, fileBytesMax, fileBytesMax / 8))
+    if (!this.#sameVolume) {
+      const { freeBytes, totalBytes } = volumeOf(this.#parts.folder.journal)
+      const limit = { roomBytes: freeBytes + this.#journalBytes, reserveBytes: defaultReserve(totalBytes) }
+      verdicts.push(judged({ reason: DISK_FULL, ...limit }, { fileBytes: 0, freeBytes: 0 }))
+    }
+    return verdicts
+  }
+
+  get #quotaReserve(): number {
+    return this.#configuredReserve || defaultReserve(Math.max(this.#quotaBytes, this.#usedBytes))
+  }
+
+  #isExhausted(disk: Limit): boolean {
+    const owned = Math.min(disk.reserveBytes, this.reserve.peakBytes)
+    if (disk.roomBytes + this.#store.freeBytes < owned * EXHAUSTED_SHARE) return true
+    // A quota set below the present use still leaves consumers a reserve.
+    const usedMax = Math.max(this.#quotaBytes, this.#usedBytesWhenFull + this.#quotaReserve)
+    return this.#quotaBytes > 0 && this.#usedBytes > usedMax
+  }
+
+  #setFull(reason: string | undefined): void {
+    const text = `${reason}. Commands that add data are refused; acknowledge, trim or delete to free space.`
+    const fault = reason === undefined ? undefined : `MISCONF ${text}`
+    if (fault === this.fault) return
+    if (this.fault === undefined) this.#usedBytesWhenFull = this.#usedBytes + 2 * this.#journalBytes
+    this.fault = fault
+    if (reason === undefined) this.#parts.log.notice('There is disk space again: all writes are accepted.')
+    else this.#parts.log.warning(text)
+  }
+}
+
+/** The journal and the checkpoints report a disk that fails; here the last known state stays. */
+function ignoringSystemErrors(work: () => void): void {
+  try {
+    work()
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).errno === undefined) throw error
+  }
+}
