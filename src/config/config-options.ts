@@ -199,6 +199,16 @@ const durability = {
     'Close a client that stops reading a large reply for this many seconds; 0 disables the timeout.',
   ),
   'journal-max-bytes': option(memory(MIB, LONG_MAX), 1024 * MIB, 'Journal size that triggers a checkpoint.'),
+  'max-disk-bytes': option(
+    memory(0, LONG_MAX),
+    0,
+    'Disk quota: near it, writes that add data are refused. 0 for none.',
+  ),
+  'disk-reserve-bytes': option(
+    memory(0, LONG_MAX),
+    0,
+    'Disk space kept for consuming and deleting. 0 chooses it from the size of the disk or quota.',
+  ),
   'stop-writes-on-bgsave-error': option(
     yesNo(),
     true,

@@ -24,5 +24,6 @@ export function openStore(
   store.triggers.dirtyBytes = dirtyBytesMax
   store.triggers.journalBytes = values.journalMaxBytes
   store.triggers.replayRecords = values.checkpointReplayRecords
+  store.disk.configure(values.maxDiskBytes, values.diskReserveBytes)
   return store
 }

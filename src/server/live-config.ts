@@ -60,6 +60,9 @@ export function followConfig(parts: ConfiguredParts): void {
 }
 
 function followStoreConfig({ config, store }: ConfiguredParts): void {
+  for (const name of ['max-disk-bytes', 'disk-reserve-bytes'] as const) {
+    config.onChange(name, () => store().disk.configure(config.values.maxDiskBytes, config.values.diskReserveBytes))
+  }
   config.onChange('appendfsync', policy => (store().fsync = policy))
   config.onChange('page-cache-bytes', bytes => (store().cache.bytesMax = bytes))
   config.onChange('checkpoint-interval', seconds => (store().triggers.intervalMs = seconds * 1000))

@@ -12,6 +12,8 @@ import type { CheckpointTriggers } from './checkpoint/checkpoint-triggers.js'
 import type { Checkpoints, CheckpointSink } from './checkpoint/checkpoint.js'
 import { DataFolder } from './data-folder.js'
 import { DirtyRows } from './checkpoint/dirty-rows.js'
+import { DiskSpace } from './disk/disk-space.js'
+import { trackedWriter } from './disk/tracked-writer.js'
 import { Environment } from './lmdb/environment.js'
 import { firstFreeId } from './lmdb/first-free-id.js'
 import { CheckpointThread } from './checkpoint/checkpoint-thread.js'
@@ -55,6 +57,7 @@ export class Store implements Rows {
   readonly arena: PageArena
   readonly misses = new PageMisses()
   readonly sink = new JournalSink()
+  readonly disk: DiskSpace
   readonly triggers: CheckpointTriggers
 
   readonly #options: StoreOptions
@@ -97,9 +100,10 @@ export class Store implements Rows {
       environment.refresh()
       this.#views.refresh()
     }
-    const writer = options.checkpointSink?.(environment) ?? new CheckpointThread(folder.store)
+    const disk = (this.disk = new DiskSpace({ folder, environment, sink, log: options.log }))
+    const writer = trackedWriter(options.checkpointSink?.(environment) ?? new CheckpointThread(folder.store), disk)
     this.#coordinator = new CheckpointCoordinator(
-      { ...options, writer, sink, cache, arena, dirty: this.#dirty, ids: this.#ids, refreshReaders },
+      { ...options, writer, disk, sink, cache, arena, dirty: this.#dirty, ids: this.#ids, refreshReaders },
       position,
     )
     this.#checkpoints = this.#coordinator.checkpoints
@@ -137,7 +141,7 @@ export class Store implements Rows {
     this.sink.opened = new Journal({
       folder: this.#folder.journal,
       policy: this.#fsync,
-      files: journalFiles ?? systemFiles,
+      files: journalFiles ?? this.disk.reserve.backing(systemFiles),
       log,
       clock,
       nextSequence: recovered.nextSequence,
@@ -233,7 +237,16 @@ export class Store implements Rows {
 
   /** Why writes are refused at present, as an error reply ('MISCONF …'), or undefined. */
   get writeFault(): string | undefined {
-    return this.sink.opened?.writeFault ?? this.#coordinator.backlog.fault
+    return this.sink.opened?.writeFault
+  }
+
+  /** Why a write that adds `bytes` of data is refused although others run, or undefined. */
+  growthRefusal(bytes: number): string | undefined {
+    return this.#coordinator.backlog.fault ?? this.disk.refusal(bytes)
+  }
+
+  get reserveExhausted(): boolean {
+    return this.disk.exhausted
   }
 
   /** So much waits for the running checkpoint that writes should wait as well, see StoreOptions.onRelieved. */
@@ -297,6 +310,7 @@ export class Store implements Rows {
       lastCheckpointMs: this.#checkpoints.lastMs,
       lastCheckpointSeconds: this.#checkpoints.lastSeconds,
       lastCheckpointOk: this.#checkpoints.lastOk ? 1 : 0,
+      ...this.disk.figures(),
     }
   }
 

@@ -4,7 +4,7 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdirSync } from 'node:fs'
+import { cpSync, mkdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
@@ -20,6 +20,7 @@ import { tempDir } from '../support/temp-dir.js'
 import type { Teardown } from '../support/temp-dir.js'
 
 t.setTimeout(120_000)
+const SET_LARGE = "return redis.call('SET', KEYS[1], string.rep('x', 3e6))"
 const VALUE = 'x'.repeat(10_000)
 
 async function connect(t: Teardown, server: RunningServer): Promise<RespClient> {
@@ -44,22 +45,7 @@ const field = async (client: RespClient, section: string, name: string) =>
 async function faultKnown(t: Teardown, server: RunningServer): Promise<'fault'> {
   for (;;) {
     const answer = field(await connect(t, server), 'storage', 'write_fault')
-    if (/ENOSPC/.test((await Promise.race([answer, sleep(200, '')])) ?? '')) return 'fault'
-  }
-}
-
-/**
- * Sets keys of `VALUE` until one finds no room and the server knows it: that write is neither acknowledged nor refused,
- * it is kept, and answered when it is safe. Any later one is refused.
- */
-async function fillUp(t: Test, server: RunningServer, firstKey: number) {
-  const writer = await connect(t, server)
-  const fault = faultKnown(t, server)
-  for (let acknowledged = 0; ; acknowledged++) {
-    const reply = writer.text('SET', `key${firstKey + acknowledged}`, VALUE)
-    const done = await Promise.race([reply, fault])
-    if (done === 'fault') return { held: () => reply, acknowledged }
-    t.equal(done, '+OK\r\n')
+    if (/journal.*ENOSPC/.test((await Promise.race([answer, sleep(200, '')])) ?? '')) return 'fault'
   }
 }
 
@@ -75,43 +61,52 @@ async function verifyCopy(t: Test, folder: string, keys: number): Promise<void> 
   t.equal(await client.text('GET', `key${keys - 1}`), `$${VALUE.length}\r\n${VALUE}\r\n`)
 }
 
-t.test('a full disk refuses writes, serves reads, and loses nothing', { timeout: 60_000 }, async t => {
-  const disk = await smallDisk(t, 48)
-  if (disk === undefined) return
-  const server = await startServer({ dir: disk.inside, through: disk.through })
-  t.teardown(() => server.kill9())
-  const [writer, other] = [await connect(t, server), await connect(t, server)]
-  let keys = 0
-  for (; keys < 300; keys++) await writer.text('SET', `key${keys}`, VALUE)
-  t.equal(await writer.text('SAVE'), '+OK\r\n')
+t.test(
+  'a full disk without a reserve refuses writes, serves reads, and loses nothing',
+  { timeout: 60_000 },
+  async t => {
+    const disk = await smallDisk(t, 48)
+    if (disk === undefined) return
+    const server = await startServer({ dir: disk.inside, through: disk.through })
+    t.teardown(() => server.kill9())
+    const [writer, other] = [await connect(t, server), await connect(t, server)]
+    let keys = 0
+    for (; keys < 300; keys++) await writer.text('SET', `key${keys}`, VALUE)
+    t.equal(await writer.text('SAVE'), '+OK\r\n')
 
-  disk.fill(2_000_000)
-  const { held, acknowledged } = await fillUp(t, server, keys)
-  keys += acknowledged
-  const words = /^-MISCONF Errors writing to the journal: no space left on device \(ENOSPC\)\r\n$/
-  t.match(await other.text('SET', 'refused', 1), words)
-  t.equal((await other.text('GET', 'key299')).length, 10_010, 'reads go on')
-  t.equal(await other.text('XLEN', 'nothing'), ':0\r\n')
-  t.match(await other.text('SAVE'), /^-ERR The checkpoint failed: No space left on device/)
-  t.equal(await field(other, 'persistence', 'aof_last_write_status'), 'err')
-  t.equal(await field(other, 'persistence', 'rdb_last_bgsave_status'), 'err')
-  t.match(await field(other, 'storage', 'write_fault'), /ENOSPC/)
+    // With the reserve gone too, a write is neither acknowledged nor refused: it is answered once it is safe.
+    process.kill(server.pid, 'SIGSTOP')
+    rmSync(join(disk.outside, 'store', 'reserve'))
+    disk.fill(0)
+    process.kill(server.pid, 'SIGCONT')
+    const held = writer.text('EVAL', `#!lua flags=allow-oom\n${SET_LARGE}`, 1, `key${keys}`)
+    await faultKnown(t, server)
+    const words = /^-MISCONF Errors writing to the journal: no space left on device \(ENOSPC\)\r\n$/
+    t.match(await other.text('SET', 'refused', 1), words)
+    t.equal((await other.text('GET', 'key299')).length, 10_010, 'reads go on')
+    t.equal(await other.text('XLEN', 'nothing'), ':0\r\n')
+    t.match(await other.text('SAVE'), /^-ERR The checkpoint failed: No space left on device/)
+    t.equal(await field(other, 'persistence', 'aof_last_write_status'), 'err')
+    t.equal(await field(other, 'persistence', 'rdb_last_bgsave_status'), 'err')
+    t.match(await field(other, 'storage', 'write_fault'), /ENOSPC/)
 
-  disk.release()
-  t.equal(await held(), '+OK\r\n')
-  keys++
-  t.equal(await until(() => other.text('SET', `key${keys}`, VALUE), /^\+/), '+OK\r\n', 'writes resume')
-  keys++
-  t.equal(await until(() => other.text('SAVE'), /^\+/), '+OK\r\n', 'and so do checkpoints')
-  t.equal(await field(other, 'storage', 'write_fault'), '')
-  t.equal(await field(other, 'persistence', 'rdb_last_bgsave_status'), 'ok')
-  t.equal(await other.text('SET', `key${keys++}`, VALUE), '+OK\r\n')
-  process.kill(server.pid, 'SIGSTOP')
-  const copy = join(tempDir(t), 'copy')
-  cpSync(disk.outside, copy, { recursive: true })
-  await server.kill9()
-  await verifyCopy(t, copy, keys)
-})
+    disk.release()
+    t.equal(await held, '+OK\r\n')
+    keys++
+    t.equal(await until(() => other.text('SAVE'), /^\+/), '+OK\r\n')
+    t.equal(await until(() => other.text('SET', `key${keys}`, VALUE), /^\+/), '+OK\r\n', 'writes resume')
+    keys++
+    t.equal(await until(() => other.text('SAVE'), /^\+/), '+OK\r\n', 'and so do checkpoints')
+    t.equal(await field(other, 'storage', 'write_fault'), '')
+    t.equal(await field(other, 'persistence', 'rdb_last_bgsave_status'), 'ok')
+    t.equal(await other.text('SET', `key${keys++}`, VALUE), '+OK\r\n')
+    process.kill(server.pid, 'SIGSTOP')
+    const copy = join(tempDir(t), 'copy')
+    cpSync(disk.outside, copy, { recursive: true })
+    await server.kill9()
+    await verifyCopy(t, copy, keys)
+  },
+)
 
 t.test('a server starts on a full disk, and serves reads until there is room', { timeout: 60_000 }, async t => {
   const disk = await smallDisk(t, 48)
@@ -119,21 +114,21 @@ t.test('a server starts on a full disk, and serves reads until there is room', {
   const first = await startServer({ dir: disk.inside, through: disk.through })
   const client = await connect(t, first)
   for (let i = 0; i < 100; i++) await client.text('SET', `key${i}`, VALUE)
-  await first.kill9()
+  await first.stop()
+  rmSync(join(disk.outside, 'store', 'reserve'))
   disk.fill(0)
   const second = await startServer({ dir: disk.inside, through: disk.through })
   t.teardown(() => second.kill9())
   const reader = await connect(t, second)
   t.equal((await reader.text('GET', 'key99')).length, 10_010)
-  const { held } = await fillUp(t, second, 100)
-  t.match(await reader.text('SET', 'key', 1), /^-MISCONF Errors writing to the journal: .*no space/)
+  t.match(await reader.text('SET', 'key', 1), /^-MISCONF The disk is full: no space/)
   t.equal(await reader.text('EXISTS', 'key0'), ':1\r\n')
   disk.release()
-  t.equal(await held(), '+OK\r\n')
+  t.equal(await until(() => reader.text('SET', 'key', 1), /^\+/), '+OK\r\n')
 })
 
 t.test(
-  'checkpoints that fail keep the journal, and refuse writes before it runs away',
+  'a store on a full disk of its own refuses writes before the journal runs away',
   { timeout: 60_000 },
   async t => {
     const dir = tempDir(t)
@@ -156,19 +151,14 @@ t.test(
       if (reply !== '+OK\r\n') break
       keys++
     }
-    t.match(
-      reply,
-      /^-MISCONF The last checkpoint failed \(No space left .*\), and \d+ MiB of changes wait for one: no more/,
-    )
-    t.ok(
-      keys > 100 && keys < 2000,
-      `${keys} keys of 10 kB were taken: some times the megabyte that starts a checkpoint`,
-    )
+    t.match(reply, /^-MISCONF .*space/)
+    t.ok(keys < 2000, `${keys} keys of 10 kB were taken`)
     t.equal((await client.text('GET', `key${keys - 1}`)).length, 10_010, 'reads go on')
     t.equal(await client.text('DBSIZE'), `:${keys}\r\n`)
     disk.release()
     t.equal(await until(() => client.text('SAVE'), /^\+/), '+OK\r\n')
-    t.equal(await client.text('SET', `key${keys++}`, VALUE), '+OK\r\n', 'writes resume with the first that succeeds')
+    t.equal(await until(() => client.text('SET', `key${keys}`, VALUE), /^\+/), '+OK\r\n', 'writes resume')
+    keys++
     process.kill(server.pid, 'SIGSTOP')
     const copy = join(tempDir(t), 'copy')
     cpSync(dir, copy, { recursive: true })

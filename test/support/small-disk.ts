@@ -1,7 +1,7 @@
 // A file system of a few megabytes for one test: a tmpfs in a mount namespace of its own, so that it needs no rights
 // outside and goes with the process that holds it. The test reaches it from outside through /proc.
 
-import { statfsSync, writeFileSync, rmSync } from 'node:fs'
+import { appendFileSync, statfsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { mountNamespace } from './mount-namespace.js'
 import { tempDir } from './temp-dir.js'
@@ -43,7 +43,7 @@ export async function smallDisk(
     through,
     fill(bytes) {
       const { bavail, bsize } = statfsSync(outside)
-      writeFileSync(filler, Buffer.alloc(Math.max(0, bavail * bsize - bytes)))
+      appendFileSync(filler, Buffer.alloc(Math.max(0, bavail * bsize - bytes)))
     },
     release: () => rmSync(filler),
     remount: mountOptions => space.run('mount', '-o', `remount,${mountOptions}`, inside),

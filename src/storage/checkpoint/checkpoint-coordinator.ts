@@ -11,6 +11,7 @@ import type { CheckpointHost, CheckpointSink, ExtraRow } from './checkpoint.js'
 import type { DirtyRows } from './dirty-rows.js'
 import type { PageArena } from '../cache/page-arena.js'
 import type { ClockCache } from '../cache/page-cache.js'
+import type { DiskSpace } from '../disk/disk-space.js'
 import { Table } from '../row.js'
 import { encodePosition, POSITION_KEY } from '../lmdb/store-position.js'
 import type { StorePosition } from '../lmdb/store-position.js'
@@ -30,6 +31,7 @@ export interface CoordinatorParts extends CheckpointEvents {
   readonly log: Log
   readonly clock: Clock
   readonly writer: CheckpointSink
+  readonly disk: DiskSpace
   readonly sink: JournalSink
   readonly dirty: DirtyRows
   readonly ids: ObjectIds
@@ -40,6 +42,7 @@ export interface CoordinatorParts extends CheckpointEvents {
 }
 
 const POLL_MS = 1000
+const DISK_POLL_MS = 200
 const MIB = 1 << 20
 
 export class CheckpointCoordinator {
@@ -59,6 +62,7 @@ export class CheckpointCoordinator {
   #snapshotSequence: number
   #snapshotBytes = 0
   #timer: NodeJS.Timeout | undefined
+  #diskTimer: NodeJS.Timeout | undefined
 
   constructor(parts: CoordinatorParts, position: StorePosition) {
     this.#parts = parts
@@ -82,6 +86,8 @@ export class CheckpointCoordinator {
   /** Call once the journal is open. */
   start(): void {
     this.#timer = setInterval(() => this.#poll(), POLL_MS).unref()
+    this.#diskTimer = setInterval(() => this.#pollDisk(), DISK_POLL_MS).unref()
+    this.#parts.disk.measure()
   }
 
   /** Call after each journal commit: a snapshot point lies between two of them. */
@@ -93,11 +99,15 @@ export class CheckpointCoordinator {
     // After a failed checkpoint, what was journaled before its snapshot point is still to be written.
     const journaled = checkpoints.lastOk ? bytes - this.#snapshotBytes : bytes
     this.backlog.look(checkpoints.bytesHeld + this.#parts.dirty.bytes + journaled, bytes)
+    const { disk } = this.#parts
+    disk.journalCommitted(bytes)
+    if (disk.writing) this.backlog.lookAtDisk(this.#diskCost(bytes), disk.checkpointBytes)
   }
 
   /** Aborts a running checkpoint. */
   async close(): Promise<void> {
     clearInterval(this.#timer)
+    clearInterval(this.#diskTimer)
     this.checkpoints.close()
     await this.#parts.writer.close()
   }
@@ -115,7 +125,10 @@ export class CheckpointCoordinator {
       },
       onCommitted: () => this.#committed(),
       onCleaned: () => cache.cleaned(),
-      onReclaimed: reclaimed => void (ids.retiredCount -= reclaimed.ids),
+      onReclaimed: reclaimed => {
+        ids.retiredCount -= reclaimed.ids
+        this.backlog.over()
+      },
       onFailed: () => {
         arena.returned()
         ids.failed()
@@ -148,6 +161,7 @@ export class CheckpointCoordinator {
     if (this.checkpoints.running || !this.checkpoints.lastOk) return false
     const { sink, dirty, cache } = this.#parts
     const { nextSequence, bytes } = sink.journal
+    if (this.#diskCost(bytes) >= this.#parts.disk.checkpointBytes) return true
     return isTriggered(this.triggers, dirty, nextSequence - this.#snapshotSequence, bytes, this.checkpoints, cache)
   }
 
@@ -156,7 +170,24 @@ export class CheckpointCoordinator {
     const { nextSequence, writeFault } = sink.journal
     // A failed checkpoint moved the snapshot sequence as well, but its records are dirty again.
     if (nextSequence !== this.#snapshotSequence || writeFault !== undefined) return true
+    // Only a commit ends a failure, or resumes the deletion of dropped objects after a start.
+    if (!this.checkpoints.lastOk || (ids.retiredCount > 0 && this.checkpoints.completed === 0)) return true
     return dirty.count > 0 || ids.queuedCount > 0 || ids.next !== this.#position.nextId
+  }
+
+  #diskCost(journalBytes: number): number {
+    const { disk, dirty } = this.#parts
+    return disk.checkpointCost(dirty.bytes + journalBytes, dirty.count)
+  }
+
+  /** On a full disk checkpoints follow each other closely: a deletion frees space only once it is in one. */
+  #pollDisk(): void {
+    const { checkpoints } = this
+    const { disk } = this.#parts
+    disk.measure()
+    if (!disk.wantsCheckpoint() || !checkpoints.lastOk || !this.#hasChanges()) return
+    checkpoints.want()
+    checkpoints.startIfWanted()
   }
 
   #poll(): void {

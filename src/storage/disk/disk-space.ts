@@ -57,6 +57,7 @@ export class DiskSpace {
   #flushBytes = 0
   #writeFailure: string | undefined = undefined
   #usedBytesWhenFull = 0
+  #refusedForSize = false
   #journalBytes = 0
   #journalBytesMax = Infinity
   #figures = { diskFreeBytes: 0, diskAvailableBytes: 0, diskReserveBytes: 0 }
@@ -84,7 +85,13 @@ export class DiskSpace {
     if (journal === undefined) return undefined
     const room = this.#journalBytesMax - journal.bufferedBytes - bytes
     if (this.#journalBytes <= room || journal.bytes <= room) return undefined
+    this.#refusedForSize = true
     return "MISCONF This write does not fit in the disk space that is left (see INFO storage and 'max-disk-bytes')."
+  }
+
+  /** Whether writes are being refused that a checkpoint may make room for. */
+  wantsCheckpoint(): boolean {
+    return this.fault !== undefined || this.#refusedForSize
   }
 
   journalCommitted(journalBytes: number): void {
@@ -98,6 +105,7 @@ export class DiskSpace {
 
   transactionStarted(): void {
     this.writing = true
+    this.#refusedForSize = false
     ignoringSystemErrors(() => this.reserve.lendToStore())
   }
 

@@ -8,6 +8,7 @@ import { open } from 'lmdb'
 import type { Database, RootDatabase, Transaction } from 'lmdb'
 import { FILE_MODE } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
+import { addon } from '../../native/addon.js'
 import { guardMapped, restorePages, unguardMapped } from '../../native/bus-error.js'
 import { crc32c } from '../../native/crc32c.js'
 import { BorrowedRows } from './borrowed-rows.js'
@@ -84,6 +85,7 @@ export class Environment {
   constructor(folder: string, use: 'read' | 'write' | 'both' = 'both', mapBytes?: number) {
     this.#folder = folder
     if (use !== 'write') {
+      addon.boundLmdbErrors()
       prepareStoreFiles(folder, use === 'both')
       mapBytes ??= mapSizeFor(folder)
     }

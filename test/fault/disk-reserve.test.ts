@@ -1,0 +1,145 @@
+// A real server at the end of its disk or quota: producers are refused, consumers and deletions run, writes resume.
+
+import { createCipheriv } from 'node:crypto'
+import { cpSync, readdirSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import t from 'tap'
+import type { Test } from 'tap'
+import { systemClock } from '../../src/base/clock.js'
+import { isWhole } from '../../src/cli/admin/check.js'
+import { checkFolder } from '../../src/cli/admin/folder-check.js'
+import { RespClient } from '../support/resp-client.js'
+import { smallDisk } from '../support/small-disk.js'
+import { startServer } from '../support/start-server.js'
+import type { StartOptions } from '../support/start-server.js'
+import { tempDir } from '../support/temp-dir.js'
+
+t.setTimeout(300_000)
+const MIB = 1 << 20
+const OK = '+OK\r\n'
+const REFUSED = /^-MISCONF The disk .*Commands that add data are refused/
+const noise = createCipheriv('aes-128-ctr', Buffer.alloc(16), Buffer.alloc(16))
+const incompressible = (bytes: number) => noise.update(Buffer.alloc(bytes * 0.75)).toString('base64')
+
+async function serve(t: Test, options: StartOptions) {
+  const server = await startServer(options)
+  const client = await RespClient.connect(server.port)
+  t.teardown(() => (client.close(), server.kill9()))
+  return { server, client }
+}
+
+async function untilInfo(client: RespClient, line: string): Promise<void> {
+  while (!(await client.text('INFO', 'storage')).includes(line)) await sleep(10)
+}
+
+/** Adds entries of 10 kB to the stream `s` until one is refused. */
+async function fill(t: Test, client: RespClient): Promise<number> {
+  for (let added = 0; ; added++) {
+    const reply = await client.text('XADD', 's', '*', 'f', incompressible(10_000))
+    if (reply.startsWith('$')) continue
+    t.match(reply, REFUSED)
+    return added
+  }
+}
+
+async function drain(t: Test, client: RespClient, entries: number): Promise<void> {
+  t.equal(await client.text('XGROUP', 'CREATE', 's', 'g', 0), OK)
+  let acknowledged = 0
+  for (;;) {
+    const read = await client.text('XREADGROUP', 'GROUP', 'g', 'a', 'COUNT', 50, 'STREAMS', 's', '>')
+    const ids = read.match(/^\d+-\d+/gm)
+    if (ids === null) break
+    const claimed = await client.text('XCLAIM', 's', 'g', 'b', 0, ...ids, 'JUSTID')
+    acknowledged += Number((await client.text('XACK', 's', 'g', ...(claimed.match(/^\d+-\d+/gm) ?? []))).slice(1))
+  }
+  t.equal(acknowledged, entries, 'every entry was read, claimed and acknowledged')
+}
+
+t.test('a disk that the server fills is emptied and filled again', async t => {
+  const disk = await smallDisk(t, 8)
+  if (disk === undefined) return
+  const { server, client } = await serve(t, { dir: disk.inside, through: disk.through })
+  let entries = await fill(t, client)
+  await drain(t, client, entries)
+  for (const command of ['XTRIM s MAXLEN 0', 'DEL s', 'FLUSHALL']) {
+    t.match(await client.text(...command.split(' ')), /^[:+]/, command)
+    await untilInfo(client, 'disk_full:0')
+    entries = await fill(t, client)
+    t.ok(entries > 400, `${entries} entries fit again`)
+  }
+  t.notMatch(server.output(), /failed|Errors/)
+  await server.kill9()
+  const again = await serve(t, { dir: disk.inside, through: disk.through })
+  t.equal(await again.client.text('XLEN', 's'), `:${entries}\r\n`)
+  await again.server.kill9()
+  const copy = join(tempDir(t), 'copy')
+  cpSync(disk.outside, copy, { recursive: true })
+  t.ok(isWhole(await checkFolder(copy, { out: () => undefined, err: () => undefined }, systemClock)))
+})
+
+t.test('another program fills the disk, and the log is on it', async t => {
+  const disk = await smallDisk(t, 16)
+  if (disk === undefined) return
+  const args = ['--logfile', join(disk.inside, 'log'), '--appendfsync', 'always']
+  const options = { dir: join(disk.inside, 'data'), through: disk.through, args }
+  const first = await serve(t, options)
+  for (let i = 0; i < 400; i++) await first.client.text('XADD', 's', '*', 'f', incompressible(10_000))
+  t.equal(await first.client.text('SAVE'), OK)
+  disk.fill(0)
+  await untilInfo(first.client, 'disk_full:1')
+  t.equal(await fill(t, first.client), 0)
+  const logs = "for i = 1, 50 do redis.log(redis.LOG_WARNING, string.rep('x', 200)) end return 1"
+  t.equal(await first.client.text('EVAL', logs, 0), ':1\r\n')
+  await drain(t, first.client, 400)
+  t.equal(await first.server.stop(), 0)
+
+  disk.fill(0)
+  const { client } = await serve(t, options)
+  t.equal(await fill(t, client), 0)
+  t.equal(await client.text('XTRIM', 's', 'MAXLEN', 10), ':390\r\n')
+  await untilInfo(client, 'disk_full:0')
+  t.ok((await fill(t, client)) > 200)
+})
+
+t.test('max-disk-bytes', async t => {
+  const dir = tempDir(t)
+  const { server, client } = await serve(t, { dir, args: ['--max-disk-bytes', '4mb'] })
+  t.match(await client.text('SET', 'large', 'x'.repeat(5 * MIB)), /^-MISCONF This write does not fit/)
+  const entries = await fill(t, client)
+  t.equal(await client.text('SAVE'), OK)
+  const names = readdirSync(dir, { recursive: true, encoding: 'utf8' })
+  const bytes = names.reduce((sum, name) => sum + statSync(join(dir, name)).size, 0)
+  t.ok(bytes > 3 * MIB && bytes <= 4 * MIB, `the directory has ${bytes} bytes`)
+  await drain(t, client, entries)
+
+  const set = "return redis.call('SET', KEYS[1], ARGV[1])"
+  t.match(await client.text('EVAL', set, 1, 'k', 'v'), REFUSED)
+  t.equal(await client.text('EVAL', `#!lua flags=allow-oom\n${set}`, 1, 'k', 'v'), OK)
+  t.equal(await client.text('EVAL', "#!lua\nreturn redis.call('DEL', KEYS[1])", 1, 'k'), ':1\r\n')
+  let reply = OK
+  for (let i = 0; reply === OK && i < 1000; i++) {
+    reply = await client.text('EVAL', `redis.call('DEL', KEYS[1]) ${set}`, 1, i, incompressible(10_000))
+  }
+  t.match(reply, REFUSED, 'a script that deletes first cannot add data without end')
+
+  await client.text('MULTI')
+  t.match(await client.text('SET', 'k', 'v'), REFUSED)
+  t.match(await client.text('EXEC'), /^-EXECABORT/)
+  await client.text('MULTI')
+  await client.text('DEL', 's')
+  t.equal(await client.text('EXEC'), '*1\r\n:1\r\n')
+  await untilInfo(client, 'disk_full:0')
+  t.equal(await client.text('SET', 'k', 'v'), OK)
+
+  const other = await RespClient.connect(server.port)
+  t.teardown(() => other.close())
+  await client.text('MULTI')
+  await client.text('DEL', 'k')
+  await client.text('SET', 'new', 'v')
+  t.equal(await other.text('CONFIG', 'SET', 'max-disk-bytes', 1), OK)
+  t.match(await client.text('EXEC'), /^-EXECABORT .*max-disk-bytes/)
+  t.equal(await client.text('EXISTS', 'k'), ':1\r\n')
+  t.equal(await other.text('CONFIG', 'SET', 'max-disk-bytes', 0), OK)
+  t.equal(await client.text('SET', 'new', 'v'), OK)
+})
