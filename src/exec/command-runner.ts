@@ -2,6 +2,7 @@
 // errors into replies and counts the calls.
 
 import { assert } from '../base/assert.js'
+import { requireEntries } from '../base/memory-budget.js'
 import type { Wait } from '../commands/table/context.js'
 import type { Server } from '../commands/table/server.js'
 import type { TableRow } from '../commands/table/table.js'
@@ -249,6 +250,7 @@ export class CommandRunner implements ContextParts {
   }
 
   park(wait: Wait): void {
+    requireEntries(this.blocked.keyCount, wait.keys.length)
     this.waits.request(wait)
   }
 

@@ -27,6 +27,8 @@ import type { ServerStats } from '../metrics/stats.js'
 import { Tick } from './tick.js'
 import { Tracking } from './clients/tracking.js'
 import { TurnShares } from './scheduler/turn-shares.js'
+import { closeIfHttp } from './clients/http-guard.js'
+import { onlyReads } from './failures.js'
 
 /** A reply beyond it is held against the output limits when its command ends; shorter ones when they leave. */
 const OUTPUT_LOOK_BYTES = 16_384
@@ -138,6 +140,7 @@ export class Executor implements SessionHost, AdmissionState {
   #admit(session: ClientSession, request: Request): void {
     const row = this.table.lookup(request)
     if (row === undefined || (row.flags & Flag.Internal) !== 0) {
+      if (closeIfHttp(this.#parts.server, session, request)) return
       this.refuse(session, undefined, this.table.unknownText(request))
       return
     }
@@ -216,6 +219,11 @@ export class Executor implements SessionHost, AdmissionState {
 
   countError(text: string): void {
     this.#stats.countError(text)
+  }
+
+  isReading(session: ClientSession): boolean {
+    const isSpeaking = session.isScript || (session.speaking && session.streaming === undefined)
+    return this.runner.running && isSpeaking && onlyReads(this.table, session.lastCommand)
   }
 
   outputFull(session: ClientSession): boolean {
