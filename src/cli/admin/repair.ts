@@ -10,7 +10,7 @@ import type { Clock } from '../../base/clock.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { SetAside } from '../../recovery/set-aside.js'
-import { placesIn, syncPath } from '../../storage/data-folder.js'
+import { placesIn, syncPath, upgradeFormat } from '../../storage/data-folder.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { RecordBuffer } from '../../storage/wal/journal-record.js'
 import { encodeSegmentHeader, SEGMENT, segmentName, systemFiles } from '../../storage/wal/journal-segment.js'
@@ -39,6 +39,7 @@ export async function repairFolder(from: string, to: string, output: ToolOutput,
     mkdirSync(journal)
     await copyStore(places.store, store, output, clock)
     copyOthers(places.path, draft)
+    upgradeFormat(draft)
     const environment = new Environment(store)
     try {
       const report = checkStore(environment, () => undefined)

@@ -60,7 +60,8 @@ class StoreCheck {
   readonly #inspection: Inspection
   readonly #findings: Finding[] = []
   readonly #waste: string[] = []
-  readonly #databaseOfSlot = new Map<number, number | undefined>()
+  #databaseOf: (slot: number) => number | undefined = slot => slot
+  #deadSlots = new Set<number>()
   readonly #retired = new Set<number>()
   #place = NOWHERE
   #keys = 0
@@ -102,26 +103,25 @@ class StoreCheck {
   #readMap(): void {
     const map = new DatabaseMap(this.#rows, 0)
     map.load(0)
-    map.slots.forEach((slot, database) => this.#databaseOfSlot.set(slot, database))
-    for (const slot of map.deadSlots) this.#databaseOfSlot.set(slot, undefined)
+    this.#databaseOf = map.reverseLookup()
+    this.#deadSlots = new Set(map.deadSlots)
   }
 
   #directoryRow(key: Buffer, value: Buffer | CorruptionError): void {
     this.#keys++
     const slot = key.length >= DIRECTORY_KEY.NAME ? key.readUInt32BE(DIRECTORY_KEY.SLOT) : -1
-    // Databases of a new folder are numbered in order until the first FLUSHDB or SWAPDB writes the map.
-    const mapped = this.#databaseOfSlot.size > 0
-    const database = mapped ? this.#databaseOfSlot.get(slot) : slot
+    const database = this.#databaseOf(slot)
     this.#place = { database, key: nameIn(key), directoryKey: key }
     this.#inspection.attempt(() => {
       if (value instanceof CorruptionError) throw value
       const row = decodeDirectoryRow(key, value)
       this.#place = { database, key: row.name, directoryKey: key }
       if (!encodeDirectoryKey(slot, row.name).equals(key)) this.#inspection.found('the directory row has another name')
-      if (mapped && !this.#databaseOfSlot.has(slot)) {
+      if (database === undefined && !this.#deadSlots.has(slot)) {
         this.#inspection.found(`the directory row is of slot ${slot}, which no database has`)
       }
       if (row.quarantined && database !== undefined) this.#inspection.found(QUARANTINED)
+      this.#inspection.beingDropped = this.#deadSlots.has(slot)
       this.#value(row)
     }, '; the key is lost')
     this.#rows.cache.advance()
@@ -161,7 +161,7 @@ class StoreCheck {
         if (more > 0 && !retired.has(id)) this.#waste.push(`${more} ${what} of tree ${id}, which nothing refers to`)
       }
     }
-    for (const id of unallocated) {
+    for (const id of Float64Array.from(unallocated).sort()) {
       const what = `id ${id} is in use before it was given out (the saved next id is ${nextId})`
       if (id >= firstFreeId(this.#environment)) this.#inspection.found(what)
       else this.#inspection.foundRecoverable(`${what}; starting a server and running SAVE corrects this`)

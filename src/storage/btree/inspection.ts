@@ -13,6 +13,8 @@ export class Inspection {
   /** Ids of objects, in the order met. */
   readonly objects: number[] = []
   readonly trees = new Map<number, TreeSize>()
+  /** The value at hand awaits lazy freeing, so parts of it may be gone already. */
+  beingDropped = false
   readonly #onFound: (what: string, recoverable: boolean) => void
   readonly #onPage: () => void
 

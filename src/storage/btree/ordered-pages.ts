@@ -139,7 +139,8 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
    * new id, so that those deletions cannot meet new pages.
    */
   clear(): void {
-    if (this.nodeCount === 0) return
+    // An emptied tree may still have pages in the store, whose deletion would be skipped if its owner were dropped.
+    if (this.nextPageNo === FIRST_NO) return
     this.#onRootChange()
     this.release()
     const { tree } = this

@@ -171,6 +171,11 @@ export class Consumer extends Row {
     }
   }
 
+  /** Before it is deleted: its group will no longer know the tree, whose emptied pages may still be stored. */
+  retireEmptiedTree(): void {
+    this.#owned?.clear()
+  }
+
   /** Fills the tree, which is new, with the IDs of `source`. */
   copyOwned(source: Consumer): void {
     this.home.rows.touch(this)

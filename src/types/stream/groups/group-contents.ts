@@ -158,8 +158,9 @@ export class GroupContents implements ConsumerHome {
 
   /** Drops the object with all of it. */
   drop(): void {
-    // Where nothing was pending since the start no tree has a row; pages emptied since then may still lie in the store.
-    const treeIds = this.pendingCount > 0 || this.#pel !== undefined ? this.#releaseTrees() : []
+    // Only a PEL that was stored empty and never opened proves that no tree has a page: without any PEL, dropSome()
+    // may have left consumers that still own some.
+    const treeIds = this.#pelRoot !== undefined && this.pendingCount === 0 ? [] : this.#releaseTrees()
     this.#stopReading()
     this.#consumers?.release()
     if (this.#pel !== undefined) this.rows.cache.heldBytes -= PEL_BYTES
@@ -174,11 +175,15 @@ export class GroupContents implements ConsumerHome {
     this.#dropRecords()
     let left = max
     for (const consumer of this.#consumers?.values() ?? this.#unopened()) {
-      if (left-- <= 0) return true
+      if (left-- <= 0) {
+        if (this.#consumers === undefined) consumer.release()
+        return true
+      }
       unlessDamaged(() => consumer.dropTree(), undefined)
       if (this.#consumers !== undefined) this.#consumers.delete(consumer)
       else this.#forgetUnopened(consumer)
     }
+    this.#consumersStored = 0
     return false
   }
 
@@ -201,7 +206,6 @@ export class GroupContents implements ConsumerHome {
       if (consumer !== undefined) yield consumer
       this.#droppedUpTo = key
     }
-    this.#consumersStored = 0
   }
 
   #forgetUnopened(consumer: Consumer): void {
@@ -223,11 +227,16 @@ export class GroupContents implements ConsumerHome {
       const id = unlessDamaged(() => treeIdOfRoot(root), undefined)
       if (id !== undefined) treeIds.push(id)
     }
-    for (const consumer of unlessDamaged(() => this.consumers().values(), [])) {
+    if (this.consumerCount > 0) unlessDamaged(() => this.#releaseConsumerTrees(treeIds), undefined)
+    return treeIds
+  }
+
+  #releaseConsumerTrees(treeIds: number[]): void {
+    for (const consumer of this.#consumers?.values() ?? this.#unopened()) {
       const id = unlessDamaged(() => consumer.releaseTree(), undefined)
       if (id !== undefined) treeIds.push(id)
+      if (this.#consumers === undefined) consumer.release()
     }
-    return treeIds
   }
 
   memoryUsage(): number {

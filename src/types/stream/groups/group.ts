@@ -234,6 +234,7 @@ export class ConsumerGroup extends Row {
     const pending = consumer.pendingCount
     this.rows.touch(this)
     if (pending > 0) this.#held.pel().removeOwned(consumer)
+    consumer.retireEmptiedTree()
     this.#held.consumers().delete(consumer)
     return pending
   }
@@ -475,11 +476,14 @@ export class ConsumerGroup extends Row {
   check(inspection: Inspection): void {
     inspection.owns(this.object.id)
     inspection.attempt(() => {
-      if (this.#contents.hasPel) return this.#contents.pel().check(inspection)
+      // Lazy freeing drops the PEL first, and then the consumers that owned its entries.
+      const pelDropped = inspection.beingDropped && this.#contents.pendingCount === 0
+      if (this.#contents.hasPel && !pelDropped) return this.#contents.pel().check(inspection)
       for (const consumer of this.#contents.consumers().all()) {
         const { name, pendingCount } = consumer
         consumer.check(inspection)
-        if (pendingCount > 0) inspection.found(`consumer '${name}' owns ${pendingCount} pending entries of none`)
+        if (pendingCount > 0 && !pelDropped)
+          inspection.found(`consumer '${name}' owns ${pendingCount} pending entries of none`)
       }
     }, ` (group '${this.name}')`)
   }

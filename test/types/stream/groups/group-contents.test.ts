@@ -3,6 +3,7 @@
 import t from 'tap'
 import { ID_MIN, idOf } from '../../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
+import { Inspection } from '../../../../src/storage/btree/inspection.js'
 import { StoreObject, Table } from '../../../../src/storage/row.js'
 import { GroupContents } from '../../../../src/types/stream/groups/group-contents.js'
 import { Stream } from '../../../../src/types/stream/stream.js'
@@ -64,4 +65,35 @@ t.test('a new group of the same name has nothing of the old one', async t => {
   const group = stream.createGroup('large', ID_MIN, 0)
   t.match(group, { pendingCount: 0, consumerCount: 0 })
   t.equal(reopened(rows, stream).group('large')!.lag(), CONSUMERS)
+})
+
+t.test('a partly dropped group passes the check, and dropping the rest at once leaves no page', async t => {
+  const rows = new MemoryRows()
+  let stream = reopened(rows, filled(rows))
+  stream.dropSome(100)
+  stream = reopened(rows, stream)
+  const findings: string[] = []
+  const inspection = new Inspection(
+    what => findings.push(what),
+    () => undefined,
+  )
+  inspection.beingDropped = true
+  stream.check(inspection)
+  t.same(findings, [])
+  stream = reopened(rows, stream)
+  stream.dropSome(100)
+  stream.drop()
+  rows.flush()
+  t.equal(rows.rowCount(Table.Pages), 0)
+})
+
+t.test('a consumer that is emptied and deleted just before its stream leaves no page', async t => {
+  const rows = new MemoryRows()
+  const stream = reopened(rows, filled(rows))
+  const group = stream.group('large')!
+  group.ack(idOf(1))
+  t.equal(group.deleteConsumer('c2'), 0)
+  stream.drop()
+  rows.flush()
+  t.equal(rows.rowCount(Table.Pages), 0)
 })
