@@ -1,7 +1,8 @@
 // Everything at once, killed again and again: appends, groups, trims, transactions, scripts, sorted sets, hashes,
 // lists, blocked readers, checkpoints and flushes. After each kill -9 `millrace check` must find nothing, not even a
 // row that belongs to nobody, and the next start must serve what was acknowledged. SOAK_ROUNDS kills (2), SOAK_S
-// seconds between them (1.5); `npm run soak` takes 40 minutes. Memory and file come to a level and stay there.
+// seconds between them (1.5). All this runs beside SOAK_MB (4) MiB in SOAK_STREAMS (100) streams, which keep changing
+// and are read in full after each kill. Memory and file come to a level and stay there.
 
 import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,10 +17,14 @@ import { seeded, Seeded } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import { Journey } from './journey.js'
+import { SoakStreams } from './soak-streams.js'
 
 const ROUNDS = Number(process.env.SOAK_ROUNDS ?? 2)
 const ROUND_S = Number(process.env.SOAK_S ?? 1.5)
-t.setTimeout((ROUNDS + 2) * (ROUND_S + 60) * 2000)
+const STREAMS = Number(process.env.SOAK_STREAMS ?? 100)
+const BULK_MIB = Number(process.env.SOAK_MB ?? 4)
+const TIMEOUT_MS = (ROUNDS + 2) * (ROUND_S + 60 + BULK_MIB / 4) * 2000
+t.setTimeout(TIMEOUT_MS)
 const JOURNEYS = 3
 const WALKERS = 3
 const MIB = 1 << 20
@@ -29,6 +34,9 @@ const LIVE_BYTES_MAX = 8 * MIB
 /** The pages of a checkpoint, those that it frees, those that the one before has freed; and as many again. */
 const FREE_BYTES_MAX = 6 * 2 * DIRTY_MIB * MIB
 const ANONYMOUS_BYTES_MAX = 224 * MIB
+/** An open stream with its group and two consumers stays in memory; this includes the heap's slack. */
+const STREAM_MEMORY_BYTES = 32 * 1024
+const BULK_DB = 2
 /** Rounds in each half, below which halves say nothing. */
 const FLAT_FROM_ROUNDS = 3
 /** Of levels that depend on the moment. */
@@ -118,11 +126,19 @@ async function levelOf(client: RespClient, pid: number, file: string): Promise<L
  * have freed and taken. Memory: an empty server, what V8 lets gather as garbage in its heap and beside it, the cache,
  * and changes.
  */
-function assertFlat(t: Test, levels: readonly Level[]): void {
+function assertFlat(t: Test, levels: readonly Level[], withBulk: boolean): void {
+  const bulkBytes = withBulk ? BULK_MIB * MIB : 0
+  const memoryMax = ANONYMOUS_BYTES_MAX + (withBulk ? STREAMS * STREAM_MEMORY_BYTES : 0)
+  if (withBulk)
+    t.ok(
+      levels.every(({ live }) => live >= bulkBytes),
+      `the store holds at least ${bulkBytes} bytes`,
+    )
   const highest = (list: readonly Level[], what: keyof Level) => Math.max(...list.map(level => level[what]))
-  t.ok(highest(levels, 'live') <= LIVE_BYTES_MAX, `${highest(levels, 'live')} bytes in use`)
-  for (const { file, live } of levels) t.ok(file <= live + FREE_BYTES_MAX, `${file} bytes of file, ${live} in use`)
-  t.ok(highest(levels, 'anonymous') <= ANONYMOUS_BYTES_MAX, `${highest(levels, 'anonymous')} bytes of memory`)
+  t.ok(highest(levels, 'live') <= LIVE_BYTES_MAX + 1.5 * bulkBytes, `${highest(levels, 'live')} bytes in use`)
+  for (const { file, live } of levels)
+    t.ok(file <= live + FREE_BYTES_MAX + bulkBytes / 10, `${file} bytes of file, ${live} in use`)
+  t.ok(highest(levels, 'anonymous') <= memoryMax, `${highest(levels, 'anonymous')} bytes of memory`)
   const half = Math.floor(levels.length / 2)
   if (half < FLAT_FROM_ROUNDS) return
   for (const what of ['file', 'live', 'anonymous'] as const) {
@@ -131,11 +147,28 @@ function assertFlat(t: Test, levels: readonly Level[]): void {
   }
 }
 
+async function filledStreams(dir: string): Promise<SoakStreams> {
+  const streams = new SoakStreams(STREAMS, BULK_MIB * MIB)
+  const server = await startServer({ dir })
+  try {
+    await streams.fill(await connectTo(server.port, BULK_DB))
+  } finally {
+    await server.stop()
+  }
+  return streams
+}
+
+async function connectTo(port: number, db: number): Promise<RespClient> {
+  const client = await RespClient.connect(port)
+  await client.text('SELECT', db)
+  return client
+}
+
 for (const { flush, journeysToo } of [
   { flush: 'FLUSHDB', journeysToo: true },
   { flush: 'FLUSHALL', journeysToo: false },
 ]) {
-  t.test(`everything at once under ${flush}, killed again and again`, async t => {
+  t.test(`everything at once under ${flush}, killed again and again`, { timeout: TIMEOUT_MS }, async t => {
     const rng = seeded()
     t.comment(`SEED=${rng.seed}`)
     const dir = tempDir(t)
@@ -150,14 +183,13 @@ for (const { flush, journeysToo } of [
     const names = journeysToo ? Array.from({ length: JOURNEYS }, (_, i) => String(i)) : []
     const journeys = names.map(name => new Journey(name, rng.below(2 ** 30)))
     const levels: Level[] = []
+    const streams = journeysToo ? await filledStreams(dir) : undefined
     for (let round = 1; round <= ROUNDS + 1; round++) {
       const server = await startServer({ dir, args: [...args, '--appendfsync', rng.pick(['everysec', 'always'])] })
       t.teardown(() => server.kill9())
-      const connect = async (db: number) => {
-        const client = await RespClient.connect(server.port)
-        await client.text('SELECT', db)
-        return client
-      }
+      const connect = (db: number) => connectTo(server.port, db)
+      const bulkClient = await connect(BULK_DB)
+      if (streams !== undefined) t.same(await streams.verify(bulkClient), [], `round ${round}: ${STREAMS} streams`)
       const checker = await connect(0)
       for (const journey of journeys) t.equal(await journey.verify(checker), undefined, `round ${round}: a journey`)
       await checker.text('SELECT', 1)
@@ -170,10 +202,12 @@ for (const { flush, journeysToo } of [
       }
       if (round > ROUNDS) {
         t.equal(await server.stop(), 0)
-        assertFlat(t, levels)
+        assertFlat(t, levels, streams !== undefined)
         break
       }
       const work: Promise<void>[] = []
+      const bulkRng = new Seeded(rng.below(2 ** 30))
+      if (streams !== undefined) work.push(untilKilled(bulkClient, () => streams.step(bulkClient, bulkRng)))
       for (const journey of journeys) work.push(journey.travel(await connect(0)))
       for (let i = 0; i < WALKERS; i++) {
         work.push(walk(await connect(1), `walker${i}`, new Seeded(rng.below(2 ** 30))), wait(await connect(1), i))
