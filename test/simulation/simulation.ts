@@ -64,7 +64,7 @@ export class Simulation {
     await this.#start()
     for (let i = 0; i < 4; i++) await this.#exchange(this.#workload.fill())
     while (this.#crashes < this.#options.crashes) {
-      for (let left = rng.below(rng.pick([5, 40, 120])); left > 0; left--) {
+      for (let left = rng.below(rng.pick([5, 30, 90])); left > 0; left--) {
         loop.advance(rng.chance(0.02) ? rng.below(6000) : rng.below(4))
         await this.#disturb()
         if (rng.chance(0.03)) await this.#administer(this.#workload.administrative())
@@ -193,7 +193,7 @@ export class Simulation {
     this.#options.note(`crash while ${this.#subject.storage.phase}`)
     const before = this.#dir
     this.#crashes++
-    cpSync(before, this.#dir, { recursive: true })
+    cpSync(before, this.#dir, { recursive: true, filter: path => !path.endsWith('/store/reserve') })
     for (const exchange of this.#waiting.splice(0)) {
       exchange.subject.stall(false)
       await this.#answered(exchange.subject, exchange.commands.length)

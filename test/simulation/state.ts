@@ -26,7 +26,7 @@ function describe({ keyspace }: MillraceServer): Map<string, string> {
   for (const db of keyspace.databases) {
     for (const { name, type, expireAtMs, value } of db.keys()) {
       const contents = value instanceof Stream ? describeStream(value) : describeValue(value)
-      state.set(`${db.index}/${name}`, `${type} ${expireAtMs} ${contents.join('|')}`)
+      state.set(`${db.index}/${name}`, `${type} ${expireAtMs} ${contents.join(type === 'string' ? '' : '|')}`)
     }
   }
   return state

@@ -1,0 +1,21 @@
+// Preloaded with --import, this undoes the fix that REVERT_FIX names while the sources are loaded.
+
+import { readFileSync } from 'node:fs'
+import { register } from 'node:module'
+import { isMainThread } from 'node:worker_threads'
+
+const REVERSIONS = {
+  'tree-id': ['/btree/ordered-pages.ts', 'if (root === undefined) onRootChange()', ''],
+  'producer-release': ['/stream/producer.ts', /(\n {2}release\(\): void \{\n.*\n)/, '$1this.#entries.clear()\n'],
+}
+
+export async function load(url, context, nextLoad) {
+  const [file, fixed, faulty] = REVERSIONS[process.env.REVERT_FIX]
+  if (!url.endsWith(file)) return nextLoad(url, context)
+  const original = readFileSync(new URL(url), 'utf8')
+  const source = original.replace(fixed, faulty)
+  if (source === original) throw new Error(`${file} no longer contains the fix`)
+  return { format: 'module', source, shortCircuit: true }
+}
+
+if (isMainThread) register(import.meta.url)

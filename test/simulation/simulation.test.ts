@@ -1,0 +1,71 @@
+// Runs the crash simulation (SIMULATION_CRASHES, SEED), and shows that it covers all commands and detects faults.
+
+import { spawnSync } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import t from 'tap'
+import { commandTable } from '../../src/commands/all-commands.js'
+import { Flag } from '../../src/commands/table/spec.js'
+import { Seeded } from '../support/seeded.js'
+import { Workload } from './workload.js'
+
+const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 200)
+t.setTimeout(600_000 + CRASHES * 1000)
+
+function simulate(args: readonly string[], revertedFix?: string) {
+  const path = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
+  const preload = revertedFix === undefined ? [] : ['--import', path('revert-fix.mjs')]
+  const env = { ...process.env, REVERT_FIX: revertedFix }
+  return spawnSync(process.execPath, [...preload, '--import', 'tsx', path('run.ts'), ...args], {
+    env,
+    encoding: 'utf8',
+  })
+}
+
+t.test('the workload sends every command of the table, with a valid number of arguments', async t => {
+  const rows = new Map(commandTable().rows.map(row => [row.name, row]))
+  const unsent = new Set([...rows.values()].filter(row => !row.children && (row.flags & Flag.Internal) === 0))
+  const invalid = new Set<string>()
+  const rng = new Seeded(1)
+  for (let run = 0; run < 300 && unsent.size > 0; run++) {
+    const workload = new Workload(rng, { nowMs: () => 1e12, port: () => 0 })
+    for (let i = 0; i < 200; i++) {
+      for (const command of [...workload.next(), ...workload.administrative()]) {
+        const top = rows.get(command[0].toLowerCase())
+        const row = top?.children && command.length > 1 ? rows.get(`${top.name}|${command[1].toLowerCase()}`) : top
+        if (row?.takes(command.length) === true) unsent.delete(row)
+        else invalid.add(command.slice(0, 2).join(' '))
+      }
+    }
+  }
+  t.same([...invalid], [])
+  t.same(
+    Array.from(unsent, row => row.name),
+    [],
+    'a new command needs a template in templates.ts',
+  )
+})
+
+t.test('a server that crashes again and again stays equal to one that never does', async t => {
+  const { status, stdout, stderr } = simulate(['--crashes', String(CRASHES), '--seed', process.env.SEED ?? '1'])
+  if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
+  t.comment(stdout)
+  const counts = JSON.parse(stdout) as Record<string, number>
+  const phases = ['idle', 'encoding', 'encoded', 'committed']
+  const overlaps = phases.flatMap(phase => [`request while ${phase}`, `crash while ${phase}`])
+  for (const event of [...overlaps, 'checkpoint failure', 'eviction', 'cold read']) t.ok(counts[event] > 0, event)
+})
+
+// The seeds only shorten the search: it goes on with the following ones.
+for (const { fix, seed, row, finding } of [
+  { fix: 'tree-id', seed: 1, row: 'Consumer(Group)?', finding: /in use before it was given out/ },
+  { fix: 'producer-release', seed: 1, row: 'Producer', finding: /has lost its idempotent IDs/ },
+]) {
+  const args = ['--crashes', '5000', '--seed', String(seed)]
+  t.test(`with the ${fix} fix reverted, the verifying mode fails`, async t => {
+    t.match(simulate(args, fix).stderr, new RegExp(`${row} \\w+ changed after the checkpoint's snapshot point`))
+  })
+  const skip = process.env.LONG === undefined && 'runs in test:long'
+  t.test(`with the ${fix} fix reverted, check fails without the verifying mode`, { skip }, async t => {
+    t.match(simulate([...args, '--no-verify'], fix).stderr, finding)
+  })
+}
