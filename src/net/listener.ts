@@ -14,6 +14,7 @@ import { acceptNow, socketAddress, tuneSocket } from '../native/socket-now.js'
 import { sendPieces, shutDown } from '../native/socket-send.js'
 import { isLoopback, isMissingAddress, parseBindAddress } from './bind-address.js'
 import { Connection, type ConnectionHost, type NetCounters } from './connection.js'
+import { DescriptorReserve } from './descriptor-reserve.js'
 
 export interface TcpPlace {
   /** 0 for any free port, the same on every address. Undefined for no TCP at all. */
@@ -64,6 +65,7 @@ export class Listener implements ConnectionHost {
   readonly #policy: DoorPolicy
   readonly #accept: (transport: Transport) => ClientHandler
   readonly #connections = new Set<Connection>()
+  readonly #reserve = new DescriptorReserve()
   #place: TcpPlace
   #tcp: Server[] = []
   #unix: Server | undefined
@@ -237,7 +239,7 @@ export class Listener implements ConnectionHost {
   }
 
   #admit(fd: number, unixPath: string | undefined): void {
-    if (this.#connections.size >= this.#policy.clientsMax) return this.#refuse(fd, FULL)
+    if (this.#connections.size >= this.#policy.clientsMax || this.#reserve.includes(fd)) return this.#refuse(fd, FULL)
     const unix = unixPath !== undefined
     // Asked for once: each question is a system call, and after a reset there is no answer.
     const address = unix ? `${unixPath}:0` : socketAddress(fd, 'peer')

@@ -13,6 +13,7 @@ import type { NodeLimitsJournal } from '../exec/node-limits-journal.js'
 import type { OutputLimits } from '../exec/clients/output-limits.js'
 import type { SlowlogList } from '../metrics/slowlog.js'
 import type { ParserLimits } from '../exec/clients/transport.js'
+import { limitMaxClients } from '../net/descriptor-reserve.js'
 
 export interface ConfiguredParts {
   readonly config: Config
@@ -56,6 +57,7 @@ export function followConfig(parts: ConfiguredParts): void {
   config.onChange('hz', hz => (parts.expireCycle.roundsPerSecond = hz))
   config.onChange('active-expire-effort', effort => (parts.expireCycle.effort = effort))
   for (const name of JOURNALED_LIMITS) config.onChange(name, () => parts.nodeLimits.makeDue())
+  limitMaxClients(config, parts.log)
   followStoreConfig(parts)
 }
 
