@@ -12,10 +12,19 @@ export interface Clock {
 }
 
 const [START_S] = hrtime()
+/** Wall clock minus monotonic clock. */
+let wallOffsetUs = 0
 
 export const systemClock: Clock = {
   nowMs: () => Date.now(),
-  nowUs: () => Math.floor((performance.timeOrigin + performance.now()) * 1000),
+  nowUs() {
+    // Date.now() decides the millisecond, so both readings follow a step; the monotonic clock fills in the rest.
+    const monotonicUs = Math.floor(systemClock.monotonicUs())
+    const floorUs = Date.now() * 1000
+    const us = Math.min(Math.max(monotonicUs + wallOffsetUs, floorUs), floorUs + 999)
+    wallOffsetUs = us - monotonicUs
+    return us
+  },
   monotonicUs() {
     // Each command asks, and performance.now() first checks on whom it is called.
     const time = hrtime()

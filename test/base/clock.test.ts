@@ -15,6 +15,16 @@ t.test('the system’s clock: whole units that agree, and one that never steps b
   }
 })
 
+t.test('microseconds follow a step of the wall clock, forward and back', async t => {
+  const { now } = Date
+  t.teardown(() => void (Date.now = now))
+  for (const ms of [now() + 3_600_000, now() - 86_400_000]) {
+    Date.now = () => ms
+    const readings = Array.from({ length: 1000 }, () => systemClock.nowUs())
+    t.ok(readings.every((us, i) => Math.floor(us / 1000) === ms && us >= (readings[i - 1] ?? 0)))
+  }
+})
+
 t.test('a clock for tests stands still until it is moved', async t => {
   const clock = new FakeClock(5000)
   t.same([clock.nowMs(), clock.nowUs(), clock.monotonicUs()], [5000, 5_000_000, 5_000_000])
