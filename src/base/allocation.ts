@@ -12,7 +12,13 @@ export const PIECE_BYTES = 64 * 1024 - 64
 /** Codes of Node's errors for sizes that no buffer or string can have. */
 const TOO_LARGE = new Set(['ERR_STRING_TOO_LONG', 'ERR_BUFFER_TOO_LARGE', 'ERR_MEMORY_ALLOCATION_FAILED'])
 /** What V8 says, without a code. */
-const REFUSED = new Set(['Array buffer allocation failed', 'Invalid string length', 'Invalid array buffer length'])
+const REFUSED = new Set([
+  'Array buffer allocation failed',
+  'Invalid string length',
+  'Invalid array buffer length',
+  'Map maximum size exceeded',
+  'Set maximum size exceeded',
+])
 
 /** Whether `error` says that there is no memory for something large. */
 export function isAllocationFailure(error: unknown): boolean {

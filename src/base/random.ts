@@ -6,6 +6,8 @@ import { randomFillSync } from 'node:crypto'
 const POOL_WORDS = 1024
 const TWO_32 = 2 ** 32
 const TWO_21 = 2 ** 21
+/** Well below the 2^24 entries that a Set holds. */
+const DRAWN_INTO_SET_MAX = 2 ** 22
 
 const pool = new Uint32Array(POOL_WORDS)
 let used = POOL_WORDS
@@ -25,19 +27,14 @@ export function randomBelow(below: number): number {
 
 /** `count` different whole numbers in [0, below), ascending; every choice has the same chance. */
 export function randomRanks(count: number, below: number): number[] {
-  // Of many the few that are left out are drawn.
-  if (count * 2 > below) return complement(distinct(below - count, below), below)
-  return [...distinct(count, below)].sort((a, b) => a - b)
-}
-
-function distinct(count: number, below: number): Set<number> {
+  const ranks: number[] = []
+  if (count * 2 > below || count > DRAWN_INTO_SET_MAX) {
+    // Selection sampling: each rank is taken with the chance (still wanted) / (still left).
+    for (let rank = 0; ranks.length < count; rank++)
+      if (randomBelow(below - rank) < count - ranks.length) ranks.push(rank)
+    return ranks
+  }
   const chosen = new Set<number>()
   while (chosen.size < count) chosen.add(randomBelow(below))
-  return chosen
-}
-
-function complement(left: ReadonlySet<number>, below: number): number[] {
-  const ranks: number[] = []
-  for (let i = 0; i < below; i++) if (!left.has(i)) ranks.push(i)
-  return ranks
+  return [...chosen].sort((a, b) => a - b)
 }

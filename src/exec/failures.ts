@@ -7,6 +7,7 @@ import type { Request } from '../resp/request.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import type { ExecutorParts } from './executor-parts.js'
 import type { ClientSession } from './clients/session.js'
+import { Flag } from '../commands/table/spec.js'
 
 export interface FailureHost {
   /** Its rows know whether the running command has changed anything. */
@@ -17,9 +18,9 @@ export interface FailureHost {
 
 export class Failures {
   readonly #host: FailureHost
-  readonly #parts: Pick<ExecutorParts, 'stats' | 'damaged' | 'panic'>
+  readonly #parts: Pick<ExecutorParts, 'table' | 'stats' | 'damaged' | 'panic'>
 
-  constructor(host: FailureHost, parts: Pick<ExecutorParts, 'stats' | 'damaged' | 'panic'>) {
+  constructor(host: FailureHost, parts: Pick<ExecutorParts, 'table' | 'stats' | 'damaged' | 'panic'>) {
     this.#host = host
     this.#parts = parts
   }
@@ -45,9 +46,14 @@ export class Failures {
       return this.#parts.damaged(error, doing, request)
     }
     // In the middle of a change the rest of it would be missing, and nothing can take back what was done.
-    const unchanged = this.#host.keyspace.rows.misses.armed
+    const unchanged = this.#host.keyspace.rows.misses.armed || onlyReads(this.#parts.table, doing)
     return unchanged && isAllocationFailure(error) ? replyErrors.noMemory : undefined
   }
+}
+
+/** Whether the named command can be interrupted anywhere without leaving a change half done. */
+export function onlyReads(table: ExecutorParts['table'], name: string): boolean {
+  return ((table.row(name)?.flags ?? 0) & Flag.ReadOnly) !== 0 || name.startsWith('command')
 }
 
 /** For the log, when `error` ends the server. */

@@ -3,8 +3,11 @@
 
 import { isAllocationFailure } from '../base/allocation.js'
 import { replyErrors } from '../base/errors.js'
+import { entriesFit } from '../base/memory-budget.js'
 import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
+import { Flag } from '../commands/table/spec.js'
+import { EFFECTS_BYTES_MAX, EFFECTS_TOO_LARGE } from '../storage/wal/journal-record.js'
 
 export interface QueuedCommand {
   readonly row: TableRow
@@ -19,6 +22,8 @@ export class TransactionQueue {
   bytes = 0
   /** A command was refused when it was to be queued: EXEC runs nothing. */
   aborted = false
+  /** Estimated size of the queued writes in the journal, where they must fit one record. */
+  #effectBytes = 0
 
   /**
    * @param request copied: it outlives the connection's buffer
@@ -26,6 +31,9 @@ export class TransactionQueue {
    * @returns why it cannot be queued; undefined when it is
    */
   add(row: TableRow, request: Request, flags = row.flags): string | undefined {
+    if (!entriesFit(this.commands.length, 1)) return replyErrors.noMemory
+    if ((row.flags & Flag.Write) !== 0) this.#effectBytes += request.to - request.from + 64
+    if (this.#effectBytes > EFFECTS_BYTES_MAX) return EFFECTS_TOO_LARGE
     let copy: Request
     try {
       copy = request.detach()

@@ -2,6 +2,7 @@
 // after another inside its own: one frozen clock, one journal record, and nobody is served in between.
 
 import { ReplyError } from '../base/errors.js'
+import { requireEntries } from '../base/memory-budget.js'
 import { logDenial } from '../commands/acl/acl-log.js'
 import { Denied } from '../commands/acl/acl-selector.js'
 import type { Transaction } from '../commands/table/context.js'
@@ -66,6 +67,7 @@ export class Transactions implements Transaction {
     const session = this.#session
     if (session.multi !== undefined) throw new ReplyError('ERR WATCH inside MULTI is not allowed')
     const db = this.#host.context.db
+    requireEntries(this.#host.watched.size, keys.length)
     for (const key of keys) this.#host.watched.watch(session, db.index, key, db.peek(key) !== undefined)
   }
 

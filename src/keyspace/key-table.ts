@@ -368,7 +368,7 @@ export class KeyTable {
       out.push(entry)
     }
     const others = this.#overflow.get(group)
-    if (others !== undefined) out.push(...others)
+    if (others !== undefined) for (const other of others) out.push(other)
   }
 
   #split(): void {

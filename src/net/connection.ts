@@ -10,6 +10,7 @@ import type { ClientHandler, ParserLimits, Transport } from '../exec/clients/tra
 import { Watch, type Reactor, type SocketUser } from '../native/reactor.js'
 import { receiveNow } from '../native/socket-now.js'
 import { sendRange, shutDown } from '../native/socket-send.js'
+import type { Request } from '../resp/request.js'
 import { RequestParser } from '../resp/request-parser.js'
 import { flushPosted, post, type Sender } from './outbox.js'
 import { OutputQueue } from './output-queue.js'
@@ -233,12 +234,21 @@ export class Connection implements Transport, SocketUser, Sender {
     this.#handler.onFault('the system gives no memory for the rest of this command')
   }
 
+  #nextRequest(): Request | undefined {
+    try {
+      return this.#parser.next()
+    } catch (error) {
+      this.#noMemory(error)
+      return undefined
+    }
+  }
+
   #parse(): void {
     if (this.#parsing) return
     this.#parsing = true
     const parser = this.#parser
     while (!this.#stopped && !this.#ending) {
-      const request = parser.next()
+      const request = this.#nextRequest()
       if (request === undefined) break
       if (--this.#foreseen <= 0) this.#foreseen = parser.showRest(this.#handler)
       this.#resumed = false

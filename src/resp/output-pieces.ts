@@ -34,6 +34,8 @@ export class OutputPieces {
   #pieceBytes = 0
   #chunk: Buffer = EMPTY
   #view = viewOf(EMPTY)
+  /** The output has left the chunk given to restartIn; truncate() does not bring it back. */
+  #spilled = false
   #start = 0
   #at = 0
   #chunkBytes = CHUNK_BYTES_MIN
@@ -163,13 +165,14 @@ export class OutputPieces {
     // Setting a length costs a call into the runtime even when it changes nothing.
     if (this.#deferredPieces.length > 0) this.#deferredPieces.length = this.#deferredOffsets.length = 0
     if (chunk !== this.#chunk) this.#writeTo(chunk)
+    this.#spilled = false
     this.#start = 0
     this.#at = 0
   }
 
   /** Bytes from the start of the chunk given to restartIn, or -1 when the output did not stay in it. */
   get contiguousBytes(): number {
-    return this.#pieces.length === 0 && this.#start === 0 ? this.#at : -1
+    return this.#pieces.length === 0 && this.#start === 0 && !this.#spilled ? this.#at : -1
   }
 
   /** Leaves room for a header that is written by endDeferred. To be closed in reverse order; returns its token. */
@@ -217,11 +220,16 @@ export class OutputPieces {
     if (this.#at + bytes > this.#chunk.length) this.#newChunk(bytes)
   }
 
+  /** Called before memory is allocated for more output. It may throw to refuse. */
+  protected beforeGrowth(_bytes: number): void {}
+
   #newChunk(bytes: number): void {
+    this.beforeGrowth(Math.max(this.#chunkBytes, bytes))
     // Grows for those who write much at once, and shrinks for those whose chunk was used up by small replies.
     const factor = this.pendingBytes > 0 ? 2 : 0.5
     this.#chunkBytes = Math.min(Math.max(this.#chunkBytes * factor, CHUNK_BYTES_MIN), CHUNK_BYTES_MAX)
     this.#closePiece()
+    this.#spilled = true
     this.#writeTo(Buffer.allocUnsafe(Math.max(this.#chunkBytes, bytes)))
     this.#start = 0
     this.#at = 0

@@ -23,6 +23,8 @@ const STAR = 42
 /** A header or inline command that has not ended after so many bytes is refused. */
 const LINE_BYTES_MAX = 64 * 1024
 const ARGS_MAX = 2 ** 31 - 1
+/** Commands put their arguments into Maps and Sets, which hold no more. */
+const RECEIVED_ARGS_MAX = 2 ** 24
 const UNAUTHENTICATED_ARGS_MAX = 10
 const UNAUTHENTICATED_BULK_BYTES_MAX = 16384
 /** An argument of so many bytes that is not all there is received in pieces. */
@@ -159,6 +161,7 @@ export class RequestParser {
   #readArguments(): boolean {
     const request = this.#request
     while (this.#argsRead < this.#argsAnnounced) {
+      if (this.#argsRead === RECEIVED_ARGS_MAX) return this.#fail(`more than ${RECEIVED_ARGS_MAX} arguments`)
       if (this.#bulkBytes < 0 && !this.#readBulkHeader()) return false
       if (this.#bulkBytes >= LARGE_BYTES_MIN && this.#at + this.#bulkBytes > this.#end) this.#receiveInPieces()
       if (this.#coming?.complete === false) return false

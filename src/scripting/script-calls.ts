@@ -7,6 +7,8 @@
 import { createHash } from 'node:crypto'
 import { ReplyError, replyErrors } from '../base/errors.js'
 import type { Log } from '../base/log.js'
+import { printable } from '../base/printable.js'
+import { allocate } from '../base/allocation.js'
 import { logDenial } from '../commands/acl/acl-log.js'
 import { Denied } from '../commands/acl/acl-selector.js'
 import { ScriptFlag } from '../commands/table/scripts.js'
@@ -24,6 +26,7 @@ import type { ClientReply } from '../exec/clients/client-reply.js'
 import { LOADING } from '../exec/admission.js'
 import { flagOf } from './script-shebang.js'
 import type { ClientSession } from '../exec/clients/session.js'
+import { sizeRefusal, UNCHECKED_REQUEST_BYTES } from '../exec/request-size.js'
 
 /** What the calls need of the executor. */
 export interface CallHost {
@@ -55,6 +58,9 @@ export interface Registered extends LibraryFunction {
   readonly kind: 'function'
   readonly reference: number
 }
+
+/** redis.log() cuts a message off here. */
+const LOG_BYTES_MAX = 64 * 1024
 
 const UNKNOWN = 'ERR Unknown Redis command called from script'
 const WRONG_ARITY = 'ERR Wrong number of args calling Redis command from script'
@@ -122,6 +128,7 @@ export class ScriptCalls {
     reply.restartIn(this.#state.reply)
     try {
       this.#readRequest(used)
+      if (used > UNCHECKED_REQUEST_BYTES) this.#checkSize()
       if (service === Service.Command) this.#command()
       else this.#serve(service)
     } catch (error) {
@@ -129,6 +136,11 @@ export class ScriptCalls {
     }
     const bytes = reply.contiguousBytes
     return bytes > 0 ? bytes : this.#oddAnswer(bytes)
+  }
+
+  #checkSize(): void {
+    const refusal = sizeRefusal(this.#request)
+    if (refusal !== undefined) throw new ReplyError(refusal)
   }
 
   #answerError(error: unknown): void {
@@ -139,10 +151,22 @@ export class ScriptCalls {
   }
 
   #oddAnswer(contiguousBytes: number): number | Buffer {
-    if (contiguousBytes < 0) return Buffer.concat(this.#reply.take())
+    if (contiguousBytes < 0) return this.#joinedReply()
     // The server is stopping over a defect: what the script gets no longer matters, but it must be a reply.
     this.#reply.error('ERR internal error')
     return this.#reply.contiguousBytes
+  }
+
+  #joinedReply(): number | Buffer {
+    try {
+      const joined = allocate(this.#reply.pendingBytes)
+      let at = 0
+      for (const piece of this.#reply.take()) at += piece.copy(joined, at)
+      return joined
+    } catch (error) {
+      this.#answerError(error)
+      return this.#reply.contiguousBytes
+    }
   }
 
   /** A run is over, and its result has been taken: forgets what was large. */
@@ -246,7 +270,7 @@ export class ScriptCalls {
         reply.latin1(createHash('sha1').update(request.bytes(0)).digest('hex'))
         return
       case Service.Log:
-        this.#log(request.text(0), request.text(1))
+        this.#log(request.text(0), printable(request.bytes(1).toString('utf8', 0, LOG_BYTES_MAX)))
         reply.ok()
         return
       case Service.Protocol:

@@ -13,6 +13,7 @@ function setUp() {
   const stats = new ServerStats()
   const host = { keyspace: harness.executor.keyspace, dead: false }
   const failures = new Failures(host, {
+    table: harness.executor.table,
     stats,
     damaged: (error, doing) => `CORRUPT ${error.message} in ${doing}`,
     panic: error => void panics.push(error),

@@ -211,7 +211,7 @@ class Load {
     body.varint()
     for (const [id, fields] of entriesIn(body.sized())) {
       this.#deletedBefore(idOf(id))
-      this.#send('XADD', this.#key, id, ...fields)
+      this.#sendList('XADD', [this.#key, id, ...fields])
     }
   }
 
@@ -267,7 +267,11 @@ class Load {
   }
 
   #send(name: string, ...args: Argument[]): void {
-    this.#batch.call(name, ...args)
+    this.#sendList(name, args)
+  }
+
+  #sendList(name: string, args: Argument[]): void {
+    this.#batch.call(name, args)
     this.#queued++
   }
 

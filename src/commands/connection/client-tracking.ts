@@ -63,7 +63,9 @@ function contradiction(wish: Wish, now: TrackingState | undefined): string | und
 
 function overlap(prefixes: readonly string[], now: TrackingState | undefined): string | undefined {
   const existing = now === undefined ? [] : [...now.prefixes].sort()
+  const colliding = collidingPrefixes([...existing, ...prefixes])
   for (const [i, prefix] of prefixes.entries()) {
+    if (!colliding.has(prefix)) continue
     const old = existing.find(other => collide(prefix, other))
     if (old !== undefined) return quoting`ERR Prefix '${prefix}' overlaps with an existing prefix '${old}'. ${OVERLAP}`
     const other = prefixes.slice(i + 1).find(later => collide(prefix, later))
@@ -71,6 +73,17 @@ function overlap(prefixes: readonly string[], now: TrackingState | undefined): s
     return quoting`ERR Prefix '${prefix}' overlaps with another provided prefix '${other}'. ${OVERLAP}`
   }
   return undefined
+}
+
+/** In sorted order a prefix is directly followed by everything that begins with it. */
+function collidingPrefixes(prefixes: string[]): Set<string> {
+  const colliding = new Set<string>()
+  let shortest: string | undefined
+  for (const prefix of prefixes.sort()) {
+    if (shortest !== undefined && prefix.startsWith(shortest)) colliding.add(shortest).add(prefix)
+    else shortest = prefix
+  }
+  return colliding
 }
 
 function collide(a: string, b: string): boolean {

@@ -3,6 +3,7 @@
 
 import { globMatch } from '../../base/glob.js'
 import { ReplyError } from '../../base/errors.js'
+import { requireEntries } from '../../base/memory-budget.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { helpRow } from '../shared/help.js'
@@ -40,6 +41,7 @@ function subscribing(name: string, { kind, ...row }: Row): CommandSpec<never> {
     run(ctx, wanted) {
       // Redis lets the older two into transactions for the sake of what was written before it knew better.
       if (kind === 'shard' && !ctx.mayBlock) throw new ReplyError(NO_WAITING)
+      requireEntries(ctx.server.pubsub.count(kind), wanted.length)
       for (const one of wanted) ctx.server.pubsub.subscribe(ctx.session, kind, one)
     },
   })

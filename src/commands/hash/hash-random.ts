@@ -1,7 +1,7 @@
 // HRANDFIELD.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { randomBelow, randomRanks } from '../../base/random.js'
+import { randomBelow } from '../../base/random.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -9,11 +9,10 @@ import { hashAt } from './hash-store.js'
 import { parseRandomCount } from '../set/set-read.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { replyContent } from '../string/string-store.js'
+import { sampleRanks } from '../shared/random-sample.js'
 
 /** Pairs are twice as many elements; Redis bounds the count so that their number fits 64 bits. */
 const PAIRS_MAX = 2n ** 62n
-/** Ranks drawn at a time, so that a huge count needs no huge array. */
-const DRAWN_AT_ONCE = 4096
 
 interface RandomOptions {
   readonly key: string
@@ -45,13 +44,10 @@ function replyFields(ctx: CommandContext, hash: HashValue, count: number, withVa
   ctx.reply.array(withValues && ctx.reply.protocol === 2 ? given * 2 : given)
   if (count >= size) {
     hash.each(field => replyField(ctx, hash, field, withValues))
-  } else if (count >= 0) {
-    for (const field of hash.atRanks(randomRanks(count, size))) replyField(ctx, hash, field, withValues)
   } else {
-    for (let left = -count; left > 0 && ctx.session.outputFull !== true; left -= DRAWN_AT_ONCE) {
-      const ranks = Array.from({ length: Math.min(left, DRAWN_AT_ONCE) }, () => randomBelow(size))
+    sampleRanks(ctx, count, size, ranks => {
       for (const field of hash.atRanks(ranks)) replyField(ctx, hash, field, withValues)
-    }
+    })
   }
 }
 

@@ -2,6 +2,7 @@
 // for the other server, as in Redis: nobody sees a key on both sides or on none. Used by: key-commands.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
+import { MemoryBudget } from '../../base/memory-budget.js'
 import { requestOf } from '../../resp/request.js'
 import type { Request } from '../../resp/request.js'
 import { dumpOf } from '../../rdb/dump-payload.js'
@@ -100,11 +101,14 @@ interface Leaving {
 
 function leavingKeys(ctx: CommandContext, { keys, replace }: MigrateOptions): Leaving[] {
   const leaving: Leaving[] = []
+  const budget = new MemoryBudget()
   for (const key of keys) {
     const entry = ctx.db.find(key)
     if (entry === undefined) continue
     const ttlMs = entry.expireAtMs === 0 ? 0 : Math.max(1, entry.expireAtMs - ctx.nowMs)
     const payload = dumpOf(entry.value, ctx.server.config.values.protoMaxBulkLen)
+    // Each payload is held twice: alone, and in the joined request.
+    budget.charge(2 * (payload.length + key.length))
     const options = replace ? ['REPLACE'] : []
     leaving.push({ key, command: requestOf(['RESTORE', key, ttlMs, payload, ...options]).buffer })
   }
@@ -147,7 +151,7 @@ function leave(ctx: CommandContext, moved: readonly Leaving[]): void {
     ctx.touched(key)
     ctx.notify('g', 'del', key)
   }
-  ctx.effect('DEL', ...moved.map(({ key }) => key))
+  ctx.effectList(['DEL', ...moved.map(({ key }) => key)])
 }
 
 const migrate = defineCommand({

@@ -1,8 +1,10 @@
 // SORT and SORT_RO: the elements of a list, set or sorted set in another order, and what other keys say about each.
 // Elements are latin1 strings throughout, so that '<' compares bytes.
 
+import { constants } from 'node:buffer'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { readDouble } from '../../base/numbers.js'
+import { MemoryBudget, SCORED_BYTES, STRING_BYTES } from '../../base/memory-budget.js'
 import type { Request } from '../../resp/request.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import type { KeyEntry } from '../../keyspace/keyspace.js'
@@ -75,27 +77,37 @@ function valueBy(ctx: CommandContext, pattern: string, element: string): string 
   const entry = ctx.db.find(key)
   if (entry?.type !== (named ? 'hash' : 'string')) return undefined
   const content = named ? (entry.value as HashValue).get(pattern.slice(arrow + 2)) : stringOf(entry).content()
-  return typeof content === 'object' ? content.toString('latin1') : content
+  return typeof content === 'object' ? textOf(content) : content
+}
+
+/** @throws ReplyError for a value that no string can hold */
+function textOf(bytes: Buffer): string {
+  if (bytes.length > constants.MAX_STRING_LENGTH) throw new ReplyError(replyErrors.noMemory)
+  return bytes.toString('latin1')
 }
 
 /** Elements [from, to) as they come; of a list or sorted set from the last on if `descending`. */
 function elementsOf(entry: KeyEntry, from: number, to: number, descending: boolean): string[] {
   const elements: string[] = []
+  const budget = new MemoryBudget()
+  const take = (element: string): void => {
+    budget.charge(SCORED_BYTES + element.length)
+    elements.push(element)
+  }
   if (entry.type === 'list') {
     const list = entry.value as ListValue
     const [first, last] = descending ? [list.count - to, list.count - from] : [from, to]
     list.visit(first, last, false, (page, pageFrom, pageTo) => {
-      for (let i = pageFrom; i < pageTo; i++) elements.push(page.at(i).toString('latin1'))
+      for (let i = pageFrom; i < pageTo; i++) take(textOf(page.at(i)))
       return false
     })
     if (descending) elements.reverse()
   } else if (entry.type === 'zset') {
     const zset = entry.value as ZsetValue
-    const take = (member: string) => void elements.push(member)
     if (descending) zset.eachDown(take, zset.count - to, zset.count - from)
     else zset.each(take, from, to)
   } else {
-    ;(entry.value as SetValue).each(member => void elements.push(member))
+    ;(entry.value as SetValue).each(take)
     return elements.slice(from, to)
   }
   return elements
@@ -133,8 +145,22 @@ function compareScores(a: Weighed<number>, b: Weighed<number>): number {
   return a.weight < b.weight ? -1 : a.weight > b.weight ? 1 : compareTexts(a.element, b.element)
 }
 
+/** `valueBy` for values that are kept, each with `overhead` bytes. */
+function budgetedLookup(
+  ctx: CommandContext,
+  overhead: number,
+): (pattern: string, element: string) => string | undefined {
+  const budget = new MemoryBudget()
+  return (pattern, element) => {
+    const value = valueBy(ctx, pattern, element)
+    budget.charge(overhead + (value?.length ?? 0))
+    return value
+  }
+}
+
 function sorted(ctx: CommandContext, elements: readonly string[], options: SortOptions, by?: string): string[] {
-  const weightOf = (element: string) => (by === undefined ? element : valueBy(ctx, by, element))
+  const lookUp = budgetedLookup(ctx, SCORED_BYTES)
+  const weightOf = (element: string) => (by === undefined ? element : lookUp(by, element))
   const sign = options.descending ? -1 : 1
   if (options.alpha) {
     const weighed = elements.map(element => ({ element, weight: weightOf(element) }))
@@ -175,11 +201,13 @@ function store(ctx: CommandContext, key: string, values: readonly string[]): voi
     ctx.notify('g', 'del', key)
     return
   }
+  const headerBytes = Math.ceil(values.length / EFFECT_ELEMENTS_MAX + 1) * (key.length + 64)
+  ctx.reserveEffects(values.reduce((bytes, value) => bytes + value.length + 16, headerBytes))
   const list = createList(ctx, key)
   for (const value of values) list.pushLast(Buffer.from(value, 'latin1'))
   if (existed) ctx.effect('DEL', key)
   for (let at = 0; at < values.length; at += EFFECT_ELEMENTS_MAX) {
-    ctx.effect('RPUSH', key, ...values.slice(at, at + EFFECT_ELEMENTS_MAX))
+    ctx.effectList(['RPUSH', key, ...values.slice(at, at + EFFECT_ELEMENTS_MAX)])
   }
   ctx.touched(key)
   ctx.notify('l', 'sortstore', key)
@@ -198,8 +226,10 @@ function run(ctx: CommandContext, options: SortOptions): void {
   checkDerivedKeys(ctx, options)
   const elements = chosenElements(ctx, options)
   const { get } = options
+  new MemoryBudget().charge(STRING_BYTES, elements.length * get.length)
+  const lookUp = budgetedLookup(ctx, STRING_BYTES)
   const values: (string | undefined)[] =
-    get.length === 0 ? elements : elements.flatMap(element => get.map(pattern => valueBy(ctx, pattern, element)))
+    get.length === 0 ? elements : elements.flatMap(element => get.map(pattern => lookUp(pattern, element)))
   if (options.store !== undefined) {
     store(
       ctx,

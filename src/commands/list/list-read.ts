@@ -1,6 +1,7 @@
 // LLEN, LINDEX, LRANGE, LPOS.
 
 import { ReplyError } from '../../base/errors.js'
+import { MemoryBudget, NUMBER_BYTES } from '../../base/memory-budget.js'
 import type { ListValue } from '../../types/list/list-value.js'
 import type { Args } from '../table/args.js'
 import { absolute, listAt } from './list-store.js'
@@ -137,6 +138,7 @@ function positionsIn(list: ListValue, { value, skip, backwards, count, lengthMax
   const found: number[] = []
   let before = backwards ? to : from
   let toSkip = skip
+  const budget = new MemoryBudget()
   list.visit(from, to, backwards, (page, first, end) => {
     const pieces = end - first
     if (backwards) before -= pieces
@@ -144,7 +146,10 @@ function positionsIn(list: ListValue, { value, skip, backwards, count, lengthMax
       const i = backwards ? pieces - 1 - k : k
       if (!page.is(first + i, value)) continue
       if (toSkip > 0) toSkip--
-      else found.push(before + i)
+      else {
+        budget.charge(NUMBER_BYTES)
+        found.push(before + i)
+      }
     }
     if (!backwards) before += pieces
     return found.length >= wanted

@@ -2,6 +2,8 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { int64Of } from '../../base/numbers.js'
+import { LargeMap } from '../../base/large-map.js'
+import { MAP_ENTRY_BYTES, MemoryBudget, STRING_BYTES } from '../../base/memory-budget.js'
 import { SetValue } from '../../types/set/set-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -17,6 +19,7 @@ type Operation = (sets: Sets, take: (member: string) => boolean) => void
 
 /** Members that are taken from an extra copy of the first set rather than looked up in the others, at most. */
 const COPIED_MAX = 1_000_000
+const COPIED_BYTES_MAX = 64 * 1024 * 1024
 
 /** All sets; the type of every key is checked before anything else is done. */
 function setsAt(ctx: CommandContext, keys: readonly string[]): Sets {
@@ -35,15 +38,17 @@ function intersect(sets: Sets, take: (member: string) => boolean): void {
 }
 
 function unite(sets: Sets, take: (member: string) => boolean): void {
-  const seen = new Set<string>()
-  for (const set of sets) {
-    const stopped = set?.some(member => {
-      if (seen.has(member)) return false
-      seen.add(member)
-      return take(member)
-    })
-    if (stopped === true) return
-  }
+  const seen = new LargeMap<string, true>()
+  concatenate(sets, member => {
+    if (seen.get(member)) return false
+    seen.add(member, true)
+    return take(member)
+  })
+}
+
+/** A union with repeats, for a destination that drops them itself. */
+function concatenate(sets: Sets, take: (member: string) => boolean): void {
+  for (const set of new Set(sets)) if (set?.some(take) === true) return
 }
 
 function subtract(sets: Sets, take: (member: string) => boolean): void {
@@ -52,7 +57,11 @@ function subtract(sets: Sets, take: (member: string) => boolean): void {
   const others = sets.slice(1).filter(set => set !== undefined)
   if (others.includes(first)) return
   const othersCount = others.reduce((sum, set) => sum + set.count, 0)
-  if (first.count * others.length <= othersCount * 2 || first.count > COPIED_MAX) {
+  if (
+    first.count * others.length <= othersCount * 2 ||
+    first.count > COPIED_MAX ||
+    first.contentBytes > COPIED_BYTES_MAX
+  ) {
     others.sort((a, b) => b.count - a.count)
     first.some(member => !others.some(other => other.has(member)) && take(member))
     return
@@ -74,7 +83,10 @@ function leavesHashtable(sets: Sets, integersMax: number): boolean {
 
 function replyResult(ctx: CommandContext, operation: Operation, keys: readonly string[]): void {
   const members: string[] = []
+  const budget = new MemoryBudget()
+  const overhead = STRING_BYTES + (operation === unite ? MAP_ENTRY_BYTES : 0)
   operation(setsAt(ctx, keys), member => {
+    budget.charge(overhead + member.length)
     members.push(member)
     return false
   })
@@ -178,7 +190,7 @@ export const setAlgebra: readonly CommandSpec<never>[] = [
   reading('sunion', 'Members that any of several sets has.', unite),
   reading('sdiff', 'Members of the first set that none of the others has.', subtract),
   storing('sinterstore', 'RW', 'Stores the members that all of several sets have.', intersect),
-  storing('sunionstore', 'OW', 'Stores the members that any of several sets has.', unite),
+  storing('sunionstore', 'OW', 'Stores the members that any of several sets has.', concatenate),
   storing('sdiffstore', 'OW', 'Stores the members of the first set that none of the others has.', subtract),
   sintercard,
 ]

@@ -2,6 +2,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { randomBelow, randomRanks } from '../../base/random.js'
+import { MemoryBudget, NUMBER_BYTES, STRING_BYTES } from '../../base/memory-budget.js'
 import type { SetValue } from '../../types/set/set-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -110,7 +111,7 @@ const smove = defineCommand({
 /** Journals what SPOP took as what it did. */
 function journalRemoval(ctx: CommandContext, key: string, members: readonly string[]): void {
   for (let i = 0; i < members.length; i += MEMBERS_PER_EFFECT) {
-    ctx.effect('SREM', key, ...members.slice(i, i + MEMBERS_PER_EFFECT))
+    ctx.effectList(['SREM', key, ...members.slice(i, i + MEMBERS_PER_EFFECT)])
   }
 }
 
@@ -138,7 +139,10 @@ function popSome(ctx: CommandContext, key: string, count: number): void {
     ctx.notify('g', 'del', key)
     return
   }
+  new MemoryBudget().charge(NUMBER_BYTES + STRING_BYTES + set.contentBytes / size, count)
   const members = set.atRanks(randomRanks(count, size))
+  const headerBytes = Math.ceil(count / MEMBERS_PER_EFFECT) * (key.length + 64)
+  ctx.reserveEffects(members.reduce((bytes, member) => bytes + member.length + 16, headerBytes))
   ctx.reply.set(count)
   for (const member of members) {
     set.remove(member)

@@ -1,7 +1,7 @@
 // SCARD, SISMEMBER, SMISMEMBER, SMEMBERS, SRANDMEMBER, SSCAN.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { randomBelow, randomRanks } from '../../base/random.js'
+import { randomBelow } from '../../base/random.js'
 import type { SetValue } from '../../types/set/set-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -11,11 +11,10 @@ import { parseKeyAndMembers } from './set-change.js'
 import { setAt } from './set-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
+import { sampleRanks } from '../shared/random-sample.js'
 
 const INT64_MIN = -(2n ** 63n)
 const COUNT_OUT_OF_RANGE = 'ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807'
-/** Ranks drawn at a time, so that a huge count needs no huge array. */
-const DRAWN_AT_ONCE = 4096
 
 const scard = defineCommand({
   name: 'scard',
@@ -94,17 +93,11 @@ export function parseRandomCount(args: Args): number {
 function replyRandomMembers(ctx: CommandContext, set: SetValue, count: number): void {
   const { reply } = ctx
   const size = set.count
-  if (count >= 0) {
-    reply.array(Math.min(count, size))
-    if (count >= size) set.each(member => reply.latin1(member))
-    else for (const member of set.atRanks(randomRanks(count, size))) reply.latin1(member)
-    return
-  }
-  reply.array(-count)
-  for (let left = -count; left > 0 && ctx.session.outputFull !== true; left -= DRAWN_AT_ONCE) {
-    const ranks = Array.from({ length: Math.min(left, DRAWN_AT_ONCE) }, () => randomBelow(size))
+  reply.array(count < 0 ? -count : Math.min(count, size))
+  if (count >= size) return set.each(member => reply.latin1(member))
+  sampleRanks(ctx, count, size, ranks => {
     for (const member of set.atRanks(ranks)) reply.latin1(member)
-  }
+  })
 }
 
 const srandmember = defineCommand({

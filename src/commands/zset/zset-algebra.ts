@@ -2,6 +2,7 @@
 // Uses: zset-operations (what is computed).
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
+import { MemoryBudget } from '../../base/memory-budget.js'
 import type { SetValue } from '../../types/set/set-value.js'
 import type { ScoredMember, ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
@@ -84,11 +85,12 @@ function sourcesAt(ctx: CommandContext, keys: readonly string[]): Source[] {
 function combine(ctx: CommandContext, operation: Operation, { keys, options }: Combination): ScoredMember[] {
   const sources = sourcesAt(ctx, keys)
   const { weights, aggregate } = granted(options)
-  if (operation === 'diff') return subtract(sources)
+  const budget = new MemoryBudget(ctx.replaying)
+  if (operation === 'diff') return subtract(sources, budget)
   weights?.forEach((weight, i) => {
     sources[i].weight = weight
   })
-  return operation === 'union' ? unite(sources, aggregate) : intersect(sources, aggregate)
+  return operation === 'union' ? unite(sources, aggregate, budget) : intersect(sources, aggregate, budget)
 }
 
 function keysFrom(numkeysAt: number): KeySpec {

@@ -2,6 +2,8 @@
 // Redis, smallest input first, because sums of doubles depend on it. Used by: zset-algebra.
 
 import { SetValue } from '../../types/set/set-value.js'
+import { LargeMap } from '../../base/large-map.js'
+import { MAP_ENTRY_BYTES, MemoryBudget, SCORED_BYTES } from '../../base/memory-budget.js'
 import type { ScoredMember, ZsetValue } from '../../types/zset/zset-value.js'
 
 export type Aggregate = 'sum' | 'min' | 'max'
@@ -40,21 +42,35 @@ export class Source {
   }
 }
 
-export function unite(sources: readonly Source[], aggregate: Aggregate): ScoredMember[] {
-  const scores = new Map<string, number>()
-  for (const source of smallestFirst(sources)) {
+export function unite(sources: readonly Source[], aggregate: Aggregate, budget = new MemoryBudget()): ScoredMember[] {
+  const members: ScoredMember[] = []
+  const byName = new LargeMap<string, { score: number }>()
+  smallestFirst(sources).forEach((source, i) => {
+    // Nothing looks up the members of the last source, which is the largest.
+    const indexed = i < sources.length - 1
     source.each((member, score) => {
       const weighted = number(source.weight * score)
-      const other = scores.get(member)
-      scores.set(member, other === undefined ? weighted : aggregated(aggregate, other, weighted))
+      const known = byName.get(member)
+      if (known !== undefined) {
+        known.score = aggregated(aggregate, known.score, weighted)
+        return
+      }
+      budget.charge(SCORED_BYTES + member.length + (indexed ? MAP_ENTRY_BYTES : 0))
+      const added = { member, score: weighted }
+      members.push(added)
+      if (indexed) byName.add(member, added)
     })
-  }
-  return inOrder(scores)
+  })
+  return inOrder(members)
 }
 
-export function intersect(sources: readonly Source[], aggregate: Aggregate): ScoredMember[] {
+export function intersect(
+  sources: readonly Source[],
+  aggregate: Aggregate,
+  budget = new MemoryBudget(),
+): ScoredMember[] {
   const [first, ...others] = smallestFirst(sources)
-  const scores = new Map<string, number>()
+  const members: ScoredMember[] = []
   first.each((member, score) => {
     let sum = number(first.weight * score)
     for (const other of others) {
@@ -62,9 +78,10 @@ export function intersect(sources: readonly Source[], aggregate: Aggregate): Sco
       if (found === undefined) return
       sum = aggregated(aggregate, sum, found * other.weight)
     }
-    scores.set(member, sum)
+    budget.charge(SCORED_BYTES + member.length)
+    members.push({ member, score: sum })
   })
-  return inOrder(scores)
+  return inOrder(members)
 }
 
 /** Size of the intersection; counts no further than `limit` unless that is 0. */
@@ -81,22 +98,29 @@ export function countIntersection(sources: readonly Source[], limit: number): nu
 }
 
 /** Members of the first that no other has. */
-export function subtract(sources: readonly Source[]): ScoredMember[] {
+export function subtract(sources: readonly Source[], budget = new MemoryBudget()): ScoredMember[] {
   const [first, ...rest] = sources
   const others = rest.filter(other => other.value !== undefined)
   if (first.value === undefined || others.some(other => other.value === first.value)) return []
-  const scores = new Map<string, number>()
+  const members: ScoredMember[] = []
   const othersCount = others.reduce((sum, other) => sum + other.count, 0)
   if (first.count * others.length <= othersCount * 2 || first.count > COPIED_MAX) {
     others.sort((a, b) => b.count - a.count)
     first.each((member, score) => {
-      if (!others.some(other => other.scoreOf(member) !== undefined)) scores.set(member, score)
+      if (others.some(other => other.scoreOf(member) !== undefined)) return
+      budget.charge(SCORED_BYTES + member.length)
+      members.push({ member, score })
     })
   } else {
-    first.each((member, score) => void scores.set(member, score))
+    const scores = new Map<string, number>()
+    first.each((member, score) => {
+      budget.charge(SCORED_BYTES + MAP_ENTRY_BYTES + member.length)
+      scores.set(member, score)
+    })
     for (const other of others) other.each(member => void scores.delete(member))
+    for (const [member, score] of scores) members.push({ member, score })
   }
-  return inOrder(scores)
+  return inOrder(members)
 }
 
 /** Inputs of the same size keep their order. */
@@ -115,9 +139,7 @@ function number(value: number): number {
   return value === value ? value : 0
 }
 
-function inOrder(scores: ReadonlyMap<string, number>): ScoredMember[] {
-  const members: ScoredMember[] = []
-  for (const [member, score] of scores) members.push({ member, score })
+function inOrder(members: ScoredMember[]): ScoredMember[] {
   return members.sort((a, b) => {
     if (a.score !== b.score) return a.score < b.score ? -1 : 1
     return a.member < b.member ? -1 : 1

@@ -1,7 +1,7 @@
 // ZRANDMEMBER.
 
 import { ReplyError } from '../../base/errors.js'
-import { randomBelow, randomRanks } from '../../base/random.js'
+import { randomBelow } from '../../base/random.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -9,6 +9,7 @@ import { parseRandomCount } from '../set/set-read.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { replyMember, replyMembersHead } from './zset-range.js'
 import { zsetAt } from './zset-store.js'
+import { sampleRanks } from '../shared/random-sample.js'
 
 /** Pairs are twice as many elements; Redis bounds the count so that their number fits 64 bits. */
 const PAIRS_MAX = 2n ** 62n
@@ -37,13 +38,10 @@ function replyMembers(ctx: CommandContext, zset: ZsetValue, count: number, withS
   replyMembersHead(reply, count < 0 ? -count : Math.min(count, size), withScores)
   if (count >= size) {
     zset.eachDown(visit) // as Redis does
-  } else if (count >= 0) {
-    for (const rank of randomRanks(count, size)) zset.each(visit, rank, rank + 1)
   } else {
-    for (let left = -count; left > 0 && ctx.session.outputFull !== true; left--) {
-      const rank = randomBelow(size)
-      zset.each(visit, rank, rank + 1)
-    }
+    sampleRanks(ctx, count, size, ranks => {
+      for (const rank of ranks) zset.each(visit, rank, rank + 1)
+    })
   }
 }
 

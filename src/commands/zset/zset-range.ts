@@ -1,6 +1,7 @@
 // ZRANGE and what came before it, ZRANGESTORE, ZCOUNT, ZLEXCOUNT. Uses: zset-bounds.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
+import { MemoryBudget, SCORED_BYTES } from '../../base/memory-budget.js'
 import type { Reply } from '../../resp/reply.js'
 import type { ScoredMember, ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
@@ -137,7 +138,12 @@ const zrangestore = defineCommand({
     const members: ScoredMember[] = []
     if (zset !== undefined) {
       const window = windowOf(zset, options)
-      zset.each((member, score) => void members.push({ member, score }), window.from, window.to)
+      const budget = new MemoryBudget(ctx.replaying)
+      const collect = (member: string, score: number): void => {
+        budget.charge(SCORED_BYTES + member.length)
+        members.push({ member, score })
+      }
+      zset.each(collect, window.from, window.to)
     }
     storeMembers(ctx, to, members, 'zrangestore')
   },

@@ -11,10 +11,11 @@ import type { Request } from '../../resp/request.js'
 import type { CommandRunner } from '../command-runner.js'
 import type { ClientSession } from './session.js'
 import type { Tick } from '../tick.js'
+import { closeIfHttp } from './http-guard.js'
 
 /** What this needs of the executor. */
 export interface BusyHost {
-  readonly runner: Pick<CommandRunner, 'context' | 'keyspace' | 'callInside'>
+  readonly runner: Pick<CommandRunner, 'context' | 'keyspace' | 'callInside' | 'server'>
   readonly table: CommandTable
   readonly tick: Tick
   refusal(session: ClientSession, row: TableRow, request: Request): string | undefined
@@ -62,6 +63,7 @@ export class BusyClients {
     host.tick.enlist(session)
     const row = host.table.lookup(request)
     if (row === undefined || (row.flags & Flag.Internal) !== 0) {
+      if (closeIfHttp(host.runner.server, session, request)) return
       host.refuse(session, undefined, host.table.unknownText(request))
     } else {
       const refusal =

@@ -1,17 +1,41 @@
-// The reply writer of a client: counts error replies on their way, for INFO errorstats.
+// The reply writer of a client: counts error replies for INFO errorstats, and fails a read whose reply would exhaust
+// memory.
 
+import { ReplyError, replyErrors } from '../../base/errors.js'
+import { buffersMayGrow } from '../../base/memory-budget.js'
 import { ReplyWriter } from '../../resp/reply-writer.js'
+
+const BYTES_PER_CHECK = 4 * 1024 * 1024
+/** An error may quote an argument of any length. */
+const ERROR_BYTES_MAX = 16 * 1024 * 1024
 
 export class ClientReply extends ReplyWriter {
   readonly #counter: { countError(text: string): void }
+  readonly #mayFail: () => boolean
+  #uncheckedBytes = 0
+  #writingError = false
 
-  constructor(counter: { countError(text: string): void }) {
+  /** @param mayFail whether a ReplyError may be thrown at the code that is writing */
+  constructor(counter: { countError(text: string): void }, mayFail: () => boolean = () => false) {
     super()
     this.#counter = counter
+    this.#mayFail = mayFail
   }
 
   override error(text: string): void {
-    this.#counter.countError(text)
-    super.error(text)
+    const shown = text.slice(0, ERROR_BYTES_MAX)
+    this.#counter.countError(shown)
+    this.#writingError = true
+    super.error(shown)
+    this.#writingError = false
+  }
+
+  protected override beforeGrowth(bytes: number): void {
+    if (this.pendingBytes < BYTES_PER_CHECK || this.#writingError) return
+    this.#uncheckedBytes += bytes
+    if (this.#uncheckedBytes < BYTES_PER_CHECK) return
+    // The count stays after a refusal, so that the next command of a transaction is checked at once.
+    if (this.#mayFail() && !buffersMayGrow(this.pendingBytes)) throw new ReplyError(replyErrors.noMemory)
+    this.#uncheckedBytes = 0
   }
 }

@@ -2,12 +2,14 @@
 // arguments. Used by: executor. What administers the server, and what a row calls secret, is not shown.
 
 import type { Clock } from '../../base/clock.js'
+import { buffersMayGrow } from '../../base/memory-budget.js'
 import { Flag, REDACTED } from '../../commands/table/spec.js'
 import type { TableRow } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 import type { ClientSession } from './session.js'
 
 const OK_BYTES = 5
+const CHUNK_BYTES = 1024 * 1024
 
 export class Monitors {
   /** Of the sessions; each command asks, and a Set's lies three references away. */
@@ -51,10 +53,11 @@ export class Monitors {
     const us = this.#clock.nowUs()
     const time = `${Math.floor(us / 1e6)}.${String(us % 1e6).padStart(6, '0')}`
     const from = session.transport.unix ? `unix:${session.address.replace(/:0$/, '')}` : session.address
-    const secrets = row.spec.secrets?.(request)
-    let line = `+${time} [${session.databaseIndex} ${from}]`
-    for (let i = 0; i < request.argc; i++) line += ` "${escaped(secrets?.includes(i) ? REDACTED : request.text(i))}"`
-    const bytes = [Buffer.from(line + '\r\n', 'latin1')]
+    const bytes = encodeLine(
+      `+${time} [${session.databaseIndex} ${from}]`,
+      request,
+      new Set(row.spec.secrets?.(request)),
+    )
     if (this.#fresh.size > 0) this.#sendFresh()
     for (const monitor of this.#sessions) monitor.push(bytes)
   }
@@ -67,6 +70,28 @@ export class Monitors {
     for (const monitor of this.#fresh) if (monitor.reply.position === OK_BYTES) monitor.sendNow()
     this.#fresh.clear()
   }
+}
+
+/** In chunks, since an escaped command can be longer than any string. Cut short with "..." when memory runs low. */
+function encodeLine(head: string, request: Request, secrets: ReadonlySet<number>): Buffer[] {
+  const chunks: Buffer[] = []
+  let chunkBytes = 0
+  let text = head
+  for (let i = 0; i < request.argc; i++) {
+    const argument = secrets.has(i) ? Buffer.from(REDACTED) : request.bytes(i)
+    text += ' "'
+    for (let at = 0; at <= argument.length; at += CHUNK_BYTES) {
+      text += escaped(argument.toString('latin1', at, at + CHUNK_BYTES))
+      if (text.length < CHUNK_BYTES) continue
+      chunks.push(Buffer.from(text, 'latin1'))
+      chunkBytes += text.length
+      text = ''
+      if (!buffersMayGrow(chunkBytes)) return [...chunks, Buffer.from('..."\r\n')]
+    }
+    text += '"'
+  }
+  chunks.push(Buffer.from(`${text}\r\n`, 'latin1'))
+  return chunks
 }
 
 const ESCAPES: Readonly<Record<string, string>> = {

@@ -19,6 +19,7 @@ import type { TransactionQueue } from '../multi.js'
 import type { RunningReply } from '../scheduler/reply-streams.js'
 import type { ClientHandler, Transport } from './transport.js'
 import type { WatchedKey, Watcher } from './watched-keys.js'
+import { sizeRefusal, UNCHECKED_REQUEST_BYTES } from '../request-size.js'
 
 /** What a session needs of the executor. */
 export interface SessionHost {
@@ -26,6 +27,10 @@ export interface SessionHost {
   execute(session: ClientSession, request: Request): void
   /** As execute(), of a request in pieces that are not in the journal yet. */
   executeLarge(session: ClientSession, request: LargeRequest): void
+  /** Answers a request with an error instead of running it. */
+  refuse(session: ClientSession, row: undefined, text: string): void
+  /** Whether the session is inside a command that changes nothing, and so may fail at any point. */
+  isReading?(session: ClientSession): boolean
   /** The session has output or wants to end. */
   enlist(session: ClientSession): void
   /** Ends a wait for keys; false when there was none. */
@@ -131,7 +136,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     host: SessionHost,
   ) {
     this.#host = host
-    this.reply = new ClientReply(host)
+    this.reply = new ClientReply(host, () => host.isReading?.(this) === true)
     this.account = host.defaultUser
     this.createdAtMs = host.nowMs
     this.lastInteractionMs = this.createdAtMs
@@ -216,9 +221,24 @@ export class ClientSession implements Session, ClientHandler, Watcher {
 
   onRequest(request: Request): 'go-on' | 'stop' {
     if (this.closing) return 'stop'
-    if (request.large === undefined) this.#host.execute(this, request)
-    else this.#host.executeLarge(this, request as LargeRequest)
+    if (request.large === undefined && request.to - request.from <= UNCHECKED_REQUEST_BYTES)
+      this.#host.execute(this, request)
+    else this.#executeIfItFits(request)
     return this.halted ? 'stop' : 'go-on'
+  }
+
+  #executeIfItFits(request: Request): void {
+    const refusal = sizeRefusal(request)
+    if (refusal === undefined) {
+      if (request.large === undefined) this.#host.execute(this, request)
+      else this.#host.executeLarge(this, request as LargeRequest)
+      return
+    }
+    const { position } = this.reply
+    this.#host.refuse(this, undefined, refusal)
+    if (this.replyMode !== 'on') this.reply.truncate(position)
+    if (this.replyMode === 'skip') this.replyMode = 'on'
+    this.#host.enlist(this)
   }
 
   onPipeline(bytes: Buffer, from: number, to: number): number {

@@ -9,6 +9,7 @@
 // Keys are known by name alone, not by database, as in Redis.
 
 import type { Config } from '../../config/config.js'
+import { entriesFit, requireEntries } from '../../base/memory-budget.js'
 import type {
   Session,
   Tracking as TrackingCommands,
@@ -37,6 +38,8 @@ interface Prefix {
 const CHANNEL = '__redis__:invalidate'
 /** Keys dropped before one command while there are too many; as many more each time that did not suffice. */
 const DROPPED_AT_ONCE = 100
+/** So many changed keys are broadcast without waiting for the end of the tick. */
+const BROADCAST_KEYS_MAX = 2 ** 20
 /** They read nothing themselves: what they call does. */
 const SCRIPT_RUNNERS = new Set(['eval_ro', 'evalsha_ro', 'fcall_ro'])
 
@@ -74,6 +77,7 @@ export class Tracking implements TrackingCommands {
 
   begin(session: ClientSession, options: TrackingOptions): void {
     const { redirect, broadcast, optIn, optOut, noLoop, prefixes } = options
+    requireEntries(this.#prefixes.size, prefixes.length)
     const chosen = { redirect, broadcast, optIn, optOut, noLoop, broken: false }
     const state: TrackingState = (session.tracking ??= { ...chosen, caching: false, prefixes: new Set() })
     Object.assign(state, chosen)
@@ -143,6 +147,8 @@ export class Tracking implements TrackingCommands {
     for (const at of keysOf(row.spec, request) ?? []) {
       const key = request.text(at)
       let readers = this.#readers.get(key)
+      // Invalidating everything is always correct, and this cannot be refused: the command has run.
+      if (readers === undefined && !entriesFit(this.#readers.size, 1)) this.flush()
       if (readers === undefined) this.#readers.set(key, (readers = new Set()))
       if (readers.has(session.id)) continue
       readers.add(session.id)
@@ -154,7 +160,9 @@ export class Tracking implements TrackingCommands {
 
   /** @param by whose command changed the key; undefined when nobody's did */
   touch(key: string, by: Session | undefined): void {
-    for (const [name, { changed }] of this.#prefixes) if (key.startsWith(name)) changed.set(key, by)
+    for (const [name, { changed }] of this.#prefixes) {
+      if (key.startsWith(name) && changed.set(key, by).size >= BROADCAST_KEYS_MAX) this.#broadcast()
+    }
     this.#invalidate(key)
   }
 
@@ -188,7 +196,9 @@ export class Tracking implements TrackingCommands {
 
   /** Each prefix' clients hear of its keys that were changed in the tick. */
   #broadcast(): void {
-    for (const name of [...this.#prefixes.keys()].sort()) {
+    const due: string[] = []
+    this.#prefixes.forEach(({ changed }, name) => changed.size > 0 && due.push(name))
+    for (const name of due.sort()) {
       const prefix = this.#prefixes.get(name)
       // A client that was told too much is closed, and its prefixes go.
       if (prefix === undefined || prefix.changed.size === 0) continue

@@ -16,7 +16,8 @@ export interface WatchedKey {
 }
 
 export class WatchedKeys {
-  readonly #byDatabase = new Map<number, Map<string, Set<Watcher>>>()
+  /** With each watcher, `WatchedKey.existed`. */
+  readonly #byDatabase = new Map<number, Map<string, Map<Watcher, boolean>>>()
   /** Number of watched keys, each counted once. */
   size = 0
 
@@ -28,12 +29,12 @@ export class WatchedKeys {
     }
     let watchers = keys.get(key)
     if (watchers === undefined) {
-      watchers = new Set()
+      watchers = new Map()
       keys.set(key, watchers)
       this.size++
     }
     if (watchers.has(watcher)) return
-    watchers.add(watcher)
+    watchers.set(watcher, existed)
     watcher.watchedKeys.push({ database, key, existed })
   }
 
@@ -53,7 +54,7 @@ export class WatchedKeys {
   touch(database: number, key: string): void {
     const watchers = this.#byDatabase.get(database)?.get(key)
     if (watchers === undefined) return
-    for (const watcher of watchers) watcher.watchBroken = true
+    for (const watcher of watchers.keys()) watcher.watchBroken = true
   }
 
   /**
@@ -62,7 +63,7 @@ export class WatchedKeys {
   expire(database: number, key: string): void {
     const watchers = this.#byDatabase.get(database)?.get(key)
     if (watchers === undefined) return
-    for (const watcher of watchers) if (existedFor(watcher, database, key)) watcher.watchBroken = true
+    for (const [watcher, existed] of watchers) if (existed) watcher.watchBroken = true
   }
 
   /**
@@ -74,13 +75,9 @@ export class WatchedKeys {
     if (keys === undefined) return
     for (const [key, watchers] of keys) {
       const present = exists(key)
-      for (const watcher of watchers) {
-        if (present || existedFor(watcher, database, key)) watcher.watchBroken = true
+      for (const [watcher, existed] of watchers) {
+        if (present || existed) watcher.watchBroken = true
       }
     }
   }
-}
-
-function existedFor(watcher: Watcher, database: number, key: string): boolean {
-  return watcher.watchedKeys.some(item => item.existed && item.database === database && item.key === key)
 }

@@ -40,6 +40,7 @@ class FakeHost implements SessionHost {
   closed(): void {
     this.events.push('closed')
   }
+  refuse() {}
   noteMemory() {}
   outputFull() {
     return false

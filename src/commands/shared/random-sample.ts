@@ -1,0 +1,46 @@
+// Draws the ranks for SRANDMEMBER, HRANDFIELD and ZRANDMEMBER. A negative count allows repeats, so the size of the
+// collection does not bound the reply.
+
+import { ReplyError } from '../../base/errors.js'
+import { MemoryBudget, NUMBER_BYTES } from '../../base/memory-budget.js'
+import { randomBelow, randomRanks } from '../../base/random.js'
+import type { CommandContext } from '../table/context.js'
+
+const REPLY_BYTES_MAX = 1024 * 1024 * 1024
+const TOO_LARGE = 'ERR value is out of range, the reply would exceed 1 GiB'
+const EMPTY_BULK_BYTES = 6
+const BATCH_RANKS_MAX = 4096
+const BATCH_BYTES = 1024 * 1024
+/** From here on the average so far predicts the size of the reply. */
+const SAMPLE_BYTES = 16 * 1024 * 1024
+const SAMPLE_RANKS = 4096
+
+/**
+ * Calls `write` with batches of ranks below `size`: `count` distinct ones, or `-count` independent ones.
+ * @throws ReplyError when the reply is too large
+ */
+export function sampleRanks(ctx: CommandContext, count: number, size: number, write: (ranks: number[]) => void): void {
+  if (count > 0) new MemoryBudget().charge(NUMBER_BYTES, count)
+  const distinct = count < 0 ? undefined : randomRanks(count, size)
+  const total = Math.abs(count)
+  const start = ctx.reply.position
+  const { hardBytes } = ctx.server.config.values.clientOutputBufferLimit.normal
+  // As in Redis, a client with an output limit is disconnected when it reaches that limit.
+  const disconnects = hardBytes > 0 && hardBytes <= REPLY_BYTES_MAX && ctx.session.isScript !== true
+  for (let drawn = 0; drawn < total;) {
+    const bytes = ctx.reply.position - start
+    if (disconnects && ctx.session.outputFull === true) return
+    if (!disconnects && count < 0 && expectedBytes(bytes, drawn, total) > REPLY_BYTES_MAX)
+      throw new ReplyError(TOO_LARGE)
+    // A batch of members is held in memory, so large members come in small batches.
+    const fitting = drawn === 0 ? 1 : Math.ceil((BATCH_BYTES * drawn) / bytes)
+    const length = Math.min(total - drawn, fitting, BATCH_RANKS_MAX, 16 * drawn + 1)
+    write(distinct?.slice(drawn, drawn + length) ?? Array.from({ length }, () => randomBelow(size)))
+    drawn += length
+  }
+}
+
+function expectedBytes(bytes: number, drawn: number, total: number): number {
+  const predictable = bytes >= SAMPLE_BYTES && drawn >= SAMPLE_RANKS
+  return bytes + (total - drawn) * (predictable ? bytes / drawn : EMPTY_BULK_BYTES)
+}
