@@ -43,11 +43,11 @@ export function readCommandLine(argv: readonly string[], stdin = () => readFileS
     file = resolve(argv[0])
     rest = rest.slice(1)
   }
-  const directives: Directive[] = []
-  if (file !== undefined) directives.push(...readDirectives(readConfigFile(file), file))
-  const standardInput = rest.includes('-')
-  if (standardInput) directives.push(...readDirectives(stdin(), 'standard input'))
-  directives.push(...readOptions(rest.filter(word => word !== '-')))
+  const directives = [
+    ...(file === undefined ? [] : readDirectives(readConfigFile(file), file)),
+    ...(rest.includes('-') ? readDirectives(stdin(), 'standard input') : []),
+    ...readOptions(rest.filter(word => word !== '-')),
+  ]
   return { file, directives }
 }
 

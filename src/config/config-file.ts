@@ -16,6 +16,11 @@ export interface Directive {
   readonly where: string
 }
 
+/** The file that a directive stands in, or 'command line' or 'standard input'. */
+export function sourceOf({ where }: Directive): string {
+  return where.replace(/^line \d+ of /, '')
+}
+
 /** Files that include each other end here. */
 const INCLUDE_DEPTH_MAX = 16
 
@@ -106,7 +111,7 @@ export function readDirectives(text: string, source: string, depth = 0): Directi
     if (words.length === 0) return
     const name = words[0].toLowerCase()
     if (name !== 'include') directives.push({ name, words: words.slice(1), where })
-    else directives.push(...includeFiles(words.slice(1), where, depth))
+    else for (const directive of includeFiles(words.slice(1), where, depth)) directives.push(directive)
   })
   return directives
 }
@@ -193,11 +198,11 @@ export function rewriteText(
     )
       continue
     places.forEach((place, i) => (out[place.at] = next[i]))
-    added.push(...next.slice(places.length))
+    for (const line of next.slice(places.length)) added.push(line)
   }
   if (added.length > 0) {
     if (!lines.includes(SIGNATURE)) out.push('', SIGNATURE)
-    out.push(...added)
+    for (const line of added) out.push(line)
   }
   return out.filter(line => line !== undefined).join('\n') + '\n'
 }

@@ -93,7 +93,7 @@ const UNITS: Record<string, number> = {
 
 /** Bytes in '10mb', '10M', '10'; undefined when it is none. The empty text is 0, as Redis has it. */
 export function parseMemory(text: string): number | undefined {
-  const found = /^(\d*)([a-z]*)$/i.exec(text)
+  const found = /^(\d*)([a-z]{0,2})$/i.exec(text)
   const unit = found === null ? undefined : UNITS[found[2].toLowerCase()]
   if (found === null || unit === undefined) return undefined
   return Math.min(Number(found[1]) * unit, Number(UINT64_MAX))

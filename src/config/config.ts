@@ -7,7 +7,16 @@
 import { resolve } from 'node:path'
 import { ReplyError, UsageError } from '../base/errors.js'
 import { readCommandLine } from './command-line.js'
-import { quoteWord, readConfigFile, replaceFile, rewriteText, systemReason } from './config-file.js'
+import {
+  quoteWord,
+  readConfigFile,
+  readDirectives,
+  replaceFile,
+  rewriteText,
+  sourceOf,
+  splitWords,
+  systemReason,
+} from './config-file.js'
 import type { Directive } from './config-file.js'
 import { INERT_PARTS } from './config-inert.js'
 import { OPTIONS, camelCase } from './config-options.js'
@@ -175,13 +184,37 @@ export class Config {
         if (all ? !option.hidden : !isDefault || present.has(name)) wanted.set(name, this.#lines(name))
       }
       if (this.userLines !== undefined) wanted.set('user', this.userLines())
+      const rewritten = rewriteText(text, wanted, canonical, (name, lines) => this.#says(name, lines))
+      const overrides = present.has('include') ? this.#overrides(rewritten, this.file) : new Map<string, string[]>()
+      // Removed and added again, so that they stand behind every include.
+      const removals = new Map(Array.from(overrides.keys(), name => [name, []]))
+      const without = rewriteText(rewritten, removals, canonical, () => false)
       replaceFile(
         this.file,
-        rewriteText(text, wanted, canonical, (name, lines) => this.#says(name, lines)),
+        rewriteText(without, overrides, canonical, () => false),
       )
     } catch (error) {
       throw new ReplyError(`ERR Rewriting config file: ${systemReason(error)}`)
     }
+  }
+
+  /** Lines for the directives that an included file would otherwise set back at the next start. */
+  #overrides(text: string, file: string): Map<string, string[]> {
+    const directives = readDirectives(text, file)
+    const included = directives.filter(directive => sourceOf(directive) !== file)
+    const overrides = new Map<string, string[]>()
+    for (const name of new Set(included.map(directive => this.#names.get(directive.name)))) {
+      const lines = directives.filter(directive => this.#names.get(directive.name) === name).map(({ words }) => words)
+      if (name === undefined || this.#says(name, lines)) continue
+      const reset = this.#options.get(name)!.accumulates ? [`${name} ""`] : []
+      overrides.set(name, [...reset, ...this.#lines(name)])
+    }
+    const users = new Set(included.filter(({ name }) => name === 'user').map(({ words }) => words[0]))
+    if (users.size === 0 || this.userLines === undefined) return overrides
+    const userLines = this.userLines()
+    for (const line of userLines) users.delete(splitWords(line)![1])
+    // No directive deletes a user, so a deleted one is disabled.
+    return overrides.set('user', [...userLines, ...Array.from(users, name => `user ${quoteWord(name)} off`)])
   }
 
   #addOption(name: string, option: Option): void {
@@ -265,7 +298,7 @@ export class Config {
     const text = this.#text(name)
     if (option.type === savePoints && text !== '') return pieces(text, 2).map(piece => `save ${piece}`)
     if (option.type === outputLimits) return pieces(text, 4).map(piece => `${name} ${piece}`)
-    return [`${name} ${option.type.words && text !== '' ? text : quoteWord(text)}`]
+    return [`${name} ${option.type.words && text !== '' ? splitText(text).map(quoteWord).join(' ') : quoteWord(text)}`]
   }
 
   /** Whether lines of a file give the present value. */

@@ -10,6 +10,7 @@ import type { AclCatalog } from './acl-catalog.js'
 import type { KeyAccess } from '../table/key-access.js'
 import type { TableRow } from '../table/table.js'
 import { Flag } from '../table/spec.js'
+import { quoteRule } from './acl-quoting.js'
 
 /** Why something is denied; the greater number is told when several selectors deny. */
 export const Denied = { Command: 1, Key: 2, Auth: 3, Channel: 4 } as const
@@ -40,11 +41,6 @@ export const aclFaults = {
 const READ = 1
 const WRITE = 2
 
-interface KeyPattern {
-  readonly pattern: string
-  access: number
-}
-
 /** What GETUSER tells of a selector. */
 export interface SelectorTexts {
   readonly commands: string
@@ -59,13 +55,15 @@ export class AclSelector {
   readonly #catalog: AclCatalog
   /** By TableRow.index: 1 where allowed. */
   readonly #allowed: Uint8Array
-  /** First arguments allowed of commands that are not allowed otherwise, by TableRow.index. */
-  readonly #firstArguments = new Map<number, string[]>()
-  #keys: KeyPattern[] = []
-  #channels: string[] = []
+  /** First arguments allowed of commands that are not allowed otherwise, in lower case, by TableRow.index. */
+  readonly #firstArguments = new Map<number, Set<string>>()
+  /** READ and WRITE bits by pattern. */
+  #keys = new Map<string, number>()
+  #channels = new Set<string>()
   /** What the rules start from: allows commands of future versions too. */
   #startsFromAll = false
-  #rules: { readonly about: string; readonly allow: boolean }[] = []
+  /** Whether each command or category is allowed, in the order of the rules. */
+  #rules = new Map<string, boolean>()
 
   constructor(catalog: AclCatalog, allChannels: boolean) {
     this.#catalog = catalog
@@ -78,11 +76,11 @@ export class AclSelector {
     copy.allCommands = this.allCommands
     copy.allKeys = this.allKeys
     copy.#allowed.set(this.#allowed)
-    for (const [index, words] of this.#firstArguments) copy.#firstArguments.set(index, [...words])
-    copy.#keys = this.#keys.map(key => ({ ...key }))
-    copy.#channels = [...this.#channels]
+    for (const [index, words] of this.#firstArguments) copy.#firstArguments.set(index, new Set(words))
+    copy.#keys = new Map(this.#keys)
+    copy.#channels = new Set(this.#channels)
     copy.#startsFromAll = this.#startsFromAll
-    copy.#rules = [...this.#rules]
+    copy.#rules = new Map(this.#rules)
     return copy
   }
 
@@ -92,7 +90,7 @@ export class AclSelector {
   }
 
   get channels(): readonly string[] {
-    return this.#channels
+    return [...this.#channels]
   }
 
   /** @throws AclFault */
@@ -101,20 +99,20 @@ export class AclSelector {
       case 'allkeys':
       case '~*':
         this.allKeys = true
-        this.#keys = []
+        this.#keys.clear()
         return
       case 'resetkeys':
         this.allKeys = false
-        this.#keys = []
+        this.#keys.clear()
         return
       case 'allchannels':
       case '&*':
         this.allChannels = true
-        this.#channels = []
+        this.#channels.clear()
         return
       case 'resetchannels':
         this.allChannels = false
-        this.#channels = []
+        this.#channels.clear()
         return
       case 'allcommands':
       case '+@all':
@@ -157,39 +155,56 @@ export class AclSelector {
     const words = this.#firstArguments.get(row.index)
     if (words === undefined || request.argc <= row.argsAt) return false
     const first = request.text(row.argsAt).toLowerCase()
-    return words.some(word => word.toLowerCase() === first)
+    return words.has(first)
   }
 
   /** @param pattern the name is a pattern to subscribe to: only the very same pattern allows it */
   opensChannel(name: string, pattern: boolean): boolean {
     if (this.allChannels) return true
-    return this.#channels.some(each => (pattern ? each === name : globMatch(each, name)))
+    if (pattern) return this.#channels.has(name)
+    for (const each of this.#channels) if (globMatch(each, name)) return true
+    return false
   }
 
   /** Every key may be read: what SORT needs for BY and GET. */
   get readsEveryKey(): boolean {
-    return this.allKeys || this.#keys.some(({ pattern, access }) => pattern === '*' && (access & READ) !== 0)
+    return this.allKeys || ((this.#keys.get('*') ?? 0) & READ) !== 0
   }
 
   describe(): SelectorTexts {
-    const start = this.#startsFromAll ? '+@all' : '-@all'
     return {
-      commands: [start, ...this.#rules.map(({ about, allow }) => (allow ? '+' : '-') + about)].join(' '),
-      keys: this.allKeys ? '~*' : this.#keys.map(({ pattern, access }) => KEY_SIGNS[access] + pattern).join(' '),
-      channels: this.allChannels ? '&*' : this.#channels.map(channel => `&${channel}`).join(' '),
+      commands: this.#commandRules().join(' '),
+      keys: this.#keyRules().join(' '),
+      channels: this.#channelRules().join(' '),
     }
   }
 
   /** As the rules stand in a line of ACL LIST. */
-  line(): string {
-    const { commands, keys, channels } = this.describe()
-    const reset = this.allChannels ? '' : 'resetchannels '
-    return `${keys === '' ? '' : `${keys} `}${reset}${channels === '' ? '' : `${channels} `}${commands}`
+  line(inParentheses = false): string {
+    // '~*' would read back as allkeys, which no other pattern may follow.
+    const keys = this.#keyRules().map(rule => (rule === '~*' && !this.allKeys ? '%RW~*' : rule))
+    const reset = this.allChannels ? [] : ['resetchannels']
+    const rules = [...keys, ...reset, ...this.#channelRules(), ...this.#commandRules()]
+    return rules.map(rule => quoteRule(rule, inParentheses)).join(' ')
+  }
+
+  #commandRules(): string[] {
+    const start = this.#startsFromAll ? '+@all' : '-@all'
+    return [start, ...Array.from(this.#rules, ([about, allow]) => (allow ? '+' : '-') + about)]
+  }
+
+  #keyRules(): string[] {
+    return this.allKeys ? ['~*'] : Array.from(this.#keys, ([pattern, access]) => KEY_SIGNS[access] + pattern)
+  }
+
+  #channelRules(): string[] {
+    return this.allChannels ? ['&*'] : Array.from(this.#channels, channel => `&${channel}`)
   }
 
   #opensKey(key: string, { reads, writes }: KeyAccess): boolean {
     const needed = (reads ? READ : 0) | (writes ? WRITE : 0)
-    return this.#keys.some(({ pattern, access }) => (access & needed) === needed && globMatch(pattern, key))
+    for (const [pattern, access] of this.#keys) if ((access & needed) === needed && globMatch(pattern, key)) return true
+    return false
   }
 
   #addKeys(rule: string): void {
@@ -208,15 +223,13 @@ export class AclSelector {
     }
     const pattern = rule.slice(at)
     checkPattern(pattern)
-    const known = this.#keys.find(key => key.pattern === pattern)
-    if (known === undefined) this.#keys.push({ pattern, access })
-    else known.access |= access
+    this.#keys.set(pattern, access | (this.#keys.get(pattern) ?? 0))
   }
 
   #addChannel(channel: string): void {
     if (this.allChannels) throw new AclFault(aclFaults.allChannels)
     checkPattern(channel)
-    if (!this.#channels.includes(channel)) this.#channels.push(channel)
+    this.#channels.add(channel)
   }
 
   #everyCommand(allow: boolean): void {
@@ -224,7 +237,7 @@ export class AclSelector {
     this.allCommands = allow
     this.#startsFromAll = allow
     this.#firstArguments.clear()
-    this.#rules = []
+    this.#rules.clear()
   }
 
   #category(name: string, allow: boolean): void {
@@ -251,9 +264,9 @@ export class AclSelector {
       if (child === undefined) throw new AclFault(aclFaults.unknown)
       if (this.#setRows([child], true)) this.#note(child.name, true)
     } else if (this.#allowed[row.index] === 0) {
-      const words = this.#firstArguments.get(row.index) ?? []
-      if (words.some(word => word.toLowerCase() === sub.toLowerCase())) return
-      words.push(sub)
+      const words = this.#firstArguments.get(row.index) ?? new Set<string>()
+      if (words.has(sub.toLowerCase())) return
+      words.add(sub.toLowerCase())
       this.#firstArguments.set(row.index, words)
       this.#note(`${row.name}|${sub}`, true)
     }
@@ -279,8 +292,11 @@ export class AclSelector {
 
   #note(about: string, allow: boolean): void {
     // What was said about the same, or about a part of it, is overruled.
-    this.#rules = this.#rules.filter(rule => rule.about !== about && !rule.about.startsWith(`${about}|`))
-    this.#rules.push({ about, allow })
+    this.#rules.delete(about)
+    if (!about.includes('|')) {
+      for (const other of this.#rules.keys()) if (other.startsWith(`${about}|`)) this.#rules.delete(other)
+    }
+    this.#rules.set(about, allow)
   }
 }
 

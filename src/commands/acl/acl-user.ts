@@ -10,6 +10,7 @@ import type { Denial } from './acl-selector.js'
 import { keyAccesses } from '../table/key-access.js'
 import type { KeyAccess } from '../table/key-access.js'
 import type { TableRow } from '../table/table.js'
+import { unquoteRule } from './acl-quoting.js'
 
 const HASH = /^[0-9a-f]{64}$/
 
@@ -17,11 +18,12 @@ export class AclUser {
   enabled = false
   /** Any password will do. */
   nopass = false
-  passwords: readonly string[] = []
+  #passwords = new Set<string>()
   /** May do everything: kept beside the rules, as every command of every client asks for it. */
   unrestricted = false
   #root: AclSelector
   #more: AclSelector[] = []
+  #moreUnrestricted = false
   /** RESTORE's payloads are checked in any case; the flag is kept for ACL LIST. */
   #sanitize: 'sanitize-payload' | 'skip-sanitize-payload' | undefined
   readonly #catalog: AclCatalog
@@ -42,7 +44,8 @@ export class AclUser {
   become(other: AclUser): void {
     this.enabled = other.enabled
     this.nopass = other.nopass
-    this.passwords = other.passwords
+    this.#passwords = new Set(other.#passwords)
+    this.#moreUnrestricted = other.#moreUnrestricted
     this.unrestricted = other.unrestricted
     this.#root = other.#root.copy()
     this.#more = other.#more.map(selector => selector.copy())
@@ -58,7 +61,7 @@ export class AclUser {
   /** Applies one rule. @throws AclFault */
   apply(rule: string): void {
     this.#apply(rule)
-    this.unrestricted = this.#selectors.some(selector => selector.unrestricted)
+    this.unrestricted = this.#root.unrestricted || this.#moreUnrestricted
   }
 
   /** Why the request is denied; undefined when it is allowed. Of several selectors the one that goes furthest tells. */
@@ -92,6 +95,10 @@ export class AclUser {
     return this.passwords.some(hash => timingSafeEqual(Buffer.from(hash), given))
   }
 
+  get passwords(): readonly string[] {
+    return [...this.#passwords]
+  }
+
   get flags(): string[] {
     const flags = [this.enabled ? 'on' : 'off']
     if (this.nopass) flags.push('nopass')
@@ -107,7 +114,7 @@ export class AclUser {
   /** The line of ACL LIST, of a configuration file or of an aclfile. */
   line(): string {
     const words = [...this.flags, ...this.passwords.map(hash => `#${hash}`), this.#root.line()]
-    return ['user', this.name, ...words, ...this.#more.map(selector => `(${selector.line()})`)].join(' ')
+    return ['user', this.name, ...words, ...this.#more.map(selector => `(${selector.line(true)})`)].join(' ')
   }
 
   get #selectors(): AclSelector[] {
@@ -125,11 +132,11 @@ export class AclUser {
         return
       case 'nopass':
         this.nopass = true
-        this.passwords = []
+        this.#passwords.clear()
         return
       case 'resetpass':
         this.nopass = false
-        this.passwords = []
+        this.#passwords.clear()
         return
       case 'sanitize-payload':
       case 'skip-sanitize-payload':
@@ -137,45 +144,46 @@ export class AclUser {
         return
       case 'clearselectors':
         this.#more = []
+        this.#moreUnrestricted = false
         return
       case 'reset':
         this.#reset()
         return
     }
     if ('><#!'.includes(rule[0])) this.#password(rule[0], rule.slice(1))
-    else if (rule[0] === '(' && rule.endsWith(')')) this.#more.push(this.#selector(rule.slice(1, -1)))
-    else this.#root.apply(rule)
+    else if (rule[0] === '(' && rule.endsWith(')')) this.#addSelector(rule.slice(1, -1))
+    else this.#root.apply(unquoteRule(rule))
   }
 
   #reset(): void {
     this.enabled = false
     this.nopass = false
-    this.passwords = []
+    this.#passwords.clear()
     this.#sanitize = 'sanitize-payload'
     this.#root = new AclSelector(this.#catalog, this.#channelsAtFirst())
     this.#more = []
+    this.#moreUnrestricted = false
   }
 
   #password(sign: string, text: string): void {
     const hashed = sign === '#' || sign === '!'
     if (hashed && !HASH.test(text)) throw new AclFault(aclFaults.hash)
     const hash = hashed ? text : hashOf(text)
-    const others = this.passwords.filter(each => each !== hash)
     if (sign === '>' || sign === '#') {
-      if (others.length === this.passwords.length) this.passwords = [...this.passwords, hash]
+      this.#passwords.add(hash)
       this.nopass = false
-    } else {
-      if (others.length === this.passwords.length) throw new AclFault(aclFaults.noPassword)
-      this.passwords = others
+    } else if (!this.#passwords.delete(hash)) {
+      throw new AclFault(aclFaults.noPassword)
     }
   }
 
-  #selector(rules: string): AclSelector {
+  #addSelector(rules: string): void {
     const words = splitWords(rules)
     if (words === undefined) throw new AclFault(aclFaults.syntax)
     const selector = new AclSelector(this.#catalog, this.#channelsAtFirst())
     for (const word of words) selector.apply(word)
-    return selector
+    this.#more.push(selector)
+    this.#moreUnrestricted ||= selector.unrestricted
   }
 }
 

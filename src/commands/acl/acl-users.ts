@@ -9,7 +9,7 @@ import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { UsageError } from '../../base/errors.js'
 import type { Config } from '../../config/config.js'
-import { quoteWord, replaceFile, systemReason } from '../../config/config-file.js'
+import { quoteWord, replaceFile, sourceOf, systemReason } from '../../config/config-file.js'
 import { AclCatalog } from './acl-catalog.js'
 import { AclLog } from './acl-log.js'
 import { AclFault, aclFaults } from './acl-selector.js'
@@ -103,12 +103,15 @@ export class AclUsers {
       return
     }
     const seen = new Set<string>()
-    for (const { words, where } of lines) {
+    for (const directive of lines) {
+      const { words, where } = directive
       const [name, ...rules] = words
       const shown = `${where}, 'user ${words.join(' ')}'`
       if (name === undefined || !isUserName(name)) throw new UsageError(`${shown}: the name of the user is missing`)
-      if (seen.has(name)) throw new UsageError(`${shown}: Duplicate user found. A user can only be defined once`)
-      seen.add(name)
+      // A later source overrides an earlier one: CONFIG REWRITE copies users of includes and of the command line.
+      const declaration = `${name} ${sourceOf(directive)}`
+      if (seen.has(declaration)) throw new UsageError(`${shown}: Duplicate user found. A user can only be defined once`)
+      seen.add(declaration)
       const user = this.newUser(name)
       // As in Redis: the default user of a file starts from nothing at all.
       if (name === 'default') user.apply('reset')
@@ -169,7 +172,7 @@ export class AclUsers {
       } else {
         const user = this.newUser(words[1])
         users.set(user.name, user)
-        faults.push(...readRules(user, words.slice(2), where))
+        for (const fault of readRules(user, words.slice(2), where)) faults.push(fault)
       }
     })
     if (faults.length > 0) throw new AclFileFault(faults.join('') + NOTHING_DONE)

@@ -4,6 +4,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { ReplyError, quoting, replyErrors } from '../../base/errors.js'
+import { MemoryBudget } from '../../base/memory-budget.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
 import { AclFault, Denied } from './acl-selector.js'
@@ -45,6 +46,9 @@ function wrongUse(args: Args): ReplyError {
 
 // --- users
 
+/** Estimated memory of a selector and of the copy that a change makes. */
+const SELECTOR_BYTES = 4096
+
 function setUser(ctx: CommandContext, [name, ...words]: readonly string[]): void {
   const { users } = ctx.server
   if (!isUserName(name)) throw new ReplyError(BAD_NAME)
@@ -53,6 +57,8 @@ function setUser(ctx: CommandContext, [name, ...words]: readonly string[]): void
     throw new ReplyError(quoting`ERR Unmatched parenthesis in acl selector starting at '${rules.unmatched}'.`)
   }
   const known = users.get(name)
+  const selectors = (known?.selectors.length ?? 0) + rules.filter(rule => rule.startsWith('(')).length
+  new MemoryBudget().charge(SELECTOR_BYTES, selectors)
   const next = known === undefined ? users.newUser(name) : known.copy()
   for (const rule of rules) {
     try {
