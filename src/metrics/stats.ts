@@ -14,6 +14,7 @@ export class ServerStats implements Stats {
   expiredFields = 0
   evictedKeys = 0
   evictedClients = 0
+  evictedScripts = 0
   totalErrorReplies = 0
   unexpectedErrorReplies = 0
   readonly commands = new Map<string, RowStat>()
@@ -65,6 +66,7 @@ export class ServerStats implements Stats {
     this.expiredFields = 0
     this.evictedKeys = 0
     this.evictedClients = 0
+    this.evictedScripts = 0
     this.#lookups.hits = 0
     this.#lookups.misses = 0
     this.totalErrorReplies = 0

@@ -30,6 +30,13 @@ export class DigestMap<T> {
     return (this.#found[slot] = this.get(bytes.latin1Slice(from, to)))
   }
 
+  /** @param digest in lower case */
+  delete(digest: string): void {
+    this.#all.delete(digest)
+    // Each spelling of the digest has its own slot.
+    this.#found.fill(undefined)
+  }
+
   clear(): void {
     this.#all.clear()
     this.#found.fill(undefined)

@@ -55,7 +55,7 @@ export class FunctionLibraries {
     const loaded: Loaded = new Map()
     for (const [name, code] of kept.codes) {
       try {
-        loaded.set(name, this.#compile(code))
+        loaded.set(name, this.#compile(code, true))
       } catch (error) {
         throw new CorruptionError(`function library "${name}": ${error instanceof Error ? error.message : error}`)
       }
@@ -65,12 +65,12 @@ export class FunctionLibraries {
   }
 
   /** Returns the name. @throws ReplyError; then nothing has changed */
-  load(code: Buffer, replace: boolean): string {
+  load(code: Buffer, replace: boolean, accepted = false): string {
     const head = readLibraryHead(code.latin1Slice())
     if (!ENGINE.test(head.engine)) throw new ReplyError(`ERR Engine '${head.engine}' not found`)
     const known = this.#loaded.get(head.name)
     if (known !== undefined && !replace) throw new ReplyError(`ERR Library '${head.name}' already exists`)
-    const library = this.#compile(code)
+    const library = this.#compile(code, accepted)
     const loaded = new Map(this.#loaded)
     loaded.delete(head.name)
     this.#join(loaded, library)
@@ -81,13 +81,13 @@ export class FunctionLibraries {
   }
 
   /** @throws ReplyError; then nothing has changed */
-  restore(codes: readonly Buffer[], policy: 'flush' | 'append' | 'replace'): void {
+  restore(codes: readonly Buffer[], policy: 'flush' | 'append' | 'replace', accepted = false): void {
     const loaded: Loaded = policy === 'flush' ? new Map() : new Map(this.#loaded)
     const fresh: LoadedLibrary[] = []
     const replaced: LoadedLibrary[] = policy === 'flush' ? this.all.slice() : []
     try {
       for (const code of codes) {
-        const library = this.#compile(code)
+        const library = this.#compile(code, accepted)
         fresh.push(library)
         const known = loaded.get(library.name)
         if (known !== undefined) {
@@ -154,7 +154,8 @@ export class FunctionLibraries {
     }
   }
 
-  #compile(code: Buffer): LoadedLibrary {
+  /** @param accepted the library comes from the store or the journal: a slow machine must not refuse it */
+  #compile(code: Buffer, accepted: boolean): LoadedLibrary {
     const state = this.#state!
     const head = readLibraryHead(code.latin1Slice())
     const reference = state.compile(code.subarray(head.codeAt), 'library')
@@ -162,7 +163,7 @@ export class FunctionLibraries {
     const functions: Registered[] = []
     const library = { name: head.name, code, functions, reference }
     try {
-      this.#run(reference, functions)
+      this.#run(reference, functions, accepted ? 0 : LOAD_MS_MAX)
     } catch (error) {
       this.#drop(library)
       throw error
@@ -171,7 +172,7 @@ export class FunctionLibraries {
   }
 
   /** Runs the library's code, which registers its functions. */
-  #run(reference: number, functions: Registered[]): void {
+  #run(reference: number, functions: Registered[], timeoutMs: number): void {
     const state = this.#state!
     this.#calls.register = one => {
       functions.push(one) // first of all, so that its reference is given back whatever is wrong with it
@@ -180,7 +181,7 @@ export class FunctionLibraries {
         throw new ReplyError('ERR Function already exists in the library')
       }
     }
-    const failure = state.load(reference, LOAD_MS_MAX)
+    const failure = state.load(reference, timeoutMs)
     this.#calls.register = undefined
     if (failure !== undefined) throw new ReplyError(`ERR Error registering functions: ${failure.text}`)
     if (functions.length === 0) throw new ReplyError('ERR No functions registered')

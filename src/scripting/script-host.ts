@@ -6,7 +6,6 @@
 
 import { createHash } from 'node:crypto'
 import { ReplyError } from '../base/errors.js'
-import { inlineForScripts } from '../runtime/inlining.js'
 import type { Log } from '../base/log.js'
 import type { CommandContext } from '../commands/table/context.js'
 import { humanBytes } from '../commands/server/memory-figures.js'
@@ -21,10 +20,11 @@ import { BY_REFERENCE_BYTES } from '../resp/output-pieces.js'
 import type { Request } from '../resp/request.js'
 import type { Clock } from '../base/clock.js'
 import type { CommandRunner } from '../exec/command-runner.js'
+import { requireEntries } from '../base/memory-budget.js'
 import type { BusyClients } from '../exec/clients/busy-clients.js'
 import type { ExecContext } from '../exec/context.js'
-import { DigestMap } from './digest-map.js'
 import { FunctionLibraries } from './function-libraries.js'
+import { ScriptCache, type CachedScript } from './script-cache.js'
 import { ScriptCalls } from './script-calls.js'
 import type { CallHost } from './script-calls.js'
 import { scriptSession } from './script-session.js'
@@ -59,7 +59,7 @@ const LUA_BYTES_MAX = 1024 * 1024 * 1024
 /** Arguments of EVAL and FCALL in front of the keys: name, script, number of keys. */
 const LEADING_ARGUMENTS = 3
 const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.'
-const NO_LUA = 'ERR scripts need the native addon, which is not there: run "npm install" where the server is installed'
+const NO_LUA = 'ERR not enough memory to start the Lua interpreter'
 const WRITES_BY_RO = 'ERR Can not execute a script with write flag using *_ro command.'
 const OUT_OF_MEMORY = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
 const NOT_BUSY = 'NOTBUSY No scripts in execution right now.'
@@ -92,8 +92,7 @@ export class ScriptHost implements Scripts {
   readonly #parts: ScriptParts
   readonly #calls: ScriptCalls
   readonly #libraries: FunctionLibraries
-  readonly #bySha = new DigestMap<Code>()
-  readonly #bySource = new Map<string, Code>()
+  readonly #cache = new ScriptCache()
   #state: LuaState | undefined
   #thresholdMs = 0
   #run: Run | undefined
@@ -126,34 +125,37 @@ export class ScriptHost implements Scripts {
   evaluate(ctx: CommandContext, keys: number, readOnly: boolean): void {
     const { request } = ctx
     const source = request.text(1)
-    const script = this.#bySource.get(source) ?? this.#compile(source, request.bytes(1))
+    const script = this.#cache.bySource.get(source) ?? this.#compile(source, request.bytes(1), true)
+    this.#cache.touch(script)
     this.#start(ctx, script, keys, readOnly)
   }
 
   evaluateSha(ctx: CommandContext, keys: number, readOnly: boolean): void {
-    const script = this.#bySha.at(ctx.request.buffer, ctx.request.starts[1])
+    const script = this.#cache.byDigest.at(ctx.request.buffer, ctx.request.starts[1])
     if (script === undefined) throw new ReplyError(NO_SCRIPT)
+    this.#cache.touch(script)
     this.#start(ctx, script, keys, readOnly)
   }
 
   load(source: Buffer): string {
     const text = source.latin1Slice()
-    return (this.#bySource.get(text) ?? this.#compile(text, source)).name
+    const script = this.#cache.bySource.get(text) ?? this.#compile(text, source, false)
+    this.#cache.pin(script)
+    return script.name
   }
 
   knows(sha: string): boolean {
-    return this.#bySha.get(sha) !== undefined
+    return this.#cache.byDigest.get(sha) !== undefined
   }
 
   flush(): void {
-    for (const { reference } of this.#bySource.values()) this.#state!.drop(reference)
-    this.#bySha.clear()
-    this.#bySource.clear()
+    for (const { reference } of this.#cache.bySource.values()) this.#state!.drop(reference)
+    this.#cache.clear()
     this.#state?.collect()
   }
 
   get scriptCount(): number {
-    return this.#bySource.size
+    return this.#cache.bySource.size
   }
 
   get memoryBytes(): number {
@@ -170,22 +172,27 @@ export class ScriptHost implements Scripts {
       used_memory_vm_eval: bytes,
       used_memory_vm_total: bytes,
       used_memory_vm_total_human: humanBytes(bytes),
-      number_of_cached_scripts: this.#bySource.size,
+      number_of_cached_scripts: this.#cache.bySource.size,
+      evicted_scripts: this.#parts.stats.evictedScripts,
       number_of_libraries: libraries.length,
       number_of_functions: libraries.reduce((sum, { functions }) => sum + functions.length, 0),
     }
   }
 
-  #compile(source: string, bytes: Buffer): Code {
+  #compile(source: string, bytes: Buffer, evictable: boolean): CachedScript {
+    requireEntries(this.scriptCount, 1)
     const head = readScriptHead(source)
     const reference = this.#open().compile(bytes.subarray(head.codeAt), 'script')
     if (typeof reference === 'string') {
       throw new ReplyError(`ERR Error compiling script (new function): ${reference}`)
     }
     const sha = createHash('sha1').update(bytes).digest('hex')
-    const script: Code = { kind: 'script', name: sha, reference, flags: head.flags }
-    this.#bySha.set(sha, script)
-    this.#bySource.set(source, script)
+    const script: CachedScript = { kind: 'script', name: sha, reference, flags: head.flags, source, lastUse: 0 }
+    const evicted = this.#cache.add(script, evictable)
+    if (evicted !== undefined) {
+      this.#open().drop(evicted.reference)
+      this.#parts.stats.evictedScripts++
+    }
     return script
   }
 
@@ -200,7 +207,7 @@ export class ScriptHost implements Scripts {
 
   loadLibrary(ctx: CommandContext, code: Buffer, replace: boolean): string {
     this.#libraries.adopt(ctx.keyspace.libraries, this.#open())
-    return this.#libraries.load(code, replace)
+    return this.#libraries.load(code, replace, ctx.replaying)
   }
 
   deleteLibrary(ctx: CommandContext, name: string): void {
@@ -215,7 +222,7 @@ export class ScriptHost implements Scripts {
 
   restoreLibraries(ctx: CommandContext, codes: readonly Buffer[], policy: 'flush' | 'append' | 'replace'): void {
     this.#libraries.adopt(ctx.keyspace.libraries, this.#open())
-    this.#libraries.restore(codes, policy)
+    this.#libraries.restore(codes, policy, ctx.replaying)
   }
 
   libraries(ctx: CommandContext): readonly Library[] {
@@ -238,7 +245,7 @@ export class ScriptHost implements Scripts {
 
   #announced(command: string, argument: string): number | undefined {
     if (command.startsWith('fcall')) return this.#libraries.find(argument)?.flags
-    if (command.startsWith('evalsha')) return this.#bySha.get(argument)?.flags
+    if (command.startsWith('evalsha')) return this.#cache.byDigest.get(argument)?.flags
     try {
       return readScriptHead(argument).flags
     } catch (error) {
@@ -254,7 +261,6 @@ export class ScriptHost implements Scripts {
     const serve = (service: number, used: number) => this.#calls.serve(service, used)
     const state = LuaState.open(serve, LUA_BYTES_MAX, this.#parts.deprecatedApi)
     if (state === undefined) throw new ReplyError(NO_LUA)
-    inlineForScripts()
     this.#calls.attach(state)
     state.thresholdMs = this.#thresholdMs
     this.#state = state

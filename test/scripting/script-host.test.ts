@@ -1,8 +1,6 @@
 // Scripts in a whole server: one record, restarts, interruption.
 
-import { cachedDataVersionTag } from 'node:v8'
 import t from 'tap'
-import { inlineWidely } from '../../src/runtime/inlining.js'
 import { startServer } from '../support/start-server.js'
 import { RespClient } from '../support/resp-client.js'
 import { startInProcess } from '../support/in-process.js'
@@ -140,16 +138,4 @@ t.test('a name that a script repeats means the key of the database and the subco
     end
     return table.concat(all, ' ')`
   t.match(await client.text('EVAL', script, 0), /\n1inttable 1inttable 2inttable 2inttable\r/)
-})
-
-t.test('the first script widens what V8 inlines', async t => {
-  const { connect } = await startInProcess(t, tempDir(t))
-  const client = await connect()
-  inlineWidely()
-  // The tag is a hash of V8's flags.
-  const before = cachedDataVersionTag()
-  await client.text('SET', 'key', 'value')
-  t.equal(cachedDataVersionTag(), before)
-  await client.text('EVAL', 'return 1', 0)
-  t.not(cachedDataVersionTag(), before)
 })

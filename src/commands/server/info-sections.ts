@@ -208,6 +208,7 @@ export function statsFields(server: Server): Fields {
     expire_cycle_cpu_milliseconds: 0,
     evicted_keys: stats.evictedKeys,
     evicted_clients: stats.evictedClients,
+    evicted_scripts: 0,
     total_eviction_exceeded_time: 0,
     current_eviction_exceeded_time: 0,
     keyspace_hits: stats.keyspaceHits,
