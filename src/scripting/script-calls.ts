@@ -25,6 +25,7 @@ import type { CommandRunner } from '../exec/command-runner.js'
 import type { ClientReply } from '../exec/clients/client-reply.js'
 import { LOADING } from '../exec/admission.js'
 import { flagOf } from './script-shebang.js'
+import { ScriptDiskAdmission } from '../exec/disk-admission.js'
 import type { ClientSession } from '../exec/clients/session.js'
 import { sizeRefusal, UNCHECKED_REQUEST_BYTES } from '../exec/request-size.js'
 
@@ -89,6 +90,7 @@ export class ScriptCalls {
   readonly session: ClientSession
   /** The client that runs the script; its rules are the script's. */
   #caller: ClientSession | undefined
+  readonly disk = new ScriptDiskAdmission()
   readonly #host: CallHost
   /** Its places are the interpreter's. */
   readonly #placed = new Request()
@@ -242,13 +244,18 @@ export class ScriptCalls {
     if (host.executor.loading && (flags & Flag.Loading) === 0) return LOADING
     if ((flags & Flag.Write) !== 0) {
       if (rules.readOnly) return READ_ONLY
-      const fault = host.writeFault()
+      const fault = host.writeFault() ?? this.#diskRefusal(row)
       if (fault !== undefined) return fault
     } else if (rules.readOnly && (flags & Flag.MayReplicate) !== 0) return READ_ONLY
     // What has begun to write may finish, so that nothing is left half done.
     const mayGrow = !rules.outOfMemory || this.wrote || ((rules.flags ?? 0) & ScriptFlag.AllowOom) !== 0
     if (!mayGrow && (flags & Flag.DenyOom) !== 0) return OUT_OF_MEMORY
     return undefined
+  }
+
+  #diskRefusal(row: TableRow): string | undefined {
+    if (((this.rules.flags ?? 0) & ScriptFlag.AllowOom) !== 0) return undefined
+    return this.disk.refusal(this.#host.executor.server.durability, row, this.#request, this.wrote)
   }
 
   #denied(row: TableRow): string | undefined {

@@ -164,7 +164,11 @@ export function persistenceFields(server: Server): Fields {
 
 /** Ours: what the store says about journal, pages and LMDB, in snake case. */
 export function storageFields({ durability, keyspace }: Server): Fields {
-  const fields: Fields = { write_fault: durability.writeFault ?? '', damaged_pieces: 0, damage_refusals: 0 }
+  const fields: Fields = {
+    write_fault: durability.writeFault ?? durability.growthRefusal?.(0) ?? '',
+    damaged_pieces: 0,
+    damage_refusals: 0,
+  }
   fields.quarantined_keys = keyspace.databases.reduce((sum, db) => sum + db.quarantinedCount, 0)
   for (const [name, value] of Object.entries(durability.figures())) {
     fields[name.replace(/[A-Z]/g, letter => `_${letter.toLowerCase()}`)] = value
