@@ -2,7 +2,7 @@
 // errors into replies and counts the calls.
 
 import { assert } from '../base/assert.js'
-import { requireEntries } from '../base/memory-budget.js'
+import { requireEntries } from '../base/working-memory.js'
 import type { Wait } from '../commands/table/context.js'
 import type { Server } from '../commands/table/server.js'
 import type { TableRow } from '../commands/table/table.js'

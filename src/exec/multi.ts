@@ -3,7 +3,7 @@
 
 import { isAllocationFailure } from '../base/allocation.js'
 import { replyErrors } from '../base/errors.js'
-import { entriesFit } from '../base/memory-budget.js'
+import { entriesFit } from '../base/working-memory.js'
 import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import { Flag } from '../commands/table/spec.js'

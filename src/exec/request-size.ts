@@ -2,7 +2,7 @@
 
 import { constants } from 'node:buffer'
 import { replyErrors } from '../base/errors.js'
-import { fitsInHeap } from '../base/memory-budget.js'
+import { fitsInHeap } from '../base/working-memory.js'
 import type { Request } from '../resp/request.js'
 
 export const UNCHECKED_REQUEST_BYTES = 256 * 1024

@@ -2,7 +2,7 @@
 // after another inside its own: one frozen clock, one journal record, and nobody is served in between.
 
 import { ReplyError } from '../base/errors.js'
-import { requireEntries } from '../base/memory-budget.js'
+import { requireEntries } from '../base/working-memory.js'
 import { logDenial } from '../commands/acl/acl-log.js'
 import { Denied } from '../commands/acl/acl-selector.js'
 import type { Transaction } from '../commands/table/context.js'

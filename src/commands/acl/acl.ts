@@ -4,7 +4,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { ReplyError, quoting, replyErrors } from '../../base/errors.js'
-import { MemoryBudget } from '../../base/memory-budget.js'
+import { WorkingMemory } from '../../base/working-memory.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
 import { AclFault, Denied } from './acl-selector.js'
@@ -58,7 +58,7 @@ function setUser(ctx: CommandContext, [name, ...words]: readonly string[]): void
   }
   const known = users.get(name)
   const selectors = (known?.selectors.length ?? 0) + rules.filter(rule => rule.startsWith('(')).length
-  new MemoryBudget().charge(SELECTOR_BYTES, selectors)
+  new WorkingMemory().charge(SELECTOR_BYTES, selectors)
   const next = known === undefined ? users.newUser(name) : known.copy()
   for (const rule of rules) {
     try {

@@ -3,7 +3,7 @@
 
 import { globMatch } from '../../base/glob.js'
 import { ReplyError } from '../../base/errors.js'
-import { requireEntries } from '../../base/memory-budget.js'
+import { requireEntries } from '../../base/working-memory.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { helpRow } from '../shared/help.js'

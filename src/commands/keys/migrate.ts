@@ -2,7 +2,7 @@
 // for the other server, as in Redis: nobody sees a key on both sides or on none. Used by: key-commands.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { MemoryBudget } from '../../base/memory-budget.js'
+import { WorkingMemory } from '../../base/working-memory.js'
 import { requestOf } from '../../resp/request.js'
 import type { Request } from '../../resp/request.js'
 import { dumpOf } from '../../rdb/dump-payload.js'
@@ -101,7 +101,7 @@ interface Leaving {
 
 function leavingKeys(ctx: CommandContext, { keys, replace }: MigrateOptions): Leaving[] {
   const leaving: Leaving[] = []
-  const budget = new MemoryBudget()
+  const budget = new WorkingMemory()
   for (const key of keys) {
     const entry = ctx.db.find(key)
     if (entry === undefined) continue

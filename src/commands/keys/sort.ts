@@ -4,7 +4,7 @@
 import { constants } from 'node:buffer'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { readDouble } from '../../base/numbers.js'
-import { MemoryBudget, SCORED_BYTES, STRING_BYTES } from '../../base/memory-budget.js'
+import { WorkingMemory, SCORED_BYTES, STRING_BYTES } from '../../base/working-memory.js'
 import type { Request } from '../../resp/request.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import type { KeyEntry } from '../../keyspace/keyspace.js'
@@ -89,7 +89,7 @@ function textOf(bytes: Buffer): string {
 /** Elements [from, to) as they come; of a list or sorted set from the last on if `descending`. */
 function elementsOf(entry: KeyEntry, from: number, to: number, descending: boolean): string[] {
   const elements: string[] = []
-  const budget = new MemoryBudget()
+  const budget = new WorkingMemory()
   const take = (element: string): void => {
     budget.charge(SCORED_BYTES + element.length)
     elements.push(element)
@@ -150,7 +150,7 @@ function budgetedLookup(
   ctx: CommandContext,
   overhead: number,
 ): (pattern: string, element: string) => string | undefined {
-  const budget = new MemoryBudget()
+  const budget = new WorkingMemory()
   return (pattern, element) => {
     const value = valueBy(ctx, pattern, element)
     budget.charge(overhead + (value?.length ?? 0))
@@ -226,7 +226,7 @@ function run(ctx: CommandContext, options: SortOptions): void {
   checkDerivedKeys(ctx, options)
   const elements = chosenElements(ctx, options)
   const { get } = options
-  new MemoryBudget().charge(STRING_BYTES, elements.length * get.length)
+  new WorkingMemory().charge(STRING_BYTES, elements.length * get.length)
   const lookUp = budgetedLookup(ctx, STRING_BYTES)
   const values: (string | undefined)[] =
     get.length === 0 ? elements : elements.flatMap(element => get.map(pattern => lookUp(pattern, element)))

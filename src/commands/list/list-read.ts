@@ -1,7 +1,7 @@
 // LLEN, LINDEX, LRANGE, LPOS.
 
 import { ReplyError } from '../../base/errors.js'
-import { MemoryBudget, NUMBER_BYTES } from '../../base/memory-budget.js'
+import { WorkingMemory, NUMBER_BYTES } from '../../base/working-memory.js'
 import type { ListValue } from '../../types/list/list-value.js'
 import type { Args } from '../table/args.js'
 import { absolute, listAt } from './list-store.js'
@@ -138,7 +138,7 @@ function positionsIn(list: ListValue, { value, skip, backwards, count, lengthMax
   const found: number[] = []
   let before = backwards ? to : from
   let toSkip = skip
-  const budget = new MemoryBudget()
+  const budget = new WorkingMemory()
   list.visit(from, to, backwards, (page, first, end) => {
     const pieces = end - first
     if (backwards) before -= pieces

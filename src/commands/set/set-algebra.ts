@@ -3,7 +3,7 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { int64Of } from '../../base/numbers.js'
 import { LargeMap } from '../../base/large-map.js'
-import { MAP_ENTRY_BYTES, MemoryBudget, STRING_BYTES } from '../../base/memory-budget.js'
+import { MAP_ENTRY_BYTES, WorkingMemory, STRING_BYTES } from '../../base/working-memory.js'
 import { SetValue } from '../../types/set/set-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -83,7 +83,7 @@ function leavesHashtable(sets: Sets, integersMax: number): boolean {
 
 function replyResult(ctx: CommandContext, operation: Operation, keys: readonly string[]): void {
   const members: string[] = []
-  const budget = new MemoryBudget()
+  const budget = new WorkingMemory()
   const overhead = STRING_BYTES + (operation === unite ? MAP_ENTRY_BYTES : 0)
   operation(setsAt(ctx, keys), member => {
     budget.charge(overhead + member.length)

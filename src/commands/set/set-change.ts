@@ -2,7 +2,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { randomBelow, randomRanks } from '../../base/random.js'
-import { MemoryBudget, NUMBER_BYTES, STRING_BYTES } from '../../base/memory-budget.js'
+import { WorkingMemory, NUMBER_BYTES, STRING_BYTES } from '../../base/working-memory.js'
 import type { SetValue } from '../../types/set/set-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -139,7 +139,7 @@ function popSome(ctx: CommandContext, key: string, count: number): void {
     ctx.notify('g', 'del', key)
     return
   }
-  new MemoryBudget().charge(NUMBER_BYTES + STRING_BYTES + set.contentBytes / size, count)
+  new WorkingMemory().charge(NUMBER_BYTES + STRING_BYTES + set.contentBytes / size, count)
   const members = set.atRanks(randomRanks(count, size))
   const headerBytes = Math.ceil(count / MEMBERS_PER_EFFECT) * (key.length + 64)
   ctx.reserveEffects(members.reduce((bytes, member) => bytes + member.length + 16, headerBytes))

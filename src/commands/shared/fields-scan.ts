@@ -5,7 +5,7 @@ import type { FieldsValue } from '../../types/hashed/fields-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import type { ReplyError } from '../../base/errors.js'
-import { MemoryBudget, STRING_BYTES } from '../../base/memory-budget.js'
+import { WorkingMemory, STRING_BYTES } from '../../base/working-memory.js'
 import { parseCursor, parseScanOptions } from '../keys/scan.js'
 import type { ScanOptions } from '../keys/scan.js'
 import { attempt, granted } from '../stream/stream-arguments.js'
@@ -49,7 +49,7 @@ export function replyScan(
   const withValues = hasValues && !fieldsOnly
   const fields: string[] = []
   const values: (string | Buffer)[] = []
-  const budget = new MemoryBudget()
+  const budget = new WorkingMemory()
   const next = value.scan(scan.cursor, count, (field, content) => {
     if (pattern !== undefined && !globMatch(pattern, field)) return
     budget.charge(STRING_BYTES + field.length + (withValues ? 3 * STRING_BYTES + content.length : 0))

@@ -2,7 +2,7 @@
 // collection does not bound the reply.
 
 import { ReplyError } from '../../base/errors.js'
-import { MemoryBudget, NUMBER_BYTES } from '../../base/memory-budget.js'
+import { WorkingMemory, NUMBER_BYTES } from '../../base/working-memory.js'
 import { randomBelow, randomRanks } from '../../base/random.js'
 import type { CommandContext } from '../table/context.js'
 
@@ -20,7 +20,7 @@ const SAMPLE_RANKS = 4096
  * @throws ReplyError when the reply is too large
  */
 export function sampleRanks(ctx: CommandContext, count: number, size: number, write: (ranks: number[]) => void): void {
-  if (count > 0) new MemoryBudget().charge(NUMBER_BYTES, count)
+  if (count > 0) new WorkingMemory().charge(NUMBER_BYTES, count)
   const distinct = count < 0 ? undefined : randomRanks(count, size)
   const total = Math.abs(count)
   const start = ctx.reply.position

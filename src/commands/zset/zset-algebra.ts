@@ -2,7 +2,7 @@
 // Uses: zset-operations (what is computed).
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { MemoryBudget } from '../../base/memory-budget.js'
+import { WorkingMemory } from '../../base/working-memory.js'
 import type { SetValue } from '../../types/set/set-value.js'
 import type { ScoredMember, ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
@@ -85,7 +85,7 @@ function sourcesAt(ctx: CommandContext, keys: readonly string[]): Source[] {
 function combine(ctx: CommandContext, operation: Operation, { keys, options }: Combination): ScoredMember[] {
   const sources = sourcesAt(ctx, keys)
   const { weights, aggregate } = granted(options)
-  const budget = new MemoryBudget(ctx.replaying)
+  const budget = new WorkingMemory(ctx.replaying)
   if (operation === 'diff') return subtract(sources, budget)
   weights?.forEach((weight, i) => {
     sources[i].weight = weight

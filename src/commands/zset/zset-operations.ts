@@ -3,7 +3,7 @@
 
 import { SetValue } from '../../types/set/set-value.js'
 import { LargeMap } from '../../base/large-map.js'
-import { MAP_ENTRY_BYTES, MemoryBudget, SCORED_BYTES } from '../../base/memory-budget.js'
+import { MAP_ENTRY_BYTES, WorkingMemory, SCORED_BYTES } from '../../base/working-memory.js'
 import type { ScoredMember, ZsetValue } from '../../types/zset/zset-value.js'
 
 export type Aggregate = 'sum' | 'min' | 'max'
@@ -42,7 +42,7 @@ export class Source {
   }
 }
 
-export function unite(sources: readonly Source[], aggregate: Aggregate, budget = new MemoryBudget()): ScoredMember[] {
+export function unite(sources: readonly Source[], aggregate: Aggregate, budget = new WorkingMemory()): ScoredMember[] {
   const members: ScoredMember[] = []
   const byName = new LargeMap<string, { score: number }>()
   smallestFirst(sources).forEach((source, i) => {
@@ -67,7 +67,7 @@ export function unite(sources: readonly Source[], aggregate: Aggregate, budget =
 export function intersect(
   sources: readonly Source[],
   aggregate: Aggregate,
-  budget = new MemoryBudget(),
+  budget = new WorkingMemory(),
 ): ScoredMember[] {
   const [first, ...others] = smallestFirst(sources)
   const members: ScoredMember[] = []
@@ -98,7 +98,7 @@ export function countIntersection(sources: readonly Source[], limit: number): nu
 }
 
 /** Members of the first that no other has. */
-export function subtract(sources: readonly Source[], budget = new MemoryBudget()): ScoredMember[] {
+export function subtract(sources: readonly Source[], budget = new WorkingMemory()): ScoredMember[] {
   const [first, ...rest] = sources
   const others = rest.filter(other => other.value !== undefined)
   if (first.value === undefined || others.some(other => other.value === first.value)) return []

@@ -1,7 +1,7 @@
 // ZRANGE and what came before it, ZRANGESTORE, ZCOUNT, ZLEXCOUNT. Uses: zset-bounds.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { MemoryBudget, SCORED_BYTES } from '../../base/memory-budget.js'
+import { WorkingMemory, SCORED_BYTES } from '../../base/working-memory.js'
 import type { Reply } from '../../resp/reply.js'
 import type { ScoredMember, ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
@@ -138,7 +138,7 @@ const zrangestore = defineCommand({
     const members: ScoredMember[] = []
     if (zset !== undefined) {
       const window = windowOf(zset, options)
-      const budget = new MemoryBudget(ctx.replaying)
+      const budget = new WorkingMemory(ctx.replaying)
       const collect = (member: string, score: number): void => {
         budget.charge(SCORED_BYTES + member.length)
         members.push({ member, score })

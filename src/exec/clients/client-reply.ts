@@ -2,7 +2,7 @@
 // memory.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { buffersMayGrow } from '../../base/memory-budget.js'
+import { buffersMayGrow } from '../../base/working-memory.js'
 import { ReplyWriter } from '../../resp/reply-writer.js'
 
 const BYTES_PER_CHECK = 4 * 1024 * 1024

@@ -2,7 +2,7 @@
 // arguments. Used by: executor. What administers the server, and what a row calls secret, is not shown.
 
 import type { Clock } from '../../base/clock.js'
-import { buffersMayGrow } from '../../base/memory-budget.js'
+import { buffersMayGrow } from '../../base/working-memory.js'
 import { Flag, REDACTED } from '../../commands/table/spec.js'
 import type { TableRow } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'

@@ -9,7 +9,7 @@
 // Keys are known by name alone, not by database, as in Redis.
 
 import type { Config } from '../../config/config.js'
-import { entriesFit, requireEntries } from '../../base/memory-budget.js'
+import { entriesFit, requireEntries } from '../../base/working-memory.js'
 import type {
   Session,
   Tracking as TrackingCommands,

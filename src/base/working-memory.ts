@@ -51,7 +51,7 @@ export function requireEntries(size: number, added: number): void {
 }
 
 /** The working memory of one command. It must be charged before the command changes anything. */
-export class MemoryBudget {
+export class WorkingMemory {
   #bytes = 0
   #items = 0
   #allowedBytes: number | undefined
