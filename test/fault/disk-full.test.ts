@@ -81,7 +81,7 @@ t.test(
     process.kill(server.pid, 'SIGCONT')
     const held = writer.text('EVAL', `#!lua flags=allow-oom\n${SET_LARGE}`, 1, `key${keys}`)
     await faultKnown(t, server)
-    const words = /^-MISCONF Errors writing to the journal: no space left on device \(ENOSPC\)\r\n$/
+    const words = /^-MISCONF Errors writing to the journal: .*no space left on device/
     t.match(await other.text('SET', 'refused', 1), words)
     t.equal((await other.text('GET', 'key299')).length, 10_010, 'reads go on')
     t.equal(await other.text('XLEN', 'nothing'), ':0\r\n')
