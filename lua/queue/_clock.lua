@@ -10,14 +10,15 @@ local function timeAfter(last)
   return math.max(tonumber(time[1]) * 1000000 + tonumber(time[2]), tonumber(last) + 1)
 end
 
--- Takes `steps` such times at once and answers the first. nil: the storage was destroyed, and a script must not bring a
--- part of it back.
-local function tick(meta, steps)
+-- nil: the storage was destroyed, and a script must not bring a part of it back.
+local function readClock(meta)
   local last = redis.call('HGET', meta, 'clock')
-  if not last then return nil end
-  local now = timeAfter(last)
-  redis.call('HSET', meta, 'clock', digits(now + steps - 1))
-  return now
+  return last and timeAfter(last) or nil
+end
+
+-- A script that stores or hands out times calls this with the last of them.
+local function writeClock(meta, time)
+  redis.call('HSET', meta, 'clock', digits(time))
 end
 
 local GONE = 'MQGONE the storage was destroyed'

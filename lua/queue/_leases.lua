@@ -10,12 +10,27 @@ local function enqueuedUs(msgs, uid)
   return record and string.match(record, '^%d+ %d+ (%d+)\n')
 end
 
-local function returnExpired(idle, consuming, msgs, cutoff, limit)
+-- Deliveries of a message that ended with its return to idle. A message that is delivered once has no field.
+local function earlierDeliveries(deliveries, uid)
+  return tonumber(redis.call('HGET', deliveries, uid)) or 0
+end
+
+local function returnExpired(idle, consuming, msgs, deliveries, cutoff, limit)
   local uids = redis.call('ZRANGEBYSCORE', consuming, '-inf', digits(cutoff), 'LIMIT', 0, limit)
+  if #uids == 0 then return 0 end
+  local times, counts = {}, {}
   for _, uid in ipairs(uids) do
-    redis.call('ZREM', consuming, uid)
     local at = enqueuedUs(msgs, uid)
-    if at then redis.call('ZADD', idle, at, uid) end
+    if at then
+      local n = #times
+      times[n + 1], times[n + 2] = at, uid
+      counts[n + 1], counts[n + 2] = uid, digits(earlierDeliveries(deliveries, uid) + 1)
+    end
   end
+  mustAllow('ZADD', idle, 'zset')
+  mustAllow('HSET', deliveries)
+  callInChunks('ZREM', consuming, uids)
+  callInChunks('ZADD', idle, times)
+  callInChunks('HSET', deliveries, counts)
   return #uids
 end

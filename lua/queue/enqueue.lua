@@ -1,19 +1,32 @@
 -- Puts what the filter accepted of the storage's uids in (from, to] into a queue, and moves the watermark.
--- KEYS meta, queues, watermark, msgs, counter and idle of the queue. ARGV queue, from, to, channel, then for each
--- message its storage uid, time of publishing and body. Answers {1, watermark}, or {0, watermark} when the watermark is
--- not at `from`: somebody else distributed meanwhile, and nothing is done. {-1, 0}: there is no such queue.
+-- KEYS meta, queues, watermark; msgs, counter and idle of the queue; counter and bytime of the storage. ARGV queue,
+-- from, to, channel, samples ('uid:published' of messages the filter saw), then for each accepted message its storage
+-- uid, time of publishing and body. Answers {1, watermark}, or {0, watermark} and does nothing when the watermark is
+-- not at `from` or the storage no longer is the one the caller read. {-1, 0}: there is no such queue.
+-- include ../client/_checks.lua
+-- include _guards.lua
 -- include _clock.lua
 if redis.call('HEXISTS', KEYS[2], ARGV[1]) == 0 then return { -1, '0' } end
 local mark = redis.call('HGET', KEYS[3], ARGV[1]) or '0'
 if mark ~= ARGV[2] then return { 0, mark } end
-local count = (#ARGV - 4) / 3
+if tonumber(ARGV[3]) > tonumber(redis.call('GET', KEYS[7]) or '0') then return { 0, mark } end
+for uid, published in string.gmatch(ARGV[5], '(%d+):(%d+)') do
+  local stored = redis.call('ZSCORE', KEYS[8], uid)
+  if stored and tonumber(stored) ~= tonumber(published) then return { 0, mark } end
+end
+local count = (#ARGV - 5) / 3
 if count > 0 then
-  local now = tick(KEYS[1], count)
+  local now = readClock(KEYS[1])
   if not now then return redis.error_reply(GONE) end
+  mustAllow('HSET', KEYS[1])
+  mustAllow('HSET', KEYS[3])
+  mustAllow('HSET', KEYS[4], 'hash')
+  mustAllow('ZADD', KEYS[6], 'zset')
   local first = redis.call('INCRBY', KEYS[5], count) - count + 1
+  writeClock(KEYS[1], now + count - 1)
   local records, times = {}, {}
   for i = 1, count do
-    local at = 3 * i + 2
+    local at = 3 * i + 3
     local uid, score = digits(first + i - 1), digits(now + i - 1)
     records[2 * i - 1] = uid
     records[2 * i] = ARGV[at + 1] .. ' ' .. ARGV[at] .. ' ' .. score .. '\n' .. ARGV[at + 2]
@@ -22,7 +35,7 @@ if count > 0 then
   end
   callInChunks('HSET', KEYS[4], records)
   callInChunks('ZADD', KEYS[6], times)
-  redis.call('PUBLISH', ARGV[4], digits(count))
+  notify(ARGV[4], digits(count))
 end
 redis.call('HSET', KEYS[3], ARGV[1], ARGV[3])
 return { 1, ARGV[3] }

@@ -1,10 +1,13 @@
+#!lua flags=allow-oom
 -- One slice of the expiration of a queue: uids behind the cursor, in their order, until one is not due.
--- KEYS meta, msgs, counter, idle, consuming, confirmed, dropped. ARGV queue, 'after' and microseconds, or 'last' and a
--- count, then cursor and size of the slice. Answers {removed, next cursor or -1}. What is being consumed is passed
--- over. `floor:<queue>` in meta: up to there nothing is left, so that a scan from 0 costs what is there, not what ever
--- was.
+-- KEYS meta, msgs, counter, idle, consuming, confirmed, dropped, deliveries. ARGV queue, 'after' and microseconds, or
+-- 'last' and a count, then cursor and size of the slice. Answers {removed, next cursor or -1}. What is being consumed
+-- is passed over. `floor:<queue>` in meta: up to there nothing is left, so that a scan from 0 costs what is there, not
+-- what ever was.
+-- include ../client/_checks.lua
+-- include _guards.lua
 -- include _clock.lua
-local now = tick(KEYS[1], 1)
+local now = readClock(KEYS[1])
 if not now then return redis.error_reply(GONE) end
 local floorField = 'floor:' .. ARGV[1]
 local floor = tonumber(redis.call('HGET', KEYS[1], floorField) or '0')
@@ -38,8 +41,13 @@ while uid < last do
   if unbroken then floor = uid end
 end
 if #uids > 0 then
+  mustAllow('HSET', KEYS[1])
+  mustAllow('HDEL', KEYS[2])
+  mustAllow('HDEL', KEYS[8], 'hash')
+  for _, set in ipairs({ 4, 6, 7 }) do mustAllow('ZREM', KEYS[set], 'zset') end
+  callInChunks('HDEL', KEYS[8], uids)
   for _, set in ipairs({ 4, 6, 7 }) do callInChunks('ZREM', KEYS[set], uids) end
   callInChunks('HDEL', KEYS[2], uids)
 end
 redis.call('HSET', KEYS[1], floorField, digits(floor))
-return { #uids, (stopped or uid == counter) and '-1' or digits(uid) }
+return { #uids, (stopped or uid >= counter) and '-1' or digits(uid) }

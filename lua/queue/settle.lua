@@ -1,10 +1,14 @@
--- Ends or extends deliveries. KEYS meta, queues, msgs, idle, consuming, confirmed, dropped. ARGV step ('confirm',
--- 'drop', 'release', 'extend'), queue, channel, then uid and receipt of each. Answers {time, what was found of each …}:
+#!lua flags=allow-oom
+-- Ends or extends deliveries. KEYS meta, queues, msgs, idle, consuming, confirmed, dropped, deliveries. ARGV step
+-- ('confirm', 'drop', 'release', 'extend'), queue, channel, then uid and receipt of each. A receipt is its time, or
+-- 'time deliveryCount delayMs counted' (see Receipt in queue-backend.ts). Answers {time, what was found of each …}:
 -- 'done', or why not. A message that is not being consumed under this very receipt is left alone.
+-- include ../client/_checks.lua
+-- include _guards.lua
 -- include _clock.lua
 -- include _leases.lua
 if redis.call('HEXISTS', KEYS[2], ARGV[2]) == 0 then return redis.error_reply('MQNOQUEUE ' .. ARGV[2]) end
-local now = tick(KEYS[1], 1)
+local now = readClock(KEYS[1])
 if not now then return redis.error_reply(GONE) end
 local step = ARGV[1]
 local at = digits(now)
@@ -19,33 +23,52 @@ local function stateOf(uid)
   return 'gone'
 end
 
-local answer, uids, times = { at }, {}, {}
+local function parseReceipt(text)
+  local time = tonumber(text)
+  if time then return time, 0, 0, true end
+  local first, count, delayMs, counted = string.match(text, '^(%d+) (%d+) (%d+) (%d)$')
+  return tonumber(first), tonumber(count), tonumber(delayMs), counted == '1'
+end
+
+-- A message enqueued after the receipt was issued belongs to a recreated queue.
+local function isSameDelivery(uid, time, count)
+  return count == earlierDeliveries(KEYS[8], uid) + 1 and (tonumber(enqueuedUs(KEYS[3], uid)) or time) < time
+end
+
+local target = KEYS[({ release = 4, extend = 5, confirm = 6, drop = 7 })[step]]
+-- What the second finds when a uid comes twice in one call.
+local left = ({ release = 'idle', extend = 'redelivered', confirm = 'confirmed', drop = 'dropped' })[step]
+local answer, uids, times, counts, seen = { at }, {}, {}, {}, {}
 for i, uid in ipairs(asked) do
+  local time, count, delayMs, counted = parseReceipt(ARGV[3 + 2 * i])
   if not scores[i] then
     answer[i + 1] = stateOf(uid)
-  elseif tonumber(scores[i]) ~= tonumber(ARGV[3 + 2 * i]) then
+  elseif tonumber(scores[i]) ~= time and not isSameDelivery(uid, time, count) then
     answer[i + 1] = 'redelivered'
+  elseif seen[uid] then
+    answer[i + 1] = left
   else
-    answer[i + 1] = 'done'
+    answer[i + 1], seen[uid] = 'done', true
+    local score = at
+    if step == 'release' then
+      score = delayMs > 0 and digits(now + delayMs * 1000 + i) or enqueuedUs(KEYS[3], uid) or at
+      if counted then
+        counts[#counts + 1] = uid
+        counts[#counts + 1] = digits(earlierDeliveries(KEYS[8], uid) + 1)
+      end
+    end
     uids[#uids + 1] = uid
-    times[#times + 1] = step == 'release' and enqueuedUs(KEYS[3], uid) or at
+    times[#times + 1] = score
     times[#times + 1] = uid
   end
 end
 if #uids == 0 then return answer end
--- The same uid twice in one call: the second finds what the first left.
-local seen = {}
-for i, uid in ipairs(asked) do
-  if answer[i + 1] == 'done' then
-    if seen[uid] then answer[i + 1] = step == 'extend' and 'redelivered' or seen[uid] end
-    seen[uid] = step == 'confirm' and 'confirmed' or step == 'drop' and 'dropped' or 'idle'
-  end
-end
+mustAllow('ZADD', target, 'zset')
+if step ~= 'extend' then mustAllow('ZREM', KEYS[5]) end
+if #counts > 0 then mustAllow('HSET', KEYS[8]) end
+writeClock(KEYS[1], now)
 if step ~= 'extend' then callInChunks('ZREM', KEYS[5], uids) end
-local target = KEYS[5]
-if step == 'release' then target = KEYS[4] end
-if step == 'confirm' then target = KEYS[6] end
-if step == 'drop' then target = KEYS[7] end
 callInChunks('ZADD', target, times)
-if step == 'release' then redis.call('PUBLISH', ARGV[3], digits(#uids)) end
+callInChunks('HSET', KEYS[8], counts)
+if step == 'release' then notify(ARGV[3], digits(#uids)) end
 return answer

@@ -1,6 +1,8 @@
 -- Stores messages under the next uids. KEYS meta, msgs, counter, bytime. ARGV channel, producer, sequence, bodies ….
 -- Answers {first uid, its time}; each further message lies a microsecond later. A producer's last sequence is kept with
 -- its answer: asked again after a lost reply, it is answered again and nothing is stored twice.
+-- include ../client/_checks.lua
+-- include _guards.lua
 -- include _clock.lua
 local producer = 'p:' .. ARGV[2]
 local meta = redis.call('HMGET', KEYS[1], 'clock', producer)
@@ -12,6 +14,9 @@ if before then
 end
 local count = #ARGV - 3
 local now = timeAfter(meta[1])
+mustAllow('HSET', KEYS[1])
+mustAllow('HSET', KEYS[2], 'hash')
+mustAllow('ZADD', KEYS[4], 'zset')
 local last = redis.call('INCRBY', KEYS[3], count)
 local first = last - count + 1
 local records, times = {}, {}
@@ -26,5 +31,5 @@ callInChunks('HSET', KEYS[2], records)
 callInChunks('ZADD', KEYS[4], times)
 local answered = ARGV[3] .. ' ' .. digits(first) .. ' ' .. digits(now)
 redis.call('HSET', KEYS[1], 'clock', digits(now + count - 1), producer, answered)
-redis.call('PUBLISH', ARGV[1], digits(last))
+notify(ARGV[1], digits(last))
 return { digits(first), digits(now) }

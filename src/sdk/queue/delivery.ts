@@ -1,11 +1,14 @@
 // A fetched message in the hands of its consumer. Used by: queue.
 
-import type { DeliveredMessage, SettleOutcome, SettleStep } from './queue-backend.js'
+import { checkDelay } from './option-checks.js'
+import type { DeliveredMessage, Receipt, SettleOutcome, SettleStep } from './queue-backend.js'
 import type { FoundState } from './queue-errors.js'
-import { MessageStateError } from './queue-errors.js'
+import { MessageStateError, StorageFailure } from './queue-errors.js'
 
 /** Ends or extends one delivery; many that come together share a round trip. */
-export type Settle = (step: SettleStep, delivery: Delivery) => Promise<SettleOutcome>
+export type Settle = (step: SettleStep, receipt: Receipt) => Promise<SettleOutcome>
+
+type ReleaseDetails = Pick<Receipt, 'delayMs' | 'isUnseen'>
 
 const LEFT_IN: Record<Exclude<SettleStep, 'extend'>, FoundState> = {
   confirm: 'confirmed',
@@ -21,6 +24,10 @@ export class Delivery {
   readonly #settle: Settle
   #receiptUs: number
   #ended: FoundState | undefined
+  /** Requests go one at a time, because an extension replaces the receipt that the next one needs. */
+  #lastRequest: Promise<unknown> | undefined
+  #isReceiptInDoubt = false
+  #aborter: AbortController | undefined
 
   constructor(
     readonly message: DeliveredMessage,
@@ -28,6 +35,32 @@ export class Delivery {
   ) {
     this.#settle = settle
     this.#receiptUs = message.receiptUs
+  }
+
+  /** @internal Gives back a prefetched delivery without counting it. */
+  static releaseUnseen(delivery: Delivery): Promise<void> {
+    return delivery.#end('release', { isUnseen: true })
+  }
+
+  /** @internal Extends the lease, or waits for the request that is ending it. */
+  static async renewIfHeld(delivery: Delivery): Promise<void> {
+    await (delivery.ended ? delivery.#lastRequest : delivery.extend())
+  }
+
+  /** @internal */
+  static abort(delivery: Delivery, reason: Error): void {
+    delivery.#aborter ??= new AbortController()
+    delivery.#aborter.abort(reason)
+  }
+
+  /** 1 the first time; one more after each release or expired lease. */
+  get deliveryCount(): number {
+    return this.message.deliveryCount ?? 1
+  }
+
+  /** Aborted when the handler has timed out or the lease turns out to be lost. */
+  get signal(): AbortSignal {
+    return (this.#aborter ??= new AbortController()).signal
   }
 
   /** Of the queue; counts from 1 in the order of enqueuing. */
@@ -78,35 +111,49 @@ export class Delivery {
     return this.#end('drop')
   }
 
-  /** Somebody else may have it at once, in its old place. @throws MessageStateError */
-  release(): Promise<void> {
-    return this.#end('release')
+  /** Somebody else may have it: at once and in its old place, or after `delayMs`. @throws MessageStateError */
+  async release(options?: { delayMs?: number }): Promise<void> {
+    await this.#end('release', { delayMs: checkDelay('delayMs', options?.delayMs ?? 0) })
   }
 
   /** The lease begins anew. @throws MessageStateError */
   async extend(): Promise<void> {
     if (this.#ended !== undefined) throw new MessageStateError('extend', [{ uid: this.uid, found: this.#ended }])
-    const outcome = await this.#settle('extend', this)
-    if (outcome.done) this.#receiptUs = outcome.receiptUs
-    else this.#refuse('extend', outcome.found)
+    await this.#sendInTurn('extend')
   }
 
-  async #end(step: Exclude<SettleStep, 'extend'>): Promise<void> {
+  async #end(step: Exclude<SettleStep, 'extend'>, details?: ReleaseDetails): Promise<void> {
     if (this.#ended !== undefined) throw new MessageStateError(step, [{ uid: this.uid, found: this.#ended }])
     this.#ended = LEFT_IN[step]
+    await this.#sendInTurn(step, details)
+  }
+
+  #sendInTurn(step: SettleStep, details?: ReleaseDetails): Promise<void> {
+    const send = (): Promise<void> => this.#send(step, details)
+    return (this.#lastRequest = this.#lastRequest?.then(send, send) ?? send())
+  }
+
+  async #send(step: SettleStep, details?: ReleaseDetails): Promise<void> {
+    const fallbackCount = this.#isReceiptInDoubt ? this.deliveryCount : undefined
     let outcome: SettleOutcome
     try {
-      outcome = await this.#settle(step, this)
+      outcome = await this.#settle(step, { uid: this.uid, receiptUs: this.#receiptUs, fallbackCount, ...details })
     } catch (error) {
       // Whether it was done is not known: the caller may ask again.
-      this.#ended = undefined
+      if (step !== 'extend') this.#ended = undefined
+      else if (error instanceof StorageFailure && error.uncertain) this.#isReceiptInDoubt = true
       throw error
     }
     if (!outcome.done) this.#refuse(step, outcome.found)
+    if (step !== 'extend') return
+    this.#receiptUs = outcome.receiptUs
+    this.#isReceiptInDoubt = false
   }
 
   #refuse(step: SettleStep, found: FoundState): never {
     this.#ended = found
-    throw new MessageStateError(step, [{ uid: this.uid, found }])
+    const error = new MessageStateError(step, [{ uid: this.uid, found }])
+    Delivery.abort(this, error)
+    throw error
   }
 }

@@ -4,19 +4,19 @@
 // queue far behind costs the others nothing but its slice. Messages that this process published itself come from
 // memory.
 // Invariants: (1) a queue's watermark moves only inside the enqueue script, from where this process believes it to be;
-// a process that was overtaken learns the watermark and goes on from there; (2) a filter that throws stops its own
-// queue at that message, and nothing is passed over.
+// a process that was overtaken learns the watermark and goes on from there; (2) a filter that throws or hangs
+// holds only its own queue; (3) what this process remembers or is notified of is a hint that the backend verifies.
 
-import { asError } from '../client/events.js'
+import { asError, callGuarded } from '../client/events.js'
 import { Bell, doubledMs, pause } from '../client/waiting.js'
+import { copyMessage } from './message-record.js'
 import { MessageWindow } from './message-window.js'
+import { checkAtLeast, checkChoice } from './option-checks.js'
 import type { EnqueueBatch, EnqueueResult, QueueBackend, StoredMessage, Wake } from './queue-backend.js'
+import { filterSlice } from './slice-filter.js'
+import type { FilterOptions } from './slice-filter.js'
 
-export type MessageFilter = (message: StoredMessage, queue: string) => boolean | Promise<boolean>
-
-export interface DistributionOptions {
-  /** Whether a queue receives a message; all do when left out. */
-  readonly filter?: MessageFilter
+export interface DistributionOptions extends FilterOptions {
   /** After messages were enqueued by this process. */
   readonly onEnqueued?: (queue: string, messages: readonly StoredMessage[]) => void
   /** Messages of one queue in one round (256). */
@@ -33,7 +33,7 @@ export interface DistributionHost {
   readonly backend: QueueBackend
   readonly storage: string
   nowMs(): number
-  /** Ends leases, applies the policy. */
+  /** Ends leases, applies the policy. Reports its own failures. */
   upkeep(signal: AbortSignal): Promise<void>
   enqueued(queue: string, count: number): void
   failed(error: Error): void
@@ -44,8 +44,11 @@ interface QueueProgress {
   watermark: number
   /** Rounds in a row in which somebody else was faster. */
   overtaken: number
-  /** Rounds in a row that ended at a filter's error. */
-  filterErrors: number
+  /** Rounds in a row that ended with an error of the filter or of the enqueue. */
+  errors: number
+  isFiltering?: boolean
+  /** Filtered, and waiting for the next round. */
+  batch?: EnqueueBatch
   /** Not before. */
   restUntilMs: number
 }
@@ -61,14 +64,17 @@ export class Distribution {
   readonly #window = new MessageWindow()
   readonly #queues = new Map<string, QueueProgress>()
   readonly #running: Promise<void>
-  #queuesChanged = true
-  #lookForMore = true
+  #needsRefresh = true
   #lastUid = 0
 
   constructor(
     private readonly host: DistributionHost,
     private readonly options: DistributionOptions,
   ) {
+    const { sliceMessages, filterTimeoutMs, pollMs, upkeepMs } = options
+    checkAtLeast(1, { sliceMessages, filterTimeoutMs })
+    checkAtLeast(0, { pollMs, upkeepMs })
+    checkChoice('onFilterError', options.onFilterError, ['retry', 'skip'])
     options.signal?.addEventListener('abort', () => this.#stopping.abort(), { once: true })
     if (options.signal?.aborted) this.#stopping.abort()
     this.#running = this.#run()
@@ -82,7 +88,8 @@ export class Distribution {
 
   /** Messages that this process has just stored. */
   offer(messages: readonly StoredMessage[]): void {
-    for (const message of messages) this.#window.add(message)
+    if (this.#stopping.signal.aborted) return
+    for (const message of messages) this.#window.add(copyMessage(message))
     const last = messages.at(-1)
     if (last !== undefined && last.uid > this.#lastUid) this.#lastUid = last.uid
     this.#bell.ring()
@@ -90,12 +97,11 @@ export class Distribution {
 
   /** Somebody stored messages, or queues came or went. */
   wake(wake: Wake): void {
-    if (wake.kind === 'queues') this.#queuesChanged = true
-    else if (wake.kind === 'stored' && wake.lastUid !== undefined) {
+    if (wake.kind === 'stored' && wake.lastUid !== undefined) {
       // What this process stored itself was offered already.
       if (wake.lastUid <= this.#lastUid) return
       this.#lastUid = wake.lastUid
-    } else this.#lookForMore = true
+    } else this.#needsRefresh = true
     this.#bell.ring()
   }
 
@@ -104,22 +110,27 @@ export class Distribution {
     const { pollMs = 1000, upkeepMs = 1000 } = this.options
     let failures = 0
     let upkeepDueMs = 0
+    let pollDueMs = 0
     while (!signal.aborted) {
       try {
         if (this.host.nowMs() >= upkeepDueMs) {
           upkeepDueMs = this.host.nowMs() + upkeepMs
           await this.host.upkeep(signal)
+          if (signal.aborted) return
         }
-        await this.#refresh()
+        if (this.#needsRefresh || this.host.nowMs() >= pollDueMs) {
+          pollDueMs = this.host.nowMs() + Number(pollMs)
+          await this.#refresh()
+        }
         const moved = await this.#round(signal)
         failures = 0
         if (moved) continue
         const woken = await this.#bell.wait(this.#waitMs(Math.min(pollMs, upkeepMs)), signal)
         // The net below the wakes: one that got lost costs a poll.
-        if (!woken) this.#queuesChanged = this.#lookForMore = true
+        if (!woken) this.#needsRefresh = true
       } catch (error) {
         this.host.failed(asError(error))
-        this.#queuesChanged = this.#lookForMore = true
+        this.#needsRefresh = true
         await pause(doubledMs(++failures, FAILURE_FIRST_MS, FAILURE_MAX_MS), signal)
       }
     }
@@ -129,27 +140,24 @@ export class Distribution {
   #waitMs(atMostMs: number): number {
     const nowMs = this.host.nowMs()
     let waitMs = atMostMs
-    for (const { restUntilMs, watermark } of this.#queues.values()) {
-      if (watermark < this.#lastUid) waitMs = Math.min(waitMs, Math.max(restUntilMs - nowMs, 1))
+    for (const { restUntilMs, watermark, isFiltering } of this.#queues.values()) {
+      if (!isFiltering && watermark < this.#lastUid) waitMs = Math.min(waitMs, Math.max(restUntilMs - nowMs, 1))
     }
     return waitMs
   }
 
+  /** Takes the backend's numbers even when they are lower: a storage or a queue may have been recreated. */
   async #refresh(): Promise<void> {
     const { backend, storage } = this.host
-    if (this.#queuesChanged) {
-      this.#queuesChanged = false
-      const infos = await backend.listQueues(storage)
-      for (const name of this.#queues.keys()) if (!infos.some(info => info.name === name)) this.#queues.delete(name)
-      for (const { name, watermark } of infos) {
-        const known = this.#queues.get(name)
-        if (known !== undefined) known.watermark = Math.max(known.watermark, watermark)
-        else this.#queues.set(name, { watermark, overtaken: 0, filterErrors: 0, restUntilMs: 0 })
-      }
-    }
-    if (this.#lookForMore) {
-      this.#lookForMore = false
-      this.#lastUid = Math.max(this.#lastUid, await backend.lastUid(storage))
+    this.#needsRefresh = false
+    this.#lastUid = 0
+    const [infos, lastUid] = await Promise.all([backend.listQueues(storage), backend.lastUid(storage)])
+    this.#lastUid = Math.max(this.#lastUid, lastUid)
+    for (const name of this.#queues.keys()) if (!infos.some(info => info.name === name)) this.#queues.delete(name)
+    for (const { name, watermark } of infos) {
+      const known = this.#queues.get(name)
+      if (known !== undefined) known.watermark = watermark
+      else this.#queues.set(name, { watermark, overtaken: 0, errors: 0, restUntilMs: 0 })
     }
   }
 
@@ -159,13 +167,18 @@ export class Distribution {
     const batches: EnqueueBatch[] = []
     const nowMs = this.host.nowMs()
     for (const [queue, progress] of this.#queues) {
-      if (progress.watermark >= this.#lastUid || progress.restUntilMs > nowMs) continue
-      const batch = await this.#batch(queue, progress)
-      if (batch !== undefined) batches.push(batch)
+      const isDue = progress.watermark < this.#lastUid && progress.restUntilMs <= nowMs
+      if (isDue && !progress.isFiltering && progress.batch === undefined) {
+        await this.#startSlice(queue, progress).catch((error: Error) => this.#failed(progress, error))
+      }
+      if (progress.batch !== undefined) batches.push(progress.batch)
+      progress.batch = undefined
       if (signal.aborted) return false
     }
     if (batches.length === 0) return false
-    const results = await backend.enqueue(storage, batches)
+    const results = await backend
+      .enqueue(storage, batches)
+      .catch((error: Error) => batches.map(({ from }) => ({ moved: false, watermark: from, error })))
     let moved = false
     results.forEach((result, i) => {
       if (this.#took(batches[i], result)) moved = true
@@ -174,45 +187,42 @@ export class Distribution {
     return moved
   }
 
-  async #batch(queue: string, progress: QueueProgress): Promise<EnqueueBatch | undefined> {
+  /** Does not wait for an asynchronous filter: its batch joins a later round. */
+  async #startSlice(queue: string, progress: QueueProgress): Promise<void> {
     const { sliceMessages = 256 } = this.options
     const from = progress.watermark
-    const { messages, through } = await this.#messagesAfter(from, sliceMessages)
-    const accepted: StoredMessage[] = []
-    let to = through
-    for (const message of messages) {
-      const verdict = await this.#verdict(queue, progress, message)
-      if (verdict === undefined) {
-        to = message.uid - 1
-        break
-      }
-      if (verdict) accepted.push(message)
-    }
-    return to > from ? { queue, from, to, accepted } : undefined
+    const { messages, through } = await this.#messagesAfter(from, Math.floor(sliceMessages))
+    if (through <= from) return this.wake({ kind: 'queues' })
+    progress.isFiltering = true
+    void filterSlice(queue, messages, this.options, {
+      signal: this.#stopping.signal,
+      failed: (message, error) => this.host.filterFailed(queue, message, error),
+      done: (accepted, heldAt) => {
+        const to = heldAt === undefined ? through : heldAt - 1
+        if (to > from) progress.batch = { queue, from, to, accepted, offered: messages }
+        if (heldAt !== undefined) this.#backOff(progress)
+        progress.isFiltering = false
+        this.#bell.ring()
+      },
+    })
   }
 
-  /** The filter's answer; undefined when it threw. */
-  async #verdict(queue: string, progress: QueueProgress, message: StoredMessage): Promise<boolean | undefined> {
-    const { filter } = this.options
-    if (filter === undefined) return true
-    try {
-      const answer = filter(message, queue)
-      // Most filters answer at once; waiting a turn for each would cost more than they do.
-      const accepted = typeof answer === 'boolean' ? answer : await answer
-      progress.filterErrors = 0
-      return accepted
-    } catch (error) {
-      progress.restUntilMs = this.host.nowMs() + doubledMs(++progress.filterErrors, FAILURE_FIRST_MS, FAILURE_MAX_MS)
-      this.host.filterFailed(queue, message, asError(error))
-      return undefined
-    }
+  #failed(progress: QueueProgress, error: Error): void {
+    this.host.failed(error)
+    this.#backOff(progress)
+  }
+
+  #backOff(progress: QueueProgress): void {
+    progress.restUntilMs = this.host.nowMs() + doubledMs(++progress.errors, FAILURE_FIRST_MS, FAILURE_MAX_MS)
+    // The retry reads the storage, where the message that failed may have expired or been replaced.
+    this.#window.forgetThrough(Infinity)
   }
 
   async #messagesAfter(from: number, limit: number): Promise<{ messages: readonly StoredMessage[]; through: number }> {
     const own = this.#window.after(from, limit)
     if (own.length > 0) return { messages: own, through: own[own.length - 1].uid }
     const read = await this.host.backend.read(this.host.storage, from, limit)
-    this.#lastUid = Math.max(this.#lastUid, read.through)
+    if (read.through > from) this.#lastUid = Math.max(this.#lastUid, read.through)
     // The other queues want the same messages next.
     for (const message of read.messages) this.#window.add(message)
     return read
@@ -226,20 +236,27 @@ export class Distribution {
     }
     if (progress === undefined) return false
     progress.watermark = result.watermark
+    if (result.error !== undefined) {
+      this.#failed(progress, result.error)
+      return false
+    }
     if (!result.moved) {
+      if (result.watermark <= batch.from) {
+        this.#window.forgetThrough(Infinity)
+        this.#needsRefresh = true
+      }
       // Two that distribute the same queue would do everything twice: whoever was late leaves the other ahead.
       const restMs = doubledMs(++progress.overtaken, OVERTAKEN_FIRST_MS, OVERTAKEN_MAX_MS)
       progress.restUntilMs = this.host.nowMs() + restMs
       return false
     }
-    progress.overtaken = 0
+    progress.overtaken = progress.errors = 0
     if (batch.accepted.length > 0) {
       this.host.enqueued(batch.queue, batch.accepted.length)
-      try {
-        this.options.onEnqueued?.(batch.queue, batch.accepted)
-      } catch (error) {
-        this.host.failed(asError(error))
-      }
+      callGuarded(
+        () => this.options.onEnqueued?.(batch.queue, batch.accepted.map(copyMessage)),
+        error => this.host.failed(error),
+      )
     }
     return true
   }

@@ -6,6 +6,7 @@ import type { Clock } from '../../base/clock.js'
 import { systemClock } from '../../base/clock.js'
 import type { ExpirationPolicy } from './expiration.js'
 import { MemoryQueue } from './memory-queue.js'
+import { copyMessage } from './message-record.js'
 import type {
   EnqueueBatch,
   EnqueueResult,
@@ -99,11 +100,11 @@ export class MemoryBackend implements QueueBackend {
     // Uids are given in order and a Map keeps it: the first key is the oldest message there is.
     const oldest = messages.keys().next().value ?? lastUid + 1
     const begin = Math.max(after, oldest - 1)
-    const through = Math.min(lastUid, begin + limit)
+    const through = Math.max(after, Math.min(lastUid, begin + limit))
     const found: StoredMessage[] = []
     for (let uid = begin + 1; uid <= through; uid++) {
       const message = messages.get(uid)
-      if (message !== undefined) found.push(message)
+      if (message !== undefined) found.push(copyMessage(message))
     }
     return { messages: found, through }
   }
@@ -140,10 +141,12 @@ export class MemoryBackend implements QueueBackend {
 
   async enqueue(storage: string, batches: readonly EnqueueBatch[]): Promise<(EnqueueResult | undefined)[]> {
     const at = this.#at('enqueue', storage)
-    return batches.map(({ queue, from, to, accepted }) => {
+    const isCurrent = ({ uid, publishedUs }: StoredMessage): boolean =>
+      (at.messages.get(uid)?.publishedUs ?? publishedUs) === publishedUs
+    return batches.map(({ queue, from, to, accepted, offered = [] }) => {
       const target = at.queues.get(queue)
       if (target === undefined) return undefined
-      const moved = target.watermark === from
+      const moved = target.watermark === from && to <= at.lastUid && offered.every(isCurrent)
       if (moved) {
         target.enqueue(accepted, to, () => this.#tick(at))
         if (accepted.length > 0) this.#tell(at, { kind: 'enqueued', queue })
@@ -156,7 +159,12 @@ export class MemoryBackend implements QueueBackend {
     const { at, target } = this.#queueAt('fetch', storage, queue)
     const nowUs = this.#tick(at)
     const returned = target.returnExpired(nowUs, Infinity)
-    return { messages: target.fetch(count, nowUs), returned }
+    return {
+      messages: target.fetch(count, nowUs),
+      returned,
+      leaseMs: target.settings.leaseMs,
+      dueInMs: target.dueInMs(nowUs),
+    }
   }
 
   async settle(storage: string, queue: string, step: SettleStep, receipts: readonly Receipt[]) {

@@ -1,6 +1,6 @@
 // One queue of the memory backend. Used by: memory-backend, whose clock it is handed as numbers.
 // Invariants: (1) a message stands in exactly one state; (2) idle messages are fetched by their time of enqueuing,
-// which a return to idle does not change.
+// which a return to idle does not change unless it is delayed.
 
 import type { ExpirationPolicy } from './expiration.js'
 import type {
@@ -20,8 +20,9 @@ interface Entry {
   readonly message: StoredMessage
   readonly enqueuedUs: number
   state: MessageState
-  /** Time of the step into `state`; of idle messages that of enqueuing. */
+  /** Time of the step into `state`; of idle messages that of enqueuing, or the end of their delay. */
   sinceUs: number
+  deliveryCount: number
 }
 
 const AFTER: Record<SettleStep, MessageState> = {
@@ -33,7 +34,7 @@ const AFTER: Record<SettleStep, MessageState> = {
 
 export class MemoryQueue {
   readonly #entries = new Map<number, Entry>()
-  /** Uids of idle messages; ascending but for those that came back. */
+  /** Uids of idle messages, in the order of their `sinceUs`. */
   #idle: number[] = []
   #lastUid = 0
   constructor(
@@ -45,28 +46,37 @@ export class MemoryQueue {
     for (const message of messages) {
       const uid = ++this.#lastUid
       const enqueuedUs = tick()
-      this.#entries.set(uid, { uid, message, enqueuedUs, state: 'idle', sinceUs: enqueuedUs })
-      this.#idle.push(uid)
+      const entry: Entry = { uid, message, enqueuedUs, state: 'idle', sinceUs: enqueuedUs, deliveryCount: 0 }
+      this.#entries.set(uid, entry)
+      this.#toIdle(entry)
     }
     this.watermark = watermark
   }
 
   fetch(count: number, nowUs: number): DeliveredMessage[] {
-    return this.#idle.splice(0, count).map(uid => {
+    return this.#idle.splice(0, Math.min(count, this.#idleThrough(nowUs))).map(uid => {
       const entry = this.#entries.get(uid)!
       entry.state = 'consuming'
+      entry.deliveryCount++
       entry.sinceUs = nowUs
       return delivered(entry)
     })
   }
 
+  dueInMs(nowUs: number): number | undefined {
+    const first = this.#entries.get(this.#idle[0])
+    return first && Math.max(Math.ceil((first.sinceUs - nowUs) / 1000), 0)
+  }
+
   settle(step: SettleStep, receipts: readonly Receipt[], nowUs: number): SettleOutcome[] {
-    return receipts.map(({ uid, receiptUs }) => {
+    return receipts.map(receipt => {
+      const { uid, delayMs, isUnseen } = receipt
       const entry = this.#entries.get(uid)
-      const found = foundState(entry, receiptUs)
+      const found = foundState(entry, receipt)
       if (entry === undefined || found !== undefined) return { done: false, found: found ?? 'gone' }
       entry.state = AFTER[step]
-      if (step === 'release') this.#toIdle(entry)
+      if (isUnseen) entry.deliveryCount--
+      if (step === 'release') this.#toIdle(entry, delayMs ? nowUs + delayMs * 1000 : undefined)
       else entry.sinceUs = nowUs
       return { done: true, receiptUs: nowUs }
     })
@@ -113,20 +123,30 @@ export class MemoryQueue {
       .map(delivered)
   }
 
-  #toIdle(entry: Entry): void {
+  #toIdle(entry: Entry, dueUs = entry.enqueuedUs): void {
     entry.state = 'idle'
-    entry.sinceUs = entry.enqueuedUs
-    const at = this.#idle.findIndex(uid => uid > entry.uid)
-    if (at < 0) this.#idle.push(entry.uid)
-    else this.#idle.splice(at, 0, entry.uid)
+    entry.sinceUs = dueUs
+    this.#idle.splice(this.#idleThrough(dueUs), 0, entry.uid)
+  }
+
+  /** How many idle messages are due at `timeUs`. */
+  #idleThrough(timeUs: number): number {
+    let [low, high] = [0, this.#idle.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#entries.get(this.#idle[middle])!.sinceUs <= timeUs) low = middle + 1
+      else high = middle
+    }
+    return low
   }
 }
 
 /** Why this delivery cannot be settled, or undefined when it can. */
-function foundState(entry: Entry | undefined, receiptUs: number): FoundState | undefined {
+function foundState(entry: Entry | undefined, { receiptUs, fallbackCount }: Receipt): FoundState | undefined {
   if (entry === undefined) return 'gone'
   if (entry.state !== 'consuming') return entry.state
-  return entry.sinceUs === receiptUs ? undefined : 'redelivered'
+  const isSameDelivery = entry.deliveryCount === fallbackCount && entry.enqueuedUs < receiptUs
+  return entry.sinceUs === receiptUs || isSameDelivery ? undefined : 'redelivered'
 }
 
 function isDue(policy: ExpirationPolicy, entry: Entry, nowUs: number, lastUid: number): boolean {
@@ -135,7 +155,7 @@ function isDue(policy: ExpirationPolicy, entry: Entry, nowUs: number, lastUid: n
   return entry.message.publishedUs <= nowUs - policy.seconds * 1e6
 }
 
-function delivered({ uid, message, enqueuedUs, sinceUs }: Entry): DeliveredMessage {
+function delivered({ uid, message, enqueuedUs, sinceUs, deliveryCount }: Entry): DeliveredMessage {
   const { publishedUs, body, uid: storageUid } = message
-  return { uid, receiptUs: sinceUs, storageUid, publishedUs, enqueuedUs, body: Buffer.from(body) }
+  return { uid, receiptUs: sinceUs, storageUid, publishedUs, enqueuedUs, deliveryCount, body: Buffer.from(body) }
 }

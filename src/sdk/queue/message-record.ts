@@ -28,6 +28,11 @@ export function queuedRecord(what: string, bytes: Buffer): QueuedRecord {
   return { publishedUs: numbers[0], storageUid: numbers[1], enqueuedUs: numbers[2], body }
 }
 
+/** The application never shares a body with the library, so it may change the ones it gets. */
+export function copyMessage<Message extends StoredRecord>(message: Message): Message {
+  return { ...message, body: Buffer.from(message.body) }
+}
+
 function split(what: string, bytes: Buffer, count: number): { numbers: number[]; body: Buffer } {
   const end = bytes.indexOf(NEWLINE)
   const numbers = end < 0 ? [] : bytes.latin1Slice(0, end).split(' ').map(Number)

@@ -23,6 +23,8 @@ export interface DeliveredMessage {
   readonly storageUid: number
   readonly publishedUs: number
   readonly enqueuedUs: number
+  /** How often it has been delivered, a current delivery included. */
+  readonly deliveryCount?: number
   readonly body: Buffer
 }
 
@@ -44,11 +46,14 @@ export interface EnqueueBatch {
   readonly from: number
   readonly to: number
   readonly accepted: readonly StoredMessage[]
+  /** All that the filter saw. The batch is refused if the storage now holds other messages under their uids. */
+  readonly offered?: readonly StoredMessage[]
 }
 
-/** `moved` false: somebody else was there first, and the watermark is where they left it. */
+/** `moved` false: somebody else was there first, the batch is out of date, or it failed with `error`. */
 export interface EnqueueResult {
   readonly moved: boolean
+  readonly error?: Error
   readonly watermark: number
 }
 
@@ -57,6 +62,21 @@ export type SettleStep = 'confirm' | 'drop' | 'release' | 'extend'
 export interface Receipt {
   readonly uid: number
   readonly receiptUs: number
+  /** The delivery count; identifies the delivery when an extension's reply, and so its receipt, was lost. */
+  readonly fallbackCount?: number
+  /** Release only: the message is not delivered again before this has passed. */
+  readonly delayMs?: number
+  /** Release only: the application never saw this delivery, so it is not counted. */
+  readonly isUnseen?: boolean
+}
+
+export interface FetchResult {
+  readonly messages: DeliveredMessage[]
+  /** Leases that had passed. */
+  readonly returned: number
+  readonly leaseMs?: number
+  /** When nothing was due: the time until the first delayed message is. */
+  readonly dueInMs?: number
 }
 
 /** `done` carries the new receipt of an extended lease; undefined: refused because of `found`. */
@@ -122,7 +142,7 @@ export interface QueueBackend {
   /** In one round trip; each batch is atomic by itself. A queue that is gone answers undefined. */
   enqueue(storage: string, batches: readonly EnqueueBatch[]): Promise<(EnqueueResult | undefined)[]>
   /** Oldest first. Leases that have passed are ended before. */
-  fetch(storage: string, queue: string, count: number): Promise<{ messages: DeliveredMessage[]; returned: number }>
+  fetch(storage: string, queue: string, count: number): Promise<FetchResult>
   settle(storage: string, queue: string, step: SettleStep, receipts: readonly Receipt[]): Promise<SettleOutcome[]>
   /** Ends up to `limit` leases that have passed. @returns how many */
   returnExpired(storage: string, queue: string, limit: number): Promise<number>

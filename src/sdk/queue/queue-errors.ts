@@ -62,13 +62,21 @@ const CODES: readonly (readonly [RegExp, StorageFailureCode])[] = [
   [/^MQGONE/, 'gone'],
   [/^MISCONF/, 'misconf'],
   [/^OOM/, 'oom'],
-  [/^READONLY/, 'readonly'],
-  [/^LOADING|^MASTERDOWN/, 'loading'],
-  [/^BUSY/, 'busy'],
-  [/^NOAUTH|^NOPERM|^WRONGPASS/, 'denied'],
+  [/^READONLY|^NOREPLICAS|Can not run script with write flag on readonly replica/, 'readonly'],
+  [/^LOADING|^MASTERDOWN|^CLUSTERDOWN|^TRYAGAIN|^Too many Cluster redirections(?!.*Connection is closed)/, 'loading'],
+  [/^BUSY|^ERR max number of clients/, 'busy'],
+  [/^Command aborted|^None of startup nodes|^Socket timeout|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH/, 'unreachable'],
+  [/^NOAUTH|^NOPERM|^WRONGPASS|^ERR The user executing the script|^ERR ACL failure/, 'denied'],
 ]
 const UNREACHABLE =
   /Connection is closed|max retries per request|Stream isn't writeable|timed out|ECONN|EPIPE|ENOTFOUND|EAI_AGAIN/
+
+const TRANSIENT: readonly StorageFailureCode[] = ['unreachable', 'loading', 'busy', 'readonly', 'misconf', 'oom']
+
+/** Whether the same request may succeed later without a change to the application. */
+export function isTransient(error: unknown): boolean {
+  return error instanceof StorageFailure && TRANSIENT.includes(error.code)
+}
 
 /** An error of the server or of ioredis as ours. A script's own MQ… replies become their types. */
 export function storageError(operation: string, error: Error): Error {

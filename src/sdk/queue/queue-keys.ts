@@ -10,7 +10,7 @@ const NAME_LENGTH_MAX = 256
 
 /** @throws UsageError for a name that cannot be part of a key */
 export function checkName(kind: 'storage' | 'queue', name: string): string {
-  if (name === '' || name.length > NAME_LENGTH_MAX || /[{}\s:]/.test(name)) {
+  if (name === undefined || name === null || name === '' || name.length > NAME_LENGTH_MAX || /[{}\s:]/.test(name)) {
     throw new UsageError(
       `a ${kind} is named with 1 to ${NAME_LENGTH_MAX} characters without spaces, colons and braces, not '${name}'`,
     )
@@ -36,6 +36,7 @@ export interface QueueKeys {
   readonly consuming: string
   readonly confirmed: string
   readonly dropped: string
+  readonly deliveries: string
   /** Channel that says that messages became idle. */
   readonly channel: string
 }
@@ -62,6 +63,7 @@ export function queueKeys(storage: string, queue: string): QueueKeys {
     consuming: `${at}consuming`,
     confirmed: `${at}confirmed`,
     dropped: `${at}dropped`,
+    deliveries: `${at}deliveries`,
     channel: `${at}enqueued`,
   }
 }

@@ -4,14 +4,25 @@
 // Ending a loop, by `break` or by its signal, releases what was fetched ahead and not handed out.
 
 import { UsageError } from '../../base/errors.js'
-import { asError } from '../client/events.js'
 import { GroupCommit } from '../client/group-commit.js'
 import { Bell } from '../client/waiting.js'
 import { Arrivals } from './arrivals.js'
 import { Delivery } from './delivery.js'
-import type { DeliveredMessage, QueueBackend, QueueCounts, SettleOutcome, SettleStep } from './queue-backend.js'
+import { checkAtLeast, checkChoice } from './option-checks.js'
+import { Prefetcher } from './prefetcher.js'
+import type { FetchedBatch, MessageSource } from './prefetcher.js'
+import type {
+  DeliveredMessage,
+  QueueBackend,
+  QueueCounts,
+  Receipt,
+  SettleOutcome,
+  SettleStep,
+} from './queue-backend.js'
 import type { MessageState, Refusal } from './queue-errors.js'
 import { MessageStateError } from './queue-errors.js'
+import { WorkLoop } from './work-loop.js'
+import type { MessageHandler, WorkOptions } from './work-loop.js'
 
 export interface FetchOptions {
   /** How long to wait for a first message when there is none (0: not at all). */
@@ -27,13 +38,6 @@ export interface ConsumeOptions {
   readonly pollMs?: number
 }
 
-export interface WorkOptions extends ConsumeOptions {
-  /** How many handlers run at a time (1). */
-  readonly concurrency?: number
-  /** What becomes of a message whose handler threw: 'release' (default) or 'drop'. */
-  readonly onError?: 'release' | 'drop'
-}
-
 /** What the storage counts and tells for its queues. */
 export interface QueueHost {
   readonly backend: QueueBackend
@@ -43,6 +47,8 @@ export interface QueueHost {
   settled(queue: string, step: SettleStep, count: number): void
   refused(queue: string, step: SettleStep, refusals: readonly Refusal[]): void
   handlerFailed(queue: string, delivery: Delivery, error: Error): void
+  exhausted(queue: string, delivery: Delivery): void
+  callbackFailed(error: Error): void
   /** Runs a request; tells and rethrows its failure. */
   request<T>(run: () => Promise<T>): Promise<T>
 }
@@ -53,7 +59,7 @@ const POLL_MS = 1000
 const PREFETCH = 16
 
 export class MessageQueue {
-  readonly #groups: Record<SettleStep, GroupCommit<Delivery, SettleOutcome>>
+  readonly #groups: Record<SettleStep, GroupCommit<Receipt, SettleOutcome>>
   readonly #arrivals: Arrivals
 
   constructor(
@@ -62,8 +68,8 @@ export class MessageQueue {
     readonly leaseMs: number,
     private readonly host: QueueHost,
   ) {
-    const group = (step: SettleStep): GroupCommit<Delivery, SettleOutcome> =>
-      new GroupCommit(deliveries => this.#settle(step, deliveries), { itemsMax: SETTLE_MAX })
+    const group = (step: SettleStep): GroupCommit<Receipt, SettleOutcome> =>
+      new GroupCommit(receipts => this.#settle(step, receipts), { itemsMax: SETTLE_MAX })
     this.#groups = {
       confirm: group('confirm'),
       drop: group('drop'),
@@ -81,10 +87,11 @@ export class MessageQueue {
     if (!Number.isSafeInteger(count) || count < 1 || count > FETCH_MAX) {
       throw new UsageError(`a fetch takes 1 to ${FETCH_MAX} messages, not ${count}`)
     }
+    if (Number.isNaN(Number(waitMs))) throw new UsageError(`waitMs must be a number, not ${waitMs}`)
     signal?.throwIfAborted()
     // Where nobody waits yet, most fetches find something and need no subscription.
     if (waitMs <= 0 || !this.#arrivals.lives) {
-      const found = await this.#fetch(count)
+      const { deliveries: found } = await this.#fetch(count)
       if (found.length > 0 || waitMs <= 0) return found
     }
     const bell = new Bell()
@@ -92,10 +99,10 @@ export class MessageQueue {
     try {
       const untilMs = this.host.nowMs() + waitMs
       for (;;) {
-        const deliveries = await this.#fetch(count)
+        const { deliveries, dueInMs } = await this.#fetch(count)
         const leftMs = untilMs - this.host.nowMs()
         if (deliveries.length > 0 || leftMs <= 0 || signal?.aborted) return deliveries
-        await bell.wait(Math.min(POLL_MS, leftMs), signal)
+        await bell.wait(Math.min(POLL_MS, leftMs, dueInMs), signal)
       }
     } finally {
       endListening()
@@ -128,7 +135,8 @@ export class MessageQueue {
   }
 
   /** The first messages of a state, by the time they came into it; takes none of them. */
-  list(state: MessageState, limit = 100): Promise<DeliveredMessage[]> {
+  async list(state: MessageState, limit = 100): Promise<DeliveredMessage[]> {
+    checkChoice('state', String(state), ['idle', 'consuming', 'confirmed', 'dropped'])
     return this.host.request(() => this.host.backend.list(this.host.storage, this.name, state, limit))
   }
 
@@ -137,76 +145,59 @@ export class MessageQueue {
    * @throws StorageFailure; the loop may be begun again
    */
   async *consume(options: ConsumeOptions = {}): AsyncGenerator<Delivery, void, undefined> {
-    const { signal, prefetch = PREFETCH, pollMs = POLL_MS } = options
-    const bell = new Bell()
-    const endListening = await this.#listen(bell)
-    let ahead: Delivery[] = []
+    const prefetcher = this.#prefetcher(options)
     try {
-      while (!signal?.aborted) {
-        ahead = await this.#fetch(Math.min(prefetch, FETCH_MAX))
-        if (ahead.length === 0) await bell.wait(pollMs, signal)
-        while (ahead.length > 0 && !signal?.aborted) yield ahead.shift()!
+      for (;;) {
+        const delivery = await prefetcher.next(() => options.prefetch ?? PREFETCH)
+        if (delivery === undefined) return
+        yield delivery
       }
     } finally {
-      endListening()
-      if (ahead.length > 0) await releaseQuietly(ahead)
+      await prefetcher.close()
     }
   }
 
   /**
-   * Runs `handler` for each message and confirms it; a message whose handler threw is released or dropped. Leases of
-   * running handlers are extended. Resolves when `signal` was aborted and the last handler has ended.
-   * @throws StorageFailure after the running handlers have ended
+   * Runs `handler` for each message and confirms it; a message whose handler failed is retried after a backoff, or
+   * dropped. Leases of running handlers are extended, and server outages are waited out. Resolves when `signal` was
+   * aborted and the last handler has ended.
+   * @throws QueueMissingError or a permanent StorageFailure, after the running handlers have ended
    */
-  async work(handler: (delivery: Delivery) => Promise<void>, options: WorkOptions): Promise<void> {
-    const { concurrency = 1 } = options
-    const running = new Set<Promise<void>>()
-    const held = new Set<Delivery>()
-    const heartbeat = setInterval(() => this.#extendHeld(held), Math.max(this.leaseMs / 3, 1))
-    try {
-      for await (const delivery of this.consume({ prefetch: concurrency, ...options })) {
-        held.add(delivery)
-        const done = this.#handle(handler, delivery, options).finally(() => {
-          running.delete(done)
-          held.delete(delivery)
-        })
-        running.add(done)
-        if (running.size >= concurrency) await Promise.race(running)
-      }
-    } finally {
-      await Promise.all(running)
-      clearInterval(heartbeat)
+  async work(handler: MessageHandler, options: WorkOptions = {}): Promise<void> {
+    await new WorkLoop(this.#prefetcher(options), handler, options, {
+      handlerFailed: (delivery, error) => this.host.handlerFailed(this.name, delivery, error),
+      exhausted: delivery => this.host.exhausted(this.name, delivery),
+      callbackFailed: error => this.host.callbackFailed(error),
+    }).run()
+  }
+
+  #prefetcher({ prefetch, pollMs = POLL_MS, signal }: ConsumeOptions): Prefetcher {
+    checkAtLeast(1, { prefetch })
+    checkAtLeast(0, { pollMs })
+    const source: MessageSource = {
+      fetch: count => this.#fetch(Math.min(Math.ceil(count), FETCH_MAX)),
+      listen: bell => this.#listen(bell),
+      nowMs: () => this.host.nowMs(),
     }
+    return new Prefetcher(source, pollMs, signal)
   }
 
-  async #handle(handler: (delivery: Delivery) => Promise<void>, delivery: Delivery, options: WorkOptions) {
-    try {
-      await handler(delivery)
-      if (!delivery.ended) await delivery.confirm()
-    } catch (error) {
-      this.host.handlerFailed(this.name, delivery, asError(error))
-      if (delivery.ended) return
-      // Refused or unreachable: the lease decides, and the host was told.
-      await (options.onError === 'drop' ? delivery.drop() : delivery.release()).catch(() => undefined)
-    }
-  }
-
-  #extendHeld(held: ReadonlySet<Delivery>): void {
-    for (const delivery of held) if (!delivery.ended) delivery.extend().catch(() => undefined)
-  }
-
-  async #fetch(count: number): Promise<Delivery[]> {
+  async #fetch(count: number): Promise<FetchedBatch> {
     const { backend, storage } = this.host
-    const { messages, returned } = await this.host.request(() => backend.fetch(storage, this.name, count))
+    const result = await this.host.request(() => backend.fetch(storage, this.name, count))
+    const { messages, returned, leaseMs = this.leaseMs, dueInMs = Infinity } = result
     this.host.fetched(this.name, messages.length, returned)
-    return messages.map(message => new Delivery(message, (step, delivery) => this.#groups[step].add(delivery)))
+    const deliveries = messages.map(
+      message => new Delivery(message, (step, receipt) => this.#groups[step].add(receipt)),
+    )
+    return { deliveries, leaseMs, dueInMs }
   }
 
-  async #settle(step: SettleStep, deliveries: readonly Delivery[]): Promise<SettleOutcome[]> {
+  async #settle(step: SettleStep, receipts: readonly Receipt[]): Promise<SettleOutcome[]> {
     const { backend, storage } = this.host
-    const outcomes = await this.host.request(() => backend.settle(storage, this.name, step, deliveries))
+    const outcomes = await this.host.request(() => backend.settle(storage, this.name, step, receipts))
     const refusals = outcomes.flatMap((outcome, i) =>
-      outcome.done ? [] : [{ uid: deliveries[i].uid, found: outcome.found }],
+      outcome.done ? [] : [{ uid: receipts[i].uid, found: outcome.found }],
     )
     this.host.settled(this.name, step, outcomes.length - refusals.length)
     if (refusals.length > 0) this.host.refused(this.name, step, refusals)
@@ -227,9 +218,4 @@ async function endAll(step: SettleStep, deliveries: readonly Delivery[]): Promis
     refused.push(...result.reason.refused)
   }
   if (refused.length > 0) throw new MessageStateError(step, refused)
-}
-
-async function releaseQuietly(deliveries: readonly Delivery[]): Promise<void> {
-  // A failure here was told by the host; the leases return what could not be released.
-  await Promise.allSettled(deliveries.map(delivery => delivery.release()))
 }

@@ -5,10 +5,12 @@
 // A command connection of its own: a request that was on the way when the connection broke fails at once (its caller
 // decides what to repeat), and while the server is away requests fail after a few attempts instead of queuing up.
 
-import type { Redis, RedisOptions } from 'ioredis'
-import { openConnection } from '../client/connection.js'
+import { Connection } from '../client/connection.js'
 import { LuaScripts } from '../client/lua-scripts.js'
 import type { ScriptArgument, ScriptCall } from '../client/lua-scripts.js'
+import { openClient } from '../client/open-client.js'
+import type { RedisTarget } from '../client/redis-client.js'
+import { pairsOf } from '../client/replies.js'
 import type { ExpirationPolicy } from './expiration.js'
 import { NEVER, policyFrom, policyText } from './expiration.js'
 import { queuedRecord, storedRecord } from './message-record.js'
@@ -16,6 +18,7 @@ import type {
   DeliveredMessage,
   EnqueueBatch,
   EnqueueResult,
+  FetchResult,
   QueueBackend,
   QueueCounts,
   QueueExpiry,
@@ -34,6 +37,7 @@ import { queueKeys, STORAGES_KEY, storageKeys } from './queue-keys.js'
 import { WakeChannels } from './wake-channels.js'
 
 type QueueScript =
+  | 'counts'
   | 'declare'
   | 'declare-queue'
   | 'destroy'
@@ -43,6 +47,7 @@ type QueueScript =
   | 'expire-storage'
   | 'fetch'
   | 'policy'
+  | 'register'
   | 'return'
   | 'settle'
   | 'store'
@@ -54,42 +59,43 @@ const RECORDS_PER_CALL = 1000
 
 export class RedisBackend implements QueueBackend {
   readonly kind = 'redis'
-  readonly #redis: Redis
+  readonly #redis: Connection
   readonly #channels: WakeChannels
+  #isDisposed = false
 
-  /** @param where a client to take the address and the rights from (it stays the caller's), or options of ioredis */
-  constructor(where: Redis | RedisOptions) {
-    this.#redis = openConnection(where, { lazyConnect: false })
-    this.#channels = new WakeChannels(() => openConnection(where, { maxRetriesPerRequest: null }))
+  /** @param where a client to take the address and the rights from (it stays the caller's), ioredis options or a URL */
+  constructor(where: RedisTarget) {
+    this.#redis = Connection.open(where)
+    this.#channels = new WakeChannels(() => openClient(this.#redis.client))
   }
 
   async declareStorage(storage: string): Promise<boolean> {
     const { meta } = storageKeys(storage)
     // The name first: a crash in between leaves a listed storage that the next declaration completes.
-    await this.#call('declareStorage', redis => redis.sadd(STORAGES_KEY, storage))
+    await this.#run('declareStorage', 'register', [STORAGES_KEY], [storage])
     return (await this.#run('declareStorage', 'declare', [meta], [policyText(NEVER)])) === 1
   }
 
   async listStorages(): Promise<string[]> {
-    return (await this.#call('listStorages', redis => redis.smembers(STORAGES_KEY))).sort()
+    return (await this.#call('listStorages', redis => redis.text<string[]>('SMEMBERS', STORAGES_KEY))).sort()
   }
 
   async destroyStorage(storage: string): Promise<boolean> {
     const { meta, msgs, counter, byTime, queues, watermark } = storageKeys(storage)
     for (;;) {
-      const names = await this.#call('destroyStorage', redis => redis.hkeys(queues))
+      const names = await this.#call('destroyStorage', redis => redis.text<string[]>('HKEYS', queues))
       const ofQueues = names.flatMap(name => ownKeys(storage, name))
       const keys = [queues, meta, msgs, counter, byTime, watermark, ...ofQueues]
       const removed = Number(await this.#run('destroyStorage', 'destroy', keys, names))
       if (removed < 0) continue
-      const listed = await this.#call('destroyStorage', redis => redis.srem(STORAGES_KEY, storage))
+      const listed = await this.#call('destroyStorage', redis => redis.text<number>('SREM', STORAGES_KEY, storage))
       return removed > 0 || listed === 1
     }
   }
 
   async policy(storage: string): Promise<ExpirationPolicy> {
     const { meta } = storageKeys(storage)
-    const text = await this.#call('policy', redis => redis.hget(meta, 'expirationPolicy'))
+    const text = await this.#call('policy', redis => redis.text<string | null>('HGET', meta, 'expirationPolicy'))
     if (text === null) throw new StorageFailure('gone', 'policy', new Error(`there is no storage '${storage}'`))
     return policyFrom(text)
   }
@@ -100,13 +106,13 @@ export class RedisBackend implements QueueBackend {
 
   async store(storage: string, producer: string, sequence: number, bodies: readonly Buffer[]) {
     const { meta, msgs, counter, byTime, channel } = storageKeys(storage)
-    const args = [channel, producer, sequence, ...bodies]
+    const args = [this.#channel(channel), producer, sequence, ...bodies]
     const answer = (await this.#run('store', 'store', [meta, msgs, counter, byTime], args)) as Buffer[]
     return { firstUid: Number(answer[0]), publishedUs: Number(answer[1]) }
   }
 
   async forgetProducer(storage: string, producer: string): Promise<void> {
-    await this.#call('forgetProducer', redis => redis.hdel(storageKeys(storage).meta, `p:${producer}`))
+    await this.#call('forgetProducer', redis => redis.text<number>('HDEL', storageKeys(storage).meta, `p:${producer}`))
   }
 
   async read(storage: string, after: number, limit: number): Promise<{ messages: StoredMessage[]; through: number }> {
@@ -128,82 +134,88 @@ export class RedisBackend implements QueueBackend {
 
   async #readFromOldest(storage: string, after: number, last: number, limit: number) {
     const { byTime } = storageKeys(storage)
-    const [oldest] = await this.#call('read', redis => redis.zrange(byTime, '0', '0'))
+    const [oldest] = await this.#call('read', redis => redis.text<string[]>('ZRANGE', byTime, '0', '0'))
     if (oldest === undefined) return { messages: [], through: last }
     return Number(oldest) > after + 1 ? this.read(storage, Number(oldest) - 1, limit) : { messages: [], through: after }
   }
 
   async lastUid(storage: string): Promise<number> {
-    return Number((await this.#call('lastUid', redis => redis.get(storageKeys(storage).counter))) ?? 0)
+    return Number(
+      (await this.#call('lastUid', redis => redis.text<string | null>('GET', storageKeys(storage).counter))) ?? 0,
+    )
   }
 
   async messageCount(storage: string): Promise<number> {
-    return this.#call('messageCount', redis => redis.hlen(storageKeys(storage).msgs))
+    return this.#call('messageCount', redis => redis.text<number>('HLEN', storageKeys(storage).msgs))
   }
 
   async declareQueue(storage: string, queue: string, settings: QueueSettings, from: 'start' | 'end') {
     const { meta, queues, watermark, counter, channel } = storageKeys(storage)
     const keys = [meta, queues, watermark, counter]
-    const args = [queue, JSON.stringify(settings), from, channel]
+    const args = [queue, JSON.stringify(settings), from, this.#channel(channel)]
     return (await this.#run('declareQueue', 'declare-queue', keys, args)) === 1
   }
 
   async destroyQueue(storage: string, queue: string): Promise<boolean> {
     const { meta, queues, watermark, channel } = storageKeys(storage)
     const keys = [meta, queues, watermark, ...ownKeys(storage, queue)]
-    return (await this.#run('destroyQueue', 'destroy-queue', keys, [queue, channel])) === 1
+    return (await this.#run('destroyQueue', 'destroy-queue', keys, [queue, this.#channel(channel)])) === 1
   }
 
   async listQueues(storage: string): Promise<QueueInfo[]> {
     const { queues, watermark } = storageKeys(storage)
     const [settings, marks] = await this.#call('listQueues', redis =>
-      Promise.all([redis.hgetall(queues), redis.hgetall(watermark)]),
+      Promise.all([redis.text<string[]>('HGETALL', queues), redis.text<string[]>('HGETALL', watermark)]),
     )
-    return Object.entries(settings)
+    const watermarks = new Map(pairsOf(marks))
+    return pairsOf(settings)
       .map(([name, text]) => ({
         name,
         settings: JSON.parse(text) as QueueSettings,
-        watermark: Number(marks[name] ?? 0),
+        watermark: Number(watermarks.get(name) ?? 0),
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   async enqueue(storage: string, batches: readonly EnqueueBatch[]): Promise<(EnqueueResult | undefined)[]> {
-    const { meta, queues, watermark } = storageKeys(storage)
-    const calls = batches.map(({ queue, from, to, accepted }): ScriptCall<QueueScript> => {
+    const { meta, queues, watermark, counter: lastUid, byTime } = storageKeys(storage)
+    const calls = batches.map(({ queue, from, to, accepted, offered = [] }): ScriptCall<QueueScript> => {
       const { msgs, counter, idle, channel } = queueKeys(storage, queue)
-      const args: ScriptArgument[] = [queue, from, to, channel]
+      const args: ScriptArgument[] = [queue, from, to, this.#channel(channel), samplesOf(offered)]
       for (const { uid, publishedUs, body } of accepted) args.push(uid, publishedUs, body)
-      return { script: 'enqueue', keys: [meta, queues, watermark, msgs, counter, idle], args }
+      return { script: 'enqueue', keys: [meta, queues, watermark, msgs, counter, idle, lastUid, byTime], args }
     })
     const outcomes = await this.#call('enqueue', redis => SCRIPTS.runAll(redis, calls))
-    return outcomes.map(({ reply, error }) => {
-      if (error !== undefined) throw storageError('enqueue', error)
+    if (outcomes.length > 0 && outcomes.every(({ error }) => error)) throw storageError('enqueue', outcomes[0].error!)
+    return outcomes.map(({ reply, error }, i) => {
+      if (error !== undefined)
+        return { moved: false, watermark: batches[i].from, error: storageError('enqueue', error) }
       const [moved, mark] = reply as [number, Buffer]
       return moved < 0 ? undefined : { moved: moved === 1, watermark: Number(mark) }
     })
   }
 
-  async fetch(storage: string, queue: string, count: number) {
+  async fetch(storage: string, queue: string, count: number): Promise<FetchResult> {
     const { meta, queues } = storageKeys(storage)
-    const { msgs, idle, consuming } = queueKeys(storage, queue)
-    const keys = [meta, queues, msgs, idle, consuming]
+    const { msgs, idle, consuming, deliveries } = queueKeys(storage, queue)
+    const keys = [meta, queues, msgs, idle, consuming, deliveries]
     const answer = await this.#run('fetch', 'fetch', keys, [queue, count, RETURNED_PER_FETCH])
-    const [time, returned, ...rest] = answer as [Buffer, number, ...(Buffer | null)[]]
+    const [time, returned, leaseMs, dueInMs, ...rest] = answer as [Buffer, number, number, number, ...(Buffer | null)[]]
     const messages: DeliveredMessage[] = []
-    for (let i = 0; i < rest.length; i += 2) {
+    for (let i = 0; i < rest.length; i += 3) {
       const record = rest[i + 1]
-      if (record !== null) messages.push(delivered(msgs, Number(rest[i]), Number(time), record))
+      if (record === null) continue
+      messages.push(delivered(msgs, Number(rest[i]), Number(time), record, Number(rest[i + 2]) + 1))
     }
-    return { messages, returned }
+    return { messages, returned, leaseMs, dueInMs: dueInMs < 0 ? undefined : dueInMs }
   }
 
   async settle(storage: string, queue: string, step: SettleStep, receipts: readonly Receipt[]) {
     const { meta, queues } = storageKeys(storage)
-    const { msgs, idle, consuming, confirmed, dropped, channel } = queueKeys(storage, queue)
-    const args: ScriptArgument[] = [step, queue, channel]
-    for (const { uid, receiptUs } of receipts) args.push(uid, receiptUs)
-    const keys = [meta, queues, msgs, idle, consuming, confirmed, dropped]
+    const { msgs, idle, consuming, confirmed, dropped, deliveries, channel } = queueKeys(storage, queue)
+    const args: ScriptArgument[] = [step, queue, this.#channel(channel)]
+    for (const receipt of receipts) args.push(receipt.uid, receiptText(receipt))
+    const keys = [meta, queues, msgs, idle, consuming, confirmed, dropped, deliveries]
     const [time, ...found] = (await this.#run('settle', 'settle', keys, args)) as Buffer[]
     return found.map((bytes): SettleOutcome => {
       const text = bytes.toString()
@@ -213,9 +225,9 @@ export class RedisBackend implements QueueBackend {
 
   async returnExpired(storage: string, queue: string, limit: number): Promise<number> {
     const { meta, queues } = storageKeys(storage)
-    const { msgs, idle, consuming, channel } = queueKeys(storage, queue)
-    const keys = [meta, queues, msgs, idle, consuming]
-    return Number(await this.#run('returnExpired', 'return', keys, [queue, limit, channel]))
+    const { msgs, idle, consuming, deliveries, channel } = queueKeys(storage, queue)
+    const keys = [meta, queues, msgs, idle, consuming, deliveries]
+    return Number(await this.#run('returnExpired', 'return', keys, [queue, limit, this.#channel(channel)]))
   }
 
   async expireStorage(storage: string, policy: ExpirationPolicy, limit: number): Promise<StorageExpiry> {
@@ -236,8 +248,8 @@ export class RedisBackend implements QueueBackend {
   ): Promise<QueueExpiry> {
     if (policy.kind === 'never') return { removed: 0, next: undefined }
     const { meta } = storageKeys(storage)
-    const { msgs, counter, idle, consuming, confirmed, dropped } = queueKeys(storage, queue)
-    const keys = [meta, msgs, counter, idle, consuming, confirmed, dropped]
+    const { msgs, counter, idle, consuming, confirmed, dropped, deliveries } = queueKeys(storage, queue)
+    const keys = [meta, msgs, counter, idle, consuming, confirmed, dropped, deliveries]
     const args = [queue, ...policyWords(policy), cursor, limit]
     const [removed, next] = (await this.#run('expireQueue', 'expire-queue', keys, args)) as [number, Buffer]
     return { removed, next: Number(next) < 0 ? undefined : Number(next) }
@@ -245,48 +257,55 @@ export class RedisBackend implements QueueBackend {
 
   async counts(storage: string, queue: string): Promise<QueueCounts> {
     const { msgs, idle, consuming, confirmed, dropped } = queueKeys(storage, queue)
-    const [total, ...states] = await this.#call('counts', async redis => {
-      const transaction = redis.multi().hlen(msgs)
-      for (const key of [idle, consuming, confirmed, dropped]) transaction.zcard(key)
-      return ((await transaction.exec()) ?? []).map(([error, count]) => {
-        if (error) throw error
-        return count as number
-      })
-    })
+    const keys = [msgs, idle, consuming, confirmed, dropped]
+    const [total, ...states] = (await this.#run('counts', 'counts', keys, [])) as number[]
     return { total, idle: states[0], consuming: states[1], confirmed: states[2], dropped: states[3] }
   }
 
   async list(storage: string, queue: string, state: MessageState, limit: number): Promise<DeliveredMessage[]> {
     const keys = queueKeys(storage, queue)
-    const members = await this.#call('list', redis => redis.zrange(keys[state], '0', String(limit - 1), 'WITHSCORES'))
+    const members = await this.#call('list', redis =>
+      redis.text<string[]>('ZRANGE', keys[state], '0', String(limit - 1), 'WITHSCORES'),
+    )
     const uids = members.filter((_, i) => i % 2 === 0)
     const records = await this.#call('list', redis => recordsOf(redis, keys.msgs, uids))
+    const earlier = await this.#call('list', redis => recordsOf(redis, keys.deliveries, uids))
+    const current = state === 'idle' ? 0 : 1
     return records.flatMap((record, i) =>
-      record === null ? [] : [delivered(keys.msgs, Number(uids[i]), Number(members[2 * i + 1]), record)],
+      record === null
+        ? []
+        : [delivered(keys.msgs, Number(uids[i]), Number(members[2 * i + 1]), record, Number(earlier[i]) + current)],
     )
   }
 
   async subscribe(storage: string, queue: string | undefined, wake: (wake: Wake) => void) {
     const { channel } = queue === undefined ? storageKeys(storage) : queueKeys(storage, queue)
     return this.#call('subscribe', () =>
-      this.#channels.listen(channel, text => {
+      this.#channels.listen(this.#channel(channel), text => {
         if (queue !== undefined) wake({ kind: 'enqueued', queue })
         else if (text === 'queues') wake({ kind: 'queues' })
-        else wake({ kind: 'stored', lastUid: text === '' ? undefined : Number(text) })
+        else wake({ kind: 'stored', lastUid: /^\d+$/.test(text) ? Number(text) : undefined })
       }),
     )
   }
 
   async dispose(): Promise<void> {
     this.#channels.close()
-    this.#redis.disconnect()
+    this.#redis.close()
+    this.#isDisposed = true
+  }
+
+  /** ioredis prefixes keys but not channels. */
+  #channel(name: string): string {
+    return this.#redis.keyPrefix + name
   }
 
   #run(operation: string, script: QueueScript, keys: readonly string[], args: readonly ScriptArgument[]) {
     return this.#call(operation, redis => SCRIPTS.run(redis, script, keys, args))
   }
 
-  async #call<T>(operation: string, request: (redis: Redis) => Promise<T>): Promise<T> {
+  async #call<T>(operation: string, request: (redis: Connection) => Promise<T>): Promise<T> {
+    if (this.#isDisposed) throw new StorageFailure('other', operation, new Error('the backend was disposed of'))
     try {
       return await request(this.#redis)
     } catch (error) {
@@ -296,23 +315,42 @@ export class RedisBackend implements QueueBackend {
 }
 
 /** In slices: one request for any number would hold the server, and has more arguments than a call may have. */
-async function recordsOf(redis: Redis, key: string, uids: readonly string[]): Promise<(Buffer | null)[]> {
+async function recordsOf(redis: Connection, key: string, uids: readonly string[]): Promise<(Buffer | null)[]> {
   const slices: Promise<(Buffer | null)[]>[] = []
   for (let from = 0; from < uids.length; from += RECORDS_PER_CALL) {
-    slices.push(redis.hmgetBuffer(key, ...uids.slice(from, from + RECORDS_PER_CALL)))
+    slices.push(redis.send('HMGET', key, uids.slice(from, from + RECORDS_PER_CALL)))
   }
   return (await Promise.all(slices)).flat()
 }
 
 function ownKeys(storage: string, queue: string): string[] {
-  const { msgs, counter, idle, consuming, confirmed, dropped } = queueKeys(storage, queue)
-  return [msgs, counter, idle, consuming, confirmed, dropped]
+  const { msgs, counter, idle, consuming, confirmed, dropped, deliveries } = queueKeys(storage, queue)
+  return [msgs, counter, idle, consuming, confirmed, dropped, deliveries]
 }
 
 function policyWords(policy: Exclude<ExpirationPolicy, { kind: 'never' }>): ScriptArgument[] {
   return policy.kind === 'after' ? ['after', Math.round(policy.seconds * 1e6)] : ['last', policy.count]
 }
 
-function delivered(key: string, uid: number, receiptUs: number, record: Buffer): DeliveredMessage {
-  return { uid, receiptUs, ...queuedRecord(`message ${uid} of ${key}`, record) }
+function delivered(
+  key: string,
+  uid: number,
+  receiptUs: number,
+  record: Buffer,
+  deliveryCount: number,
+): DeliveredMessage {
+  return { uid, receiptUs, deliveryCount, ...queuedRecord(`message ${uid} of ${key}`, record) }
+}
+
+function receiptText({ receiptUs, fallbackCount = 0, delayMs = 0, isUnseen = false }: Receipt): string {
+  const isPlain = fallbackCount === 0 && delayMs === 0 && !isUnseen
+  return isPlain ? String(receiptUs) : `${receiptUs} ${fallbackCount} ${delayMs} ${isUnseen ? 0 : 1}`
+}
+
+/** Messages stored together lie a microsecond apart, so the last of each such run stands for all of it. */
+function samplesOf(messages: readonly StoredMessage[]): string {
+  return messages
+    .filter(({ publishedUs }, i) => messages[i + 1]?.publishedUs !== publishedUs + 1)
+    .map(({ uid, publishedUs }) => `${uid}:${publishedUs}`)
+    .join(' ')
 }

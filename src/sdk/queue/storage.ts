@@ -5,6 +5,8 @@ import { randomUUID } from 'node:crypto'
 import type { Clock } from '../../base/clock.js'
 import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
+import { copyBytes } from '../client/bytes.js'
+import type { Payload } from '../client/bytes.js'
 import { Events } from '../client/events.js'
 import type { Metric } from '../client/metrics.js'
 import { Metrics } from '../client/metrics.js'
@@ -13,6 +15,7 @@ import type { DistributionHost, DistributionOptions } from './distribution.js'
 import { Distribution } from './distribution.js'
 import type { ExpirationPolicy } from './expiration.js'
 import { checkPolicy } from './expiration.js'
+import { checkChoice } from './option-checks.js'
 import { Publisher } from './publisher.js'
 import type { QueueBackend, QueueInfo, QueueSettings, StoredMessage } from './queue-backend.js'
 import type { Refusal } from './queue-errors.js'
@@ -27,8 +30,10 @@ export interface StorageEvents {
   failure: StorageFailure
   /** A filter threw; its queue waits at that message and tries again. */
   filterError: { queue: string; message: StoredMessage; error: Error }
-  /** The handler of a `work` loop threw. */
+  /** The handler of a `work` loop threw or timed out. */
   handlerError: { queue: string; delivery: Delivery; error: Error }
+  /** A `work` loop dropped a message because of `maxDeliveries`. */
+  exhausted: { queue: string; delivery: Delivery }
   enqueued: { queue: string; count: number }
   /** Leases that passed: their messages are idle again. */
   returned: { queue: string; count: number }
@@ -101,18 +106,27 @@ export class MessageStorage extends Events<StorageEvents> {
    * Stores a message; it is durable when this resolves. Calls made while a request is under way share the next one.
    * @throws StorageFailure
    */
-  async publish(body: Buffer | string, { signal }: { signal?: AbortSignal } = {}): Promise<StoredMessage> {
+  async publish(body: Payload, { signal }: { signal?: AbortSignal } = {}): Promise<StoredMessage> {
+    return this.#publish(copyBytes(body, 'a message body'), signal)
+  }
+
+  /**
+   * Stores many messages in few round trips, in their order.
+   * @throws UsageError, and stores none, when one is not a Payload; StorageFailure, and some may be stored
+   */
+  async publishMany(bodies: readonly Payload[], { signal }: { signal?: AbortSignal } = {}): Promise<StoredMessage[]> {
+    if (!Array.isArray(bodies)) throw new UsageError('publishMany takes an array of message bodies')
+    const copies = Array.from(bodies, body => copyBytes(body, 'a message body'))
+    return Promise.all(copies.map(body => this.#publish(body, signal)))
+  }
+
+  async #publish(body: Buffer, signal: AbortSignal | undefined): Promise<StoredMessage> {
     signal?.throwIfAborted()
     this.#open()
-    const message = await this.#publisher.publish(typeof body === 'string' ? Buffer.from(body) : body)
+    const message = await this.#publisher.publish(body)
     this.#metrics.add('millrace_queue_published_total')
     for (const distribution of this.#distributions) distribution.offer([message])
     return message
-  }
-
-  /** Stores many messages in few round trips, in their order. @throws StorageFailure; those before it are stored */
-  publishMany(bodies: readonly (Buffer | string)[], options: { signal?: AbortSignal } = {}): Promise<StoredMessage[]> {
-    return Promise.all(bodies.map(body => this.publish(body, options)))
   }
 
   /** Stored messages from `after` on, oldest first, to the last one there is; for replay and inspection. */
@@ -128,6 +142,7 @@ export class MessageStorage extends Events<StorageEvents> {
   /** Makes the queue, or gives an existing one these settings. */
   async declareQueue(queue: string, { leaseMs = LEASE_MS, from = 'start' }: QueueOptions = {}): Promise<MessageQueue> {
     checkName('queue', queue)
+    checkChoice('from', from, ['start', 'end'])
     if (!Number.isSafeInteger(leaseMs) || leaseMs < 1) {
       throw new UsageError(`a lease is a whole number of milliseconds above 0, not ${leaseMs}`)
     }
@@ -176,6 +191,7 @@ export class MessageStorage extends Events<StorageEvents> {
       const { name } = this
       const unsubscribe = await this.#backend.subscribe(name, undefined, wake => distribution.wake(wake))
       this.#unsubscribes.push(unsubscribe)
+      distribution.wake({ kind: 'queues' })
     } catch (error) {
       // The poll is the net: distribution goes on without being woken.
       this.#failed(error as Error)
@@ -276,6 +292,8 @@ export class MessageStorage extends Events<StorageEvents> {
         this.#metrics.add('millrace_queue_handler_errors_total', 1, { queue })
         this.emit('handlerError', { queue, delivery, error })
       },
+      exhausted: (queue, delivery) => this.emit('exhausted', { queue, delivery }),
+      callbackFailed: error => this.emit('error', error),
       request: run => this.#request(run),
     }
   }
@@ -299,13 +317,15 @@ export class MessageStorage extends Events<StorageEvents> {
   }
 
   async #upkeep(signal: AbortSignal): Promise<void> {
-    for (const { name: queue } of await this.#backend.listQueues(this.name)) {
+    // #request reports each failure; none of them may hold up the other queues or the distribution.
+    for (const { name: queue } of await this.queues().catch(() => [])) {
       for (let count = SLICE; count === SLICE && !signal.aborted;) {
-        count = await this.#backend.returnExpired(this.name, queue, SLICE).catch(missingIsNone)
+        const sweep = (): Promise<number> => this.#backend.returnExpired(this.name, queue, SLICE).catch(missingIsNone)
+        count = await this.#request(sweep).catch(() => 0)
         this.#returned(queue, count)
       }
     }
-    await this.expire(signal)
+    if (!signal.aborted) await this.expire(signal).catch(() => undefined)
   }
 }
 

@@ -1,7 +1,8 @@
 // The connection on which a Redis backend hears that something happened, made when somebody first listens. Used by:
 // redis-backend. A message lost while the connection was away costs its listener one poll interval and nothing else.
 
-import type { Redis } from 'ioredis'
+import type { Cluster, Redis } from 'ioredis'
+import { closeClient } from '../client/open-client.js'
 import { pause } from '../client/waiting.js'
 
 type Hear = (text: string) => void
@@ -9,9 +10,9 @@ type Hear = (text: string) => void
 const SUBSCRIBE_MS = 1000
 
 export class WakeChannels {
-  #redis: Redis | undefined
+  #redis: Redis | Cluster | undefined
   readonly #listeners = new Map<string, Set<Hear>>()
-  constructor(private readonly connect: () => Redis) {}
+  constructor(private readonly connect: () => Redis | Cluster) {}
 
   /**
    * Resolves when it listens, or a little later when the server is away: then it listens as soon as that is back.
@@ -34,10 +35,10 @@ export class WakeChannels {
 
   close(): void {
     this.#listeners.clear()
-    this.#redis?.disconnect()
+    if (this.#redis !== undefined) closeClient(this.#redis)
   }
 
-  #connection(): Redis {
+  #connection(): Redis | Cluster {
     if (this.#redis !== undefined) return this.#redis
     const redis = (this.#redis = this.connect())
     redis.on('message', (channel: string, text: string) => {
@@ -46,8 +47,10 @@ export class WakeChannels {
     // What was published while the connection was away is not repeated: everybody looks once. A subscription that the
     // break cut off is not known to ioredis, so all are made again.
     redis.on('ready', () => {
-      if (this.#listeners.size > 0) redis.subscribe(...this.#listeners.keys()).catch(() => undefined)
-      for (const set of this.#listeners.values()) for (const hear of set) hear('')
+      for (const [channel, set] of this.#listeners) {
+        const look = (): void => set.forEach(hear => hear(''))
+        redis.subscribe(channel).then(look, look)
+      }
     })
     return redis
   }

@@ -40,3 +40,10 @@ t.test('whatever was thrown becomes an error', async t => {
   const error = new Error('itself')
   t.equal(asError(error), error)
 })
+
+t.test('values without a string form become errors too', async t => {
+  const { proxy, revoke } = Proxy.revocable({}, {})
+  revoke()
+  for (const thrown of [Object.create(null), proxy]) t.match(asError(thrown).message, /cannot be converted/)
+  t.equal(asError(Symbol('why')).message, 'Symbol(why)')
+})

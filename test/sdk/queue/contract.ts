@@ -8,7 +8,9 @@ import type { Delivery, QueueBackend } from '../../../src/sdk/queue/index.js'
 import { destroyStorage, listStorages } from '../../../src/sdk/queue/index.js'
 import { distributionCases } from './contract-distribution.js'
 import { expiryCases } from './contract-expiry.js'
+import { isolationCases } from './contract-isolation.js'
 import { leaseCases } from './contract-leases.js'
+import { workCases } from './contract-work.js'
 
 export interface Place {
   /** A further backend over the same data; disposed of with the test. */
@@ -27,7 +29,14 @@ export type Cases = Record<string, (t: Test, at: Case) => Promise<void>>
 
 /** Runs all cases. @returns how many there are */
 export async function queueContract(t: Test, place: Place): Promise<number> {
-  const cases: Cases = { ...basicCases, ...distributionCases, ...leaseCases, ...expiryCases }
+  const cases: Cases = {
+    ...basicCases,
+    ...distributionCases,
+    ...leaseCases,
+    ...expiryCases,
+    ...workCases,
+    ...isolationCases,
+  }
   let number = 0
   for (const [title, run] of Object.entries(cases)) {
     const name = `case-${++number}`

@@ -1,22 +1,29 @@
 // The queue on servers: the contract on redis-server and on Millrace, then what only a server can do wrong.
 
+import { once } from 'node:events'
+import { createServer } from 'node:net'
+import type { AddressInfo } from 'node:net'
 import { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
 import { MessageStorage, RedisBackend } from '../../../src/sdk/queue/index.js'
 import type { StorageFailure } from '../../../src/sdk/queue/index.js'
+import { onEachDeployment } from '../../support/deployments.js'
+import type { Deployment } from '../../support/deployments.js'
 import { startRedisServer } from '../../support/redis-server.js'
 import { startServer } from '../../support/start-server.js'
-import { queueContract } from './contract.js'
+import { tempDir } from '../../support/temp-dir.js'
+import { eventually, queueContract } from './contract.js'
 
-async function contractOn(t: Test, port: number): Promise<void> {
+async function contractOn(t: Test, deployment: Deployment): Promise<void> {
+  const client = deployment.client()
   const backends: RedisBackend[] = []
   t.teardown(async () => {
     for (const backend of backends) await backend.dispose()
   })
   const cases = await queueContract(t, {
     backend: () => {
-      const backend = new RedisBackend({ port, host: '127.0.0.1' })
+      const backend = new RedisBackend(client)
       backends.push(backend)
       return backend
     },
@@ -41,17 +48,7 @@ async function onRedis(t: Test) {
   return { ...one, queue: await one.storage.declareQueue('q') }
 }
 
-t.test('the contract on redis-server', async t => {
-  const server = await startRedisServer()
-  t.teardown(() => server.stop())
-  await contractOn(t, server.port)
-})
-
-t.test('the contract on Millrace', async t => {
-  const server = await startServer()
-  t.teardown(async () => void (await server.stop()))
-  await contractOn(t, server.port)
-})
+await onEachDeployment(t, 'the contract', contractOn)
 
 t.test('the keys are those of the layout, all in one slot', async t => {
   const { redis, backend, storage, queue } = await onRedis(t)
@@ -103,12 +100,16 @@ t.test('a server that refuses is a typed failure and an event', async t => {
   await redis.config('SET', 'maxmemory', '1')
   await t.rejects(storage.publish('big'), { name: 'StorageFailure', code: 'oom', operation: 'store', uncertain: false })
   await redis.config('SET', 'maxmemory', '0')
-  await redis.replicaof('127.0.0.1', '1')
+  const primary = createServer(socket => socket.destroy()).listen(0, '127.0.0.1')
+  t.teardown(() => void primary.close())
+  await once(primary, 'listening')
+  await redis.replicaof('127.0.0.1', (primary.address() as AddressInfo).port)
   await t.rejects(storage.publish('late'), { code: 'readonly' })
+  await t.rejects(storage.declareQueue('q'), { code: 'readonly' })
   await redis.replicaof('NO', 'ONE')
   t.same(
     failures.map(({ code }) => code),
-    ['oom', 'readonly'],
+    ['oom', 'readonly', 'readonly'],
   )
   t.equal((await storage.publish('fine')).uid, 1, 'nothing was stored by what failed')
   const counted = storage.metrics().find(({ name }) => name === 'millrace_queue_failures_total')
@@ -144,6 +145,30 @@ t.test('a server that is killed is told, and work goes on when it is back', asyn
     await queue.confirm(deliveries)
   }
   t.same(got, ['1', '2', '3'], 'nothing is lost and nothing comes twice')
+  await storage.dispose()
+})
+
+t.test('work survives a restart, and confirms what finished while the server was down', async t => {
+  let server = await startServer({ dir: tempDir(t) })
+  t.teardown(async () => void (await server.stop()))
+  const backend = new RedisBackend({ port: server.port, host: '127.0.0.1' })
+  const storage = await MessageStorage.open('s', backend, { publishRetryMs: 60_000 })
+  const queue = await storage.declareQueue('q', { leaseMs: 600_000 })
+  await storage.distribute({ pollMs: 50 })
+  const outage = new Promise(resolve => storage.on('failure', resolve))
+  const ran: string[] = []
+  const work = queue.work(delivery => (ran.push(delivery.text()), outage), { concurrency: 2, pollMs: 10 })
+  await storage.publish('before')
+  await eventually('the handler runs', async () => ran.length === 1)
+  await server.kill9()
+  await new Promise(resolve => storage.on('failure', ({ operation }) => operation === 'settle' && resolve(true)))
+  server = await startServer({ dir: server.dir, port: server.port })
+  await storage.publish('after')
+  await eventually('both are confirmed', async () => (await queue.counts()).confirmed === 2)
+  t.same(ran, ['before', 'after'])
+  await storage.dispose()
+  await backend.dispose()
+  await t.rejects(work, /the backend was disposed of/)
 })
 
 t.test('long lists ask for their bodies in slices', async t => {
@@ -159,6 +184,6 @@ t.test('long lists ask for their bodies in slices', async t => {
     listed.map(({ uid, body }) => `${uid} ${String(body)}`),
     Array.from({ length: 2500 }, (_, i) => `${i + 1} body ${i + 1}`),
   )
-  t.match(await redis.info('commandstats'), /cmdstat_hmget:calls=3,/)
+  t.match(await redis.info('commandstats'), /cmdstat_hmget:calls=6,/, 'three slices of bodies and of delivery counts')
   t.same(await queue.list('dropped', 10), [])
 })

@@ -1,0 +1,18 @@
+-- What every queue script does around its writes: it checks first, and notifies last.
+-- Needs ../client/_checks.lua.
+
+-- Arguments after the key that give a command a valid arity.
+local SAMPLE_ARGUMENTS = { HSET = { 0, 0 }, ZADD = { 0, 0 }, UNLINK = {} }
+local ONE_ARGUMENT = { 0 }
+
+-- Ends the script unless `command` will succeed on `key`. `kind` is left out where a read has proved the key's type.
+local function mustAllow(command, key, kind)
+  local refusal = denied(command, key, unpack(SAMPLE_ARGUMENTS[command] or ONE_ARGUMENT))
+    or (kind and wrongType(key, kind))
+  if refusal then error(refusal) end
+end
+
+-- Listeners also poll, so a user without the channel only delays them.
+local function notify(channel, text)
+  if allowed('PUBLISH', channel, text) then redis.pcall('PUBLISH', channel, text) end
+end

@@ -1,0 +1,79 @@
+// Feeds a consumer loop: waits for messages, and holds those fetched ahead of their turn.
+//
+// Invariants: (1) a delivery is handed out with nearly its whole lease ahead; (2) a stalled loop keeps nothing from
+// other consumers for longer than a third of the lease; (3) what was never handed out does not count as delivered.
+
+import { Bell, TIMER_MAX_MS } from '../client/waiting.js'
+import { Delivery } from './delivery.js'
+
+export interface FetchedBatch {
+  readonly deliveries: Delivery[]
+  readonly leaseMs: number
+  /** Until the first delayed message is due; Infinity when there is none. */
+  readonly dueInMs: number
+}
+
+export interface MessageSource {
+  fetch(count: number): Promise<FetchedBatch>
+  /** Rings `bell` when messages arrive. @returns what ends that */
+  listen(bell: Bell): Promise<() => void>
+  nowMs(): number
+}
+
+/** The share of its lease that a delivery may have used up when it is handed out. */
+const FRESH_SHARE = 0.05
+
+export function heartbeatMs(leaseMs: number): number {
+  return Math.min(Math.max(leaseMs / 3, 1), TIMER_MAX_MS)
+}
+
+export class Prefetcher {
+  /** The queue's lease at the last fetch. */
+  leaseMs = Infinity
+  readonly #bell = new Bell()
+  #endListening: (() => void) | undefined
+  #ahead: Delivery[] = []
+  #fetchedAtMs = 0
+  #timer: NodeJS.Timeout | undefined
+  #releasing: Promise<unknown> | undefined
+
+  constructor(
+    private readonly source: MessageSource,
+    private readonly pollMs: number,
+    private readonly signal: AbortSignal | undefined,
+  ) {}
+
+  /** The next delivery, or undefined once the signal is aborted. @param count how many to fetch when none is held */
+  async next(count: () => number): Promise<Delivery | undefined> {
+    this.#endListening ??= await this.source.listen(this.#bell)
+    if (this.#ahead.length > 0 && this.source.nowMs() - this.#fetchedAtMs > this.leaseMs * FRESH_SHARE) {
+      this.#releaseAhead()
+    }
+    while (this.#ahead.length === 0 && !this.signal?.aborted) await this.#refill(count)
+    return this.signal?.aborted ? undefined : this.#ahead.shift()
+  }
+
+  async close(): Promise<void> {
+    this.#endListening?.()
+    this.#releaseAhead()
+    await this.#releasing
+  }
+
+  async #refill(count: () => number): Promise<void> {
+    clearTimeout(this.#timer)
+    // Released messages are back in their places first, which keeps the order.
+    await this.#releasing
+    const { deliveries, leaseMs, dueInMs } = await this.source.fetch(count())
+    this.#ahead = deliveries
+    this.#fetchedAtMs = this.source.nowMs()
+    this.leaseMs = leaseMs
+    if (deliveries.length > 1) this.#timer = setTimeout(() => this.#releaseAhead(), heartbeatMs(leaseMs)).unref()
+    if (deliveries.length === 0) await this.#bell.wait(Math.min(this.pollMs, dueInMs), this.signal)
+  }
+
+  #releaseAhead(): void {
+    clearTimeout(this.#timer)
+    // A failure was reported as an event; the lease returns what could not be released.
+    if (this.#ahead.length > 0) this.#releasing = Promise.allSettled(this.#ahead.splice(0).map(Delivery.releaseUnseen))
+  }
+}

@@ -1,0 +1,204 @@
+// The queue under the client options, ACL rules, damaged keys and limits that a deployment may bring.
+
+import type { Redis } from 'ioredis'
+import t from 'tap'
+import type { Test } from 'tap'
+import { destroyStorage, listStorages, MessageStorage, RedisBackend } from '../../../src/sdk/queue/index.js'
+import type { Delivery, MessageQueue } from '../../../src/sdk/queue/index.js'
+import { queueKeys, storageKeys } from '../../../src/sdk/queue/queue-keys.js'
+import { CLIENT_VARIANTS, onEachDeployment } from '../../support/deployments.js'
+import type { Deployment } from '../../support/deployments.js'
+import { textOf } from '../../support/sources.js'
+import { reaches, startWork } from './contract-work.js'
+import { eventually, texts } from './contract.js'
+
+interface Opened {
+  readonly backend: RedisBackend
+  readonly storage: MessageStorage
+  readonly queue: MessageQueue
+}
+
+async function open(t: Test, client: Redis, name: string): Promise<Opened> {
+  const backend = new RedisBackend(client)
+  t.teardown(() => backend.dispose())
+  const storage = await MessageStorage.open(name, backend)
+  t.teardown(() => storage.dispose())
+  return { backend, storage, queue: await storage.declareQueue('q', { leaseMs: 600_000 }) }
+}
+
+async function user(deployment: Deployment, username: string, rules: readonly string[]): Promise<Redis> {
+  await deployment.onEveryNode('ACL', 'SETUSER', username, 'on', '>secret', ...rules)
+  return deployment.client({ username, password: 'secret' })
+}
+
+async function useEveryStep(t: Test, { backend, storage, queue }: Opened): Promise<void> {
+  const failures: string[] = []
+  storage.on('failure', ({ message }) => failures.push(message))
+  await storage.publishMany(['a', 'b'])
+  const distribution = await storage.distribute({ pollMs: 20 })
+  await reaches(queue, 'total', 2)
+  const listed = (await queue.list('idle')).map(({ uid }) => uid)
+  await queue.release(await queue.fetch(2))
+  const ran: unknown[] = []
+  const stop = startWork(t, queue, delivery => ran.push(delivery.text(), delivery.deliveryCount))
+  await reaches(queue, 'confirmed', 2)
+  await Promise.all([stop(), distribution.stop()])
+  await storage.setPolicy({ kind: 'last', count: 0 })
+  t.strictSame(
+    [listed, ran, await storage.expire(), failures],
+    [[1, 2], ['a', 2, 'b', 2], { stored: 2, queued: 2 }, []],
+  )
+  t.ok((await listStorages(backend)).includes(storage.name))
+  t.strictSame([await storage.destroyQueue('q'), await destroyStorage(backend, storage.name)], [true, true])
+}
+
+async function enqueue({ backend, storage }: Opened, from: number, count: number): Promise<void> {
+  const { messages, through } = await backend.read(storage.name, from, count)
+  await backend.enqueue(storage.name, [{ queue: 'q', from, to: through, accepted: messages }])
+}
+
+const SNAPSHOT = `
+  local reads = { hash = { 'HGETALL' }, zset = { 'ZRANGE', 0, -1, 'WITHSCORES' }, string = { 'GET' } }
+  local values = {}
+  for i, key in ipairs(KEYS) do
+    local read = reads[redis.call('TYPE', key).ok] or { 'TYPE' }
+    values[i] = redis.call(read[1], key, unpack(read, 2))
+  end
+  return values`
+
+const KEYS = [storageKeys('whole'), queueKeys('whole', 'q')].flatMap(keys =>
+  Object.values(keys).filter(key => key !== keys.channel),
+)
+
+const STEPS: Record<string, (at: Opened, held: Delivery[]) => Promise<unknown>> = {
+  publish: at => at.storage.publish('x'),
+  enqueue: at => enqueue(at, 6, 1),
+  fetch: at => at.queue.fetch(),
+  confirm: (_, held) => held[0].confirm(),
+  drop: (_, held) => held[1].drop(),
+  release: (_, held) => held[2].release(),
+  extend: (_, held) => held[3].extend(),
+  shortenLease: at => at.storage.declareQueue('q', { leaseMs: 1 }),
+  declare: at => at.storage.declareQueue('other'),
+  expireQueue: at => at.backend.expireQueue('whole', 'q', { kind: 'last', count: 0 }, 0, 9),
+  expireStorage: at => at.backend.expireStorage('whole', { kind: 'last', count: 0 }, 9),
+  returnExpired: at => at.backend.returnExpired('whole', 'q', 9),
+  destroyQueue: at => at.storage.destroyQueue('q'),
+}
+
+/** Runs every step after `damage`. @returns the codes of those that failed, and the steps that failed halfway */
+async function runDamaged(at: Opened, admin: Redis, damage: () => Promise<unknown>): Promise<object> {
+  await admin.del(KEYS)
+  await at.backend.declareStorage('whole')
+  await at.storage.declareQueue('q', { leaseMs: 600_000 })
+  await at.storage.publishMany([...'1234567'])
+  await enqueue(at, 0, 6)
+  const held = await at.queue.fetch(4)
+  await damage()
+  const snapshot = async (): Promise<string> => JSON.stringify(await admin.eval(SNAPSHOT, KEYS.length, ...KEYS))
+  const codes = new Set<string>()
+  const halfway: string[] = []
+  for (const [name, step] of Object.entries(STEPS)) {
+    const before = await snapshot()
+    await step(at, held).catch(async ({ code }: { code: string }) => {
+      codes.add(code)
+      if ((await snapshot()) !== before) halfway.push(name)
+    })
+  }
+  return { codes: [...codes], halfway }
+}
+
+const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> = {
+  'every client variant': async (t, deployment) => {
+    for (const variant of CLIENT_VARIANTS) {
+      await t.test(JSON.stringify(variant), async t => useEveryStep(t, await open(t, deployment.client(variant), 's')))
+    }
+  },
+  'the documented rights suffice, also without channels': async (t, deployment) => {
+    const rules = />secret([^`]+)/.exec(textOf('docs/queue.md'))![1].trim().split(/\s+/)
+    if (deployment.name === 'cluster') rules.push('+eval', '+cluster|slots', '+cluster|info')
+    await deployment.onEveryNode('SCRIPT', 'FLUSH')
+    for (const [i, fewer] of [[], ['resetchannels'], ['-@pubsub', '-type']].entries()) {
+      await useEveryStep(t, await open(t, await user(deployment, `user${i}`, [...rules, ...fewer]), 's'))
+    }
+  },
+  'a step that fails has changed nothing': async (t, deployment) => {
+    const admin = deployment.client()
+    const at = await open(t, await user(deployment, 'limited', ['~*', '&*', '+@all']), 'whole')
+    const grant = (rule: string): Promise<unknown> => deployment.onEveryNode('ACL', 'SETUSER', 'limited', rule)
+    for (const command of 'hset hdel hget hmget hvals zadd zrem zpopmin incrby unlink'.split(' ')) {
+      t.same(await runDamaged(at, admin, () => grant(`-${command}`)), { codes: ['denied'], halfway: [] }, command)
+      await grant('+@all')
+    }
+    for (const key of KEYS) {
+      const replace = (): Promise<unknown> => admin.del(key).then(() => admin.rpush(key, 'x'))
+      t.same(await runDamaged(at, admin, replace), { codes: ['other'], halfway: [] }, key)
+    }
+  },
+  'a damaged queue does not hold up the others': async (t, deployment) => {
+    const client = deployment.client()
+    const { storage, queue } = await open(t, client, 'damaged')
+    await storage.declareQueue('bad')
+    await client.mset('{mq:damaged}:q:bad:idle', 'x', '{mq:damaged}:q:bad:consuming', 'x')
+    await storage.publish('a')
+    await storage.distribute({ upkeepMs: 1 })
+    t.same(texts(await queue.fetch(1, { waitMs: 60_000 })), ['a'])
+  },
+  'notifications of a namesake cause no endless reading': async (t, deployment) => {
+    const client = deployment.client()
+    const { backend, storage, queue } = await open(t, client, 'twin')
+    const other = await open(t, deployment.client({ keyPrefix: 'other:' }), 'twin')
+    const reads = t.capture(backend, 'read', backend.read)
+    await storage.distribute({ pollMs: 600_000, upkeepMs: 600_000 })
+    for (const body of 'abc') await other.storage.publish(body)
+    t.equal(reads.calls.length, 0, 'another prefix has its own channel')
+    // Another database shares the channel.
+    await eventually('a notification is heard', async () => {
+      await client.publish('{mq:twin}:stored', '99')
+      return reads.calls.length > 0
+    })
+    await eventually('reading ends', async () => {
+      reads()
+      for (let i = 0; i < 30; i++) await queue.counts()
+      return reads.calls.length === 0
+    })
+  },
+  'keys written by version 0.1.0 keep working': async (t, deployment) => {
+    const client = deployment.client()
+    for (const line of textOf('test/sdk/queue/keys-0.1.0.jsonl').trim().split('\n')) {
+      await client.call(...(JSON.parse(line) as [string, ...string[]]))
+    }
+    const { storage } = await open(t, client, 'old')
+    const queue = await storage.queue('mails')
+    t.same(await queue.counts(), { total: 4, idle: 1, consuming: 1, confirmed: 1, dropped: 1 })
+    await storage.publish('new')
+    await storage.distribute()
+    await reaches(queue, 'idle', 4)
+    const deliveries = await queue.fetch(9)
+    t.same(
+      deliveries.map(one => `${one.text()} ${one.deliveryCount}`),
+      ['consuming 2', 'idle 1', 'stored 1', 'new 1'],
+    )
+  },
+  'a consumer starts and drains a full server': async (t, deployment) => {
+    const producer = await open(t, deployment.client(), 'full')
+    await producer.storage.publish('a')
+    await enqueue(producer, 0, 1)
+    await deployment.onEveryNode('CONFIG', 'SET', deployment.name === 'millrace' ? 'max-disk-bytes' : 'maxmemory', 1)
+    await eventually('publishing is refused', () =>
+      producer.storage.publish('b').then(
+        () => false,
+        () => true,
+      ),
+    )
+    const { storage, queue } = await open(t, deployment.client(), 'full')
+    await queue.confirm(await queue.fetch())
+    t.match(await queue.counts(), { confirmed: 1 })
+    await storage.setPolicy({ kind: 'last', count: 0 })
+    t.match(await storage.expire(), { queued: 1 })
+  },
+}
+
+await onEachDeployment(t, 'the queue', async (t, deployment) => {
+  for (const [title, run] of Object.entries(CASES)) await t.test(title, t => run(t, deployment))
+})
