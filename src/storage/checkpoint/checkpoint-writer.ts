@@ -10,6 +10,7 @@ import { ABORT } from 'lmdb'
 import { makeThreadMortal, readFaults, restorePages } from '../../native/bus-error.js'
 import { trimHeapSome } from '../../runtime/heap-trim.js'
 import { lowerThisThread } from '../../runtime/thread-priority.js'
+import { volumeOf } from '../disk/volume.js'
 import { Environment, sealValue } from '../lmdb/environment.js'
 import { reclaimSome } from '../lmdb/retirement.js'
 import type { Reclaimed } from '../lmdb/retirement.js'
@@ -17,7 +18,7 @@ import { POSITION_KEY } from '../lmdb/store-position.js'
 import { Table } from '../row.js'
 import { PACK_BYTES, readPack, unshared } from './row-pack.js'
 import type { Pack } from './row-pack.js'
-import { isSpaceFailure, MAP_FULL, storeFailureText } from '../system-error.js'
+import { MAP_FULL, storeFailureText } from '../system-error.js'
 
 export interface WriterData {
   readonly folder: string
@@ -53,7 +54,7 @@ const KEPT_BYTES = 32 * 1024 * 1024
 
 const SLICE_US = 1_000_000
 
-const RECLAIM_ROWS_AFTER_FAILURE = 500
+const RECLAIM_ROWS_AHEAD = 500
 
 const NOTHING: Reclaimed = { rows: 0, ids: 0 }
 
@@ -64,7 +65,7 @@ class Writer {
   #bytesWritten = 0
   /** Bytes that the run may write before LMDB would have to enlarge a map that cannot grow. */
   #bytesMax = Infinity
-  /** Ids reclaimed after a failed run; the next successful one reports them. */
+  /** Ids reclaimed ahead of a run; the next successful run reports them. */
   #unreportedIds = 0
   readonly #own = Buffer.from(new ArrayBuffer(PACK_BYTES))
 
@@ -83,7 +84,7 @@ class Writer {
     try {
       // A killed tool leaves its read transaction behind, which keeps every page freed since from being reused.
       this.#environment.root.readerCheck()
-      this.#bytesMax = this.#mapRoom()
+      this.#prepareSpace()
       this.#environment.root.transactionSync(() => {
         const last = this.#drain(run)
         aborted = last.next === 'abort'
@@ -94,9 +95,7 @@ class Writer {
         return undefined
       })
     } catch (error) {
-      const failure = storeFailureText(error, this.#data.folder)
-      if (isSpaceFailure(failure)) this.#freePages()
-      return { run, failure, reclaimed: NOTHING }
+      return { run, failure: storeFailureText(error, this.#data.folder), reclaimed: NOTHING }
     }
     if (aborted) return { run, failure: 'given up', reclaimed: NOTHING }
     const ids = reclaimed.ids + this.#unreportedIds
@@ -104,13 +103,14 @@ class Writer {
     return { run, failure: undefined, reclaimed: { rows: reclaimed.rows, ids } }
   }
 
-  #mapRoom(): number {
+  #prepareSpace(): void {
     const environment = this.#environment
-    if (environment.fileBytesMax === Infinity) return Infinity
     const { fileBytes, freeBytes } = environment.space()
     environment.refresh()
+    const mapRoom = environment.fileBytesMax - fileBytes
     // A row can take twice its size in pages.
-    return (environment.fileBytesMax - fileBytes + freeBytes) / 2
+    this.#bytesMax = (mapRoom + freeBytes) / 2
+    if (freeBytes > Math.min(mapRoom, volumeOf(this.#data.folder).freeBytes)) this.#freePages()
   }
 
   /**
@@ -125,12 +125,12 @@ class Writer {
       this.#unreportedIds += environment.root.transactionSync(() => {
         const position = meta.getBinary(POSITION_KEY)
         if (position !== undefined) meta.putSync(POSITION_KEY, position)
-        const { ids } = reclaimSome(environment, RECLAIM_ROWS_AFTER_FAILURE)
+        const { ids } = reclaimSome(environment, RECLAIM_ROWS_AHEAD)
         if (readFaults() !== faults) throw new Error('read fault')
         return ids
       })
     } catch {
-      // The run's own failure is reported, and its retry comes here again.
+      // The run that follows meets the same failure and reports it.
     }
   }
 

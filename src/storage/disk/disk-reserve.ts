@@ -10,9 +10,9 @@ import { ReserveFile } from './reserve-file.js'
 import { allocate, fileBytes, isNoSpaceResult, volumeOf } from './volume.js'
 
 /** The unit in which space moves. */
-const STEP_BYTES = 32 * 1024
-/** Never lent to a checkpoint: if that fails, deletions must still reach the journal. */
-const JOURNAL_SHARE = 1 / 4
+const STEP_BYTES = 4 * 1024
+/** A loan moves in parts, so that another program can take one part at most at a time. */
+const TRANSFER_STEPS = 8
 
 export class DiskReserve {
   /** The journal should preallocate nothing and free deleted segments at once, so that free space is exact. */
@@ -42,30 +42,43 @@ export class DiskReserve {
     if (this.#lent) return
     const { bytes } = this
     // Allocating waits for the file system's own journal, so small changes of the target are not followed.
-    if (Math.abs(targetBytes - bytes) > targetBytes / (this.frugal ? 64 : 4)) {
-      this.#file.resize(wholeSteps(Math.min(targetBytes, bytes + volumeOf(this.#folder).freeBytes)))
+    if (Math.abs(targetBytes - bytes) >= (this.frugal ? STEP_BYTES : targetBytes / 4)) {
+      const reachable = wholeSteps(Math.min(targetBytes, bytes + volumeOf(this.#folder).freeBytes))
+      // The file system may need some of its free blocks to describe the others.
+      if (!this.#file.resize(reachable)) this.#file.resize(wholeSteps((bytes + reachable) / 2))
     }
     this.peakBytes = Math.max(this.peakBytes, this.bytes)
   }
 
   /** Before an LMDB transaction: on a nearly full disk, moves blocks to the end of the store's file. */
-  lendToStore(): void {
+  lendToStore(neededBytes: number, shareMax: number): void {
     this.#lent = true
     const { freeBytes } = volumeOf(this.#folder)
     const { bytes } = this
-    const loan = wholeSteps(bytes * (1 - JOURNAL_SHARE))
-    if (freeBytes > 2 * this.#targetBytes || loan === 0) return
+    const loan = wholeSteps(Math.min(neededBytes - freeBytes / 2, bytes * shareMax))
+    if (freeBytes > 2 * this.#targetBytes || loan <= 0) return
     const path = join(this.#folder, DATA_FILE)
     const end = fileBytes(path)
-    withFile(path, 'r+', fd => this.#file.resize(bytes - loan) && allocate(fd, end, end + loan))
+    const step = wholeSteps(loan / TRANSFER_STEPS) + STEP_BYTES
+    withFile(path, 'r+', fd => {
+      for (let moved = 0; moved < loan; moved += step) {
+        const next = Math.min(moved + step, loan)
+        if (!this.#file.resize(bytes - next) || !allocate(fd, end + moved, end + next)) return
+      }
+    })
   }
 
   /** After the transaction: cuts off the unused loan, and whatever a failed transaction wrote. */
   takeBack(committedBytes: number): void {
     this.#lent = false
     const path = join(this.#folder, DATA_FILE)
-    if (fileBytes(path) > committedBytes) truncateSync(path, committedBytes)
-    this.hold(this.#targetBytes)
+    let length = fileBytes(path)
+    const step = wholeSteps((length - committedBytes) / TRANSFER_STEPS) + STEP_BYTES
+    while (length > committedBytes) {
+      length = Math.max(length - step, committedBytes)
+      truncateSync(path, length)
+      this.hold(this.#targetBytes)
+    }
   }
 
   /** The same operations, drawing on the reserve when the disk is full. */

@@ -21,6 +21,10 @@ const HELD_SHARE = 1 / 32
 const EXHAUSTED_SHARE = 3 / 8
 /** What the deletion markers of one key take in LMDB, about. */
 const MARKER_BYTES = 48
+/** Branch pages and free lists that any transaction may write. */
+const TRANSACTION_BYTES = 128 * 1024
+/** A retry gets a larger loan and more free pages; later ones keep the usual interval. */
+const QUICK_RETRIES = 2
 
 const DISK_FULL = 'The disk is full: no space left on device (ENOSPC) beyond the reserve'
 const QUOTA_REACHED = "The disk quota 'max-disk-bytes' is reached"
@@ -55,9 +59,16 @@ export class DiskSpace {
   #store: StoreUsage = { fileBytes: 0, freeBytes: 0 }
   /** What a checkpoint needs to delete every key. */
   #flushBytes = 0
+  /** Pages freed by the last commit cannot be used by the next. */
+  #reusableBytes = 0
   #writeFailure: string | undefined = undefined
+  /** Transactions that failed in a row. */
+  #failures = 0
   #usedBytesWhenFull = 0
   #refusedForSize = false
+  /** Sizes the loan to the next transaction. */
+  #latestCost = Infinity
+  #hasDroppedRows = false
   #journalBytes = 0
   #journalBytesMax = Infinity
   #figures = { diskFreeBytes: 0, diskAvailableBytes: 0, diskReserveBytes: 0 }
@@ -91,7 +102,7 @@ export class DiskSpace {
 
   /** Whether writes are being refused that a checkpoint may make room for. */
   wantsCheckpoint(): boolean {
-    return this.fault !== undefined || this.#refusedForSize
+    return (this.fault !== undefined || this.#refusedForSize) && this.#failures <= QUICK_RETRIES
   }
 
   journalCommitted(journalBytes: number): void {
@@ -100,17 +111,23 @@ export class DiskSpace {
 
   /** Disk space that a checkpoint of these changes needs, about: LMDB copies each page that it changes. */
   checkpointCost(bytes: number, rows: number): number {
-    return bytes + Math.min(rows * LMDB_PAGE_BYTES, this.#usedBytes)
+    this.#latestCost = bytes + Math.min(rows * LMDB_PAGE_BYTES, this.#usedBytes)
+    return this.#latestCost
   }
 
   transactionStarted(): void {
     this.writing = true
     this.#refusedForSize = false
-    ignoringSystemErrors(() => this.reserve.lendToStore())
+    const isUnknown = this.#hasDroppedRows || this.#failures > 0
+    const estimate = isUnknown ? Infinity : 2 * this.#latestCost + TRANSACTION_BYTES
+    // The journal keeps a part: a small one for deletions, a larger one while producers are writing.
+    const share = this.fault === undefined ? 1 / 3 : 3 / 4
+    ignoringSystemErrors(() => this.reserve.lendToStore(estimate - this.#reusableBytes / 4, share))
   }
 
   transactionEnded(failure: string | undefined): void {
     this.writing = false
+    this.#failures = failure === undefined ? 0 : this.#failures + 1
     this.#writeFailure = isSpaceFailure(failure) ? failure : undefined
     // After any other failure it is not known which transaction the device has.
     const isKnown = failure === undefined || this.#writeFailure !== undefined
@@ -147,6 +164,9 @@ export class DiskSpace {
     environment.refresh()
     const space = environment.space()
     const keys = space.tables[Table.Directory]
+    const grew = space.fileBytes > this.#store.fileBytes
+    this.#reusableBytes = grew ? 0 : Math.min(this.#store.freeBytes, space.freeBytes)
+    this.#hasDroppedRows = space.tables[Table.Retired].rows > 0
     this.#store = space
     this.#flushBytes = keys.bytes + keys.rows * MARKER_BYTES
   }
@@ -157,7 +177,8 @@ export class DiskSpace {
     const verdicts = this.#verdicts(disk)
     const tightest = verdicts.reduce((a, b) => (b.availableBytes < a.availableBytes ? b : a))
     const isLow = disk.roomBytes < LOW_RESERVES * disk.reserveBytes
-    const heldMax = Math.min(disk.reserveBytes, this.#quotaBytes > 0 ? this.#quotaReserve / 2 : Infinity)
+    const wanted = Math.max(disk.reserveBytes, isLow ? this.#flushBytes : 0)
+    const heldMax = Math.min(wanted, this.#quotaBytes > 0 ? this.#quotaReserve / 2 : Infinity)
     const held = isLow ? heldMax : clamp((this.#usedBytes + this.#journalBytes) * HELD_SHARE, MIB, heldMax)
     // Should another program fill the disk, the reserve file must cover the next checkpoint.
     this.checkpointBytes = Math.min(isLow ? held / 4 : Infinity, ...verdicts.map(one => one.checkpointBytes))
@@ -182,7 +203,8 @@ export class DiskSpace {
     return {
       reason: DISK_FULL,
       roomBytes: freeBytes + this.reserve.bytes + uncommitted + journal,
-      reserveBytes: this.#configuredReserve || Math.max(defaultReserve(totalBytes), 1.5 * this.#flushBytes),
+      reserveBytes: this.#configuredReserve || defaultReserve(totalBytes),
+      flushBytes: this.#flushBytes,
     }
   }
 
