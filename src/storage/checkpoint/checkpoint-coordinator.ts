@@ -185,7 +185,7 @@ export class CheckpointCoordinator {
     const { checkpoints } = this
     const { disk } = this.#parts
     disk.measure()
-    if (!disk.wantsCheckpoint() || !checkpoints.lastOk || !this.#hasChanges()) return
+    if (!disk.wantsCheckpoint() || !this.#hasChanges()) return
     checkpoints.want()
     checkpoints.startIfWanted()
   }
