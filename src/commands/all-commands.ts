@@ -9,6 +9,7 @@ import { hashCommands } from './hash/hash-commands.js'
 import { keyCommands } from './keys/key-commands.js'
 import { listCommands } from './list/list-commands.js'
 import { monitorCommand } from './connection/monitor.js'
+import { outcomeCommands } from './stream/stream-outcomes.js'
 import { nodeLimitsCommands } from './stream/node-limits.js'
 import { stagedCommands } from './server/staged.js'
 import { pubsubCommands } from './connection/pubsub.js'
@@ -41,6 +42,7 @@ const FAMILIES: readonly (readonly CommandSpec<never>[])[] = [
   functionCommands,
   clusterCommands,
   nodeLimitsCommands,
+  outcomeCommands,
   stagedCommands,
 ]
 

@@ -5,6 +5,7 @@ import { assert } from '../base/assert.js'
 import { requireEntries } from '../base/working-memory.js'
 import type { Wait } from '../commands/table/context.js'
 import type { Server } from '../commands/table/server.js'
+import { Flag } from '../commands/table/spec.js'
 import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import type { EffectSink } from '../storage/wal/effects.js'
@@ -198,20 +199,20 @@ export class CommandRunner implements ContextParts {
     context.request = request
     context.begin()
     const position = session.reply.position
-    let failed = false
     if (this.#monitors.size > 0 && session.cold === undefined) this.#monitors.before(session, row, request)
     try {
       if (this.keyspace.hasQuarantined) refuseQuarantined(this.keyspace, row, request, context.db.index)
+      if ((row.flags & Flag.Write) !== 0) context.reserveRequest()
       row.perform(context, request)
+      context.settle(false)
     } catch (error) {
       if (error instanceof PageMiss) {
         this.cold.missed(session, request, error, position)
         return undefined
       }
-      failed = true
       this.failures.answer(error, session, position, row.name, request)
+      context.settle(true)
     }
-    context.settle(failed)
     if (this.tracking.active) this.tracking.remember(session, row, request)
     if (this.#monitors.size > 0) this.#monitors.after(session, row, request)
     return stats.totalErrorReplies - context.caughtErrors > errors

@@ -16,6 +16,7 @@ export const NO_SUBJECT = 0
 /**
  * The records from `from` on, as far as their checksums hold and their sequence numbers go up from `firstSequence`.
  * Records of one effect each have the same subject, counted from 1, when database, command and first argument agree.
+ * Subjects are meaningless in a version 1 segment.
  */
 export function indexRecords(bytes: Buffer, from: number, firstSequence: number): Uint32Array {
   return new Uint32Array(addon.indexRecords(bytes, from, firstSequence) ?? new ArrayBuffer(0))

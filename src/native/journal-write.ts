@@ -4,7 +4,7 @@
 import { openSync } from 'node:fs'
 import { addon } from './addon.js'
 
-/** Offsets in a journal record, version 1. On disk, so frozen. Numbers are little-endian. */
+/** Offsets in a journal record, versions 1 and 2. On disk, so frozen. Numbers are little-endian. */
 export const RECORD = { LENGTH: 0, CRC: 4, SEQUENCE: 8, NOW_MS: 16, EFFECTS: 24, BODY: 28 } as const
 
 /**

@@ -19,6 +19,8 @@ import { SinkReply } from './sink-reply.js'
 import { StagedArguments } from '../exec/staged-arguments.js'
 
 export interface ReplayRecord {
+  /** Format version; the current one when absent. */
+  readonly version?: number
   readonly sequence: number
   readonly nowMs: number
   readonly effects: readonly { readonly database: number; readonly bytes: Buffer }[]
@@ -33,6 +35,7 @@ export class Replay {
   readonly #reply = new SinkReply()
   readonly #request = new Request()
   readonly #staged = new StagedArguments()
+  #isVersion1 = false
   /** Effects run so far. */
   effects = 0
   /** Called after each that names no key, such as SWAPDB. */
@@ -61,6 +64,7 @@ export class Replay {
    * @throws CorruptionError naming the record
    */
   run(record: ReplayRecord, movedTo?: number): void {
+    this.#isVersion1 = record.version === 1
     this.#context.nowMs = record.nowMs
     this.#keyspace.nowMs = record.nowMs
     for (const { database, bytes } of record.effects) this.#runEffect(record.sequence, movedTo ?? database, bytes)
@@ -121,7 +125,10 @@ export class Replay {
       this.#reply.error(error.message)
     }
     if (this.#reply.failure !== undefined) {
-      throw refused(sequence, `(${row.name}) cannot be done again: ${this.#reply.failure}`)
+      const what = `(${row.name}) cannot be done again: ${this.#reply.failure}`
+      if (!this.#isVersion1 || row.spec.keys.length === 0) throw refused(sequence, what)
+      // Version 1 recorded database numbers modulo 256, so an intact journal can hold effects that fail.
+      return this.#quarantine.take(row, request, database, `Journal record ${sequence} of version 1 ${what}`)
     }
     context.settle(false)
     this.effects++

@@ -6,9 +6,10 @@
 
 import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { FILE_MODE, syncPath } from '../base/durable-file.js'
+import { outcomeAsCommands } from '../commands/stream/stream-outcomes.js'
 import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
-import { syncPath } from '../storage/data-folder.js'
 import { argumentsOf, journaledForm } from '../exec/staged-arguments.js'
 
 export class SetAside {
@@ -23,10 +24,11 @@ export class SetAside {
 
   /** @throws what the system says */
   add(request: Request, database: number): void {
-    this.#fd ??= openSync(this.path, 'w', 0o640)
+    this.#fd ??= openSync(this.path, 'w', FILE_MODE)
     if (database !== this.#database) writeFileSync(this.#fd, requestOf(['SELECT', database]).buffer)
     this.#database = database
-    writeFileSync(this.#fd, requestOf(journaledForm(argumentsOf(request), undefined)).buffer)
+    const commands = outcomeAsCommands(request) ?? [journaledForm(argumentsOf(request), undefined)]
+    for (const command of commands) writeFileSync(this.#fd, requestOf(command).buffer)
   }
 
   /** After the last one, and before the journal may go. @throws what the system says */

@@ -3,8 +3,9 @@
 // passes on. Used by: server.ts.
 //
 // The form is what Redis sends its replicas: SELECT before a command of another database, MULTI and EXEC around what
-// one transaction, script or command did. Commands that only the journal knows are left out.
+// one transaction, script or command did. Outcomes are translated; other journal-only commands are left out.
 
+import { outcomeAsCommands } from '../commands/stream/stream-outcomes.js'
 import { requestOf } from '../resp/request.js'
 import type { EffectSink, Staging } from '../storage/wal/effects.js'
 import type { ClientSession } from '../exec/clients/session.js'
@@ -62,8 +63,10 @@ export class ChangeFeed implements EffectSink {
 
   addArguments(database: number, args: readonly EffectArgument[]): void {
     this.inner.addArguments(database, args)
-    if (this.#followers.size === 0 || this.#isInternal(String(args[0]))) return
-    this.#keep(database, requestOf(args).buffer, args.length === 2 && args[0] === 'DEL')
+    if (this.#followers.size === 0) return
+    const request = requestOf(args)
+    if (!this.#isInternal(String(args[0]))) this.#keep(database, request.buffer, args.length === 2 && args[0] === 'DEL')
+    else for (const command of outcomeAsCommands(request) ?? []) this.#keep(database, requestOf(command).buffer)
   }
 
   addSpliced(

@@ -10,7 +10,7 @@ import type { Log } from '../base/log.js'
 import type { Done } from './wal/acknowledgements.js'
 import type { CheckpointTriggers } from './checkpoint/checkpoint-triggers.js'
 import type { Checkpoints, CheckpointSink } from './checkpoint/checkpoint.js'
-import { DataFolder } from './data-folder.js'
+import { DataFolder, upgradeFormat } from './data-folder.js'
 import { DirtyRows } from './checkpoint/dirty-rows.js'
 import { DiskSpace } from './disk/disk-space.js'
 import { trackedWriter } from './disk/tracked-writer.js'
@@ -137,7 +137,9 @@ export class Store implements Rows {
   *replaying(apply: (record: JournalRecord) => void, postpone?: Postpone): Generator<number, number, undefined> {
     assert(this.sink.opened === undefined, 'the journal was replayed already')
     const { log, clock, journalFiles } = this.#options
-    const recovered = yield* recoveryOf(this.#folder.journal, this.#coordinator.position.sequence, log, apply, postpone)
+    const recovered = yield* recoveryOf(this.#folder.journal, this.#coordinator.position, log, apply, postpone)
+    // Only now: the previous release can still open a folder whose replay failed.
+    upgradeFormat(this.#folder.path)
     this.sink.opened = new Journal({
       folder: this.#folder.journal,
       policy: this.#fsync,
@@ -146,6 +148,7 @@ export class Store implements Rows {
       clock,
       nextSequence: recovered.nextSequence,
       segments: recovered.segments,
+      history: recovered.history,
       onRecordsLost: () => this.#checkpoints.wantSoon(),
     })
     this.#environment.guard()

@@ -7,6 +7,8 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ['monitor', 'makes the connection show every later cell; it is a state of its own'],
   ['sync', 'sends bytes that are no reply; commands/sync proves it'],
   ['script|debug', 'the reference refuses it in a pipeline, which the cells are'],
+  ['xclaimed', 'internal: unknown to clients'],
+  ['xdelivered', 'internal: unknown to clients'],
   ['xnodelimits', 'internal: unknown to clients'],
   ['stage', 'internal: unknown to clients'],
   ['staged', 'internal: unknown to clients'],

@@ -6,7 +6,7 @@ import { FakeSink } from '../support/exec-harness.js'
 
 function setUp() {
   const inner = new FakeSink()
-  const feed = new ChangeFeed(inner, name => name === 'XNODELIMITS')
+  const feed = new ChangeFeed(inner, name => ['XNODELIMITS', 'XDELIVERED'].includes(name))
   const follower = () => {
     const client = { following: false, closing: false, sent: '' }
     const push = (chunks: readonly Buffer[]) => void (client.sent += Buffer.concat([...chunks]).toString('latin1'))
@@ -67,6 +67,10 @@ t.test('keys that expire belong to nothing around them; commands of the journal 
   feed.addArguments(0, ['XNODELIMITS', 1, 2])
   feed.end()
   t.equal(words(client), '')
+  feed.begin(1)
+  feed.addArguments(0, ['XDELIVERED', 's', 'g', 'c', Buffer.from('0701'.padStart(66, '0'), 'hex')])
+  feed.end()
+  t.equal(words(client), 'XREADGROUP GROUP g c COUNT 7 NOACK STREAMS s >', 'outcomes are translated')
 })
 
 t.test('spliced effects arrive whole, abandoned records not at all', async t => {

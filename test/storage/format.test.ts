@@ -1,10 +1,11 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
+import { CLAIMED, CLAIMED_ENTRY, DELIVERED } from '../../src/commands/stream/stream-outcomes.js'
 import { RECORD } from '../../src/native/journal-write.js'
 import { EFFECT, readRecord, recordBytesAt } from '../../src/storage/wal/journal-record.js'
 import { SEGMENT, SEGMENT_MAGIC, SEGMENT_VERSION } from '../../src/storage/wal/journal-segment.js'
 import { RetiredKind } from '../../src/storage/lmdb/retirement.js'
-import { decodePosition, encodePosition, POSITION } from '../../src/storage/lmdb/store-position.js'
+import { decodePosition, encodePosition, POSITION, STORED_EPOCH } from '../../src/storage/lmdb/store-position.js'
 import { SYNC_MARK, SYNC_MARK_MAGIC, SYNC_MARK_VERSION } from '../../src/storage/wal/sync-mark.js'
 import { TABLE_NAMES } from '../../src/storage/lmdb/table-name.js'
 
@@ -42,6 +43,9 @@ t.test('the drawings of the journal are those the code uses', async t => {
   t.same(offsets('journal.md', 'Segment'), SEGMENT)
   t.same(offsets('journal.md', 'Record'), RECORD)
   t.same(offsets('journal.md', 'Effect'), EFFECT)
+  t.same(offsets('journal.md', 'XDELIVERED'), DELIVERED)
+  t.same(offsets('journal.md', 'XCLAIMED'), CLAIMED)
+  t.same(offsets('journal.md', 'Claimed entry'), CLAIMED_ENTRY)
   const [magic, version] = tableUnder('journal.md', 'Segment')
   t.equal(magic[3], `\`${SEGMENT_MAGIC}\``)
   t.equal(Number(version[3]), SEGMENT_VERSION)
@@ -55,6 +59,7 @@ t.test('the example of a record is one', async t => {
   const bytes = exampleUnder('journal.md', 'Worked example')
   t.equal(recordBytesAt(bytes, 0), bytes.length)
   t.same(readRecord(bytes, 0, bytes.length), {
+    version: 2,
     sequence: 1,
     nowMs: 1_700_000_000_000,
     effects: [{ database: 2, bytes: Buffer.from('*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n') }],
@@ -67,6 +72,7 @@ t.test('the tables of the store are those the code uses', async t => {
     [...TABLE_NAMES.entries()],
   )
   t.same(offsets('store.md', 'The row `store` of meta'), POSITION)
+  t.same(offsets('store.md', 'Epoch'), STORED_EPOCH)
   t.same(
     tableUnder('store.md', 'Retired rows').map(([value, name]) => [Number(value), name]),
     [
@@ -78,8 +84,9 @@ t.test('the tables of the store are those the code uses', async t => {
 
 t.test('the example of the row store is one', async t => {
   const bytes = exampleUnder('store.md', 'The row `store` of meta')
-  const position = { sequence: 1001, nextId: 42, checkpoints: 3 }
+  const history = [{ historyId: 'ab'.repeat(20), number: 1, id: 'cd'.repeat(8), first: 1 }]
+  const position = { sequence: 1001, nextId: 42, checkpoints: 3, history }
   t.same(decodePosition(bytes), position)
   t.same(encodePosition(position), bytes)
-  t.throws(() => decodePosition(Buffer.from([0, 0, 0, 9])), /has format version 9; this program reads version 1/)
+  t.throws(() => decodePosition(Buffer.from([0, 0, 0, 9])), /has format version 9; this program reads versions 1 to 2/)
 })

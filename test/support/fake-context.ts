@@ -6,6 +6,7 @@ import { Config } from '../../src/config/config.js'
 import { ReplyError } from '../../src/base/errors.js'
 import { formatId } from '../../src/base/stream-id.js'
 import type { StreamId } from '../../src/base/stream-id.js'
+import { outcomeAsCommands } from '../../src/commands/stream/stream-outcomes.js'
 import { Args } from '../../src/commands/table/args.js'
 import type { CommandContext, Transaction, Wait } from '../../src/commands/table/context.js'
 import type { Server, Session } from '../../src/commands/table/server.js'
@@ -121,8 +122,9 @@ export class FakeContext implements CommandContext {
   changed(): void {
     this.#changed = true
   }
+  /** Outcomes are listed as the commands that a follower receives. */
   effectList(args: readonly FakeArgument[]): void {
-    this.effect(...args)
+    for (const command of outcomeAsCommands(requestOf(args)) ?? [args]) this.effect(...command)
   }
   reserveEffects(): void {}
   effect(...args: FakeArgument[]): void {

@@ -29,7 +29,7 @@ std::string_view SubjectText(const uint8_t* record, size_t bytes) {
 
 std::vector<IndexedRecord> IndexRecords(const uint8_t* bytes, size_t length, uint64_t first_sequence) {
   std::vector<IndexedRecord> index;
-  std::vector<std::unordered_map<std::string_view, uint32_t>> by_database(UINT8_MAX + 1);
+  std::unordered_map<uint32_t, std::unordered_map<std::string_view, uint32_t>> by_database;
   uint32_t subjects = 0;
   for (size_t at = 0;; at += index.back().bytes) {
     const uint8_t* record = bytes + at;
@@ -40,7 +40,7 @@ std::vector<IndexedRecord> IndexRecords(const uint8_t* bytes, size_t length, uin
     index.push_back({size, 0});
     const std::string_view text = SubjectText(record, size);
     if (text.empty() || subjects == kSubjectsMax) continue;
-    uint32_t& subject = by_database[record[kHeaderBytes]][text];
+    uint32_t& subject = by_database[GetU32(record + kHeaderBytes)][text];
     if (subject == 0) subject = ++subjects;
     index.back().subject = subject;
   }

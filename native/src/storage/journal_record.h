@@ -13,8 +13,8 @@ constexpr size_t kCrcAt = 4;
 constexpr size_t kSequenceAt = 8;
 constexpr size_t kEffectsAt = 24;
 constexpr size_t kHeaderBytes = 28;
-constexpr size_t kEffectLengthAt = 1;
-constexpr size_t kEffectHeaderBytes = 5;
+constexpr size_t kEffectLengthAt = 4;
+constexpr size_t kEffectHeaderBytes = 8;
 
 inline uint32_t GetU32(const uint8_t* bytes) {
   return uint32_t{bytes[0]} | uint32_t{bytes[1]} << 8 | uint32_t{bytes[2]} << 16 | uint32_t{bytes[3]} << 24;

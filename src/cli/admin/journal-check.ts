@@ -2,13 +2,14 @@
 // changes nothing. Beside a running server the tail may be in the middle of being written, and segments may vanish
 // after a checkpoint: then it is looked at again. Used by: check.
 
+import { isDeepStrictEqual } from 'node:util'
 import { CorruptionError } from '../../base/errors.js'
 import { commandTable } from '../../commands/all-commands.js'
 import { viewCommand } from '../../recovery/replay.js'
 import { Request } from '../../resp/request.js'
 import type { JournalRecord } from '../../storage/wal/journal-record.js'
 import { recoverJournal } from '../../storage/wal/recovery.js'
-import type { Mending } from '../../storage/wal/recovery.js'
+import type { Mending, ReplayStart } from '../../storage/wal/recovery.js'
 
 export interface JournalReport {
   /** What stops a start. */
@@ -27,13 +28,13 @@ const NO_MENDING: Mending = { remove: () => undefined, cut: () => undefined, set
  * @param position reads the checkpoint's position anew
  * @param inUse a server writes to it
  */
-export function checkJournal(folder: string, position: () => number, inUse: boolean): JournalReport {
+export function checkJournal(folder: string, position: () => ReplayStart, inUse: boolean): JournalReport {
   for (let tries = 1; ; tries++) {
     const before = position()
     try {
       return readOnce(folder, before, inUse)
     } catch (error) {
-      const moved = inUse && position() !== before && tries < TRIES_MAX
+      const moved = inUse && !isDeepStrictEqual(position(), before) && tries < TRIES_MAX
       if (moved) continue
       if (error instanceof CorruptionError) return { findings: [error.message], notes: [], records: 0, segments: 0 }
       throw error
@@ -41,7 +42,7 @@ export function checkJournal(folder: string, position: () => number, inUse: bool
   }
 }
 
-function readOnce(folder: string, position: number, inUse: boolean): JournalReport {
+function readOnce(folder: string, position: ReplayStart, inUse: boolean): JournalReport {
   const findings: string[] = []
   const notes: string[] = []
   const request = new Request()

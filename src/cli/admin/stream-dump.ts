@@ -216,7 +216,7 @@ class Dump {
     this.#file.section(SECTION.group, writer => {
       writer.sizedText(group.name)
       writer.sizedText(formatId(group.lastDeliveredId))
-      writer.sizedText(group.entriesRead === undefined ? '' : String(group.entriesRead))
+      writer.sizedText(String(group.position ?? group.entriesRead ?? ''))
       for (const count of [consumers.length, group.pendingCount]) writer.sizedText(String(count))
     })
     const places = new Map<number, number>()

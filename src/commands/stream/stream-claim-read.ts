@@ -7,6 +7,7 @@ import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
 import type { Claimable, Consumer, ConsumerGroup, Stream, WireSlice } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
+import type { ClaimOutcome } from './stream-outcomes.js'
 import type { ReadBudget } from './stream-read-budget.js'
 import type { StreamReply } from './stream-read.js'
 
@@ -41,8 +42,18 @@ export function claimable(
 }
 
 /** Makes `consumer` the owner of what claimable() found. */
-export function claim(group: ConsumerGroup, consumer: Consumer, claimed: readonly Claimed[], nowMs: number): void {
-  for (const { row } of claimed) group.setPending(row.id, consumer, nowMs, oneMore(row.deliveries))
+export function claim(
+  group: ConsumerGroup,
+  consumer: Consumer,
+  claimed: readonly Claimed[],
+  nowMs: number,
+  outcome: ClaimOutcome,
+): void {
+  for (const { row } of claimed) {
+    const deliveries = oneMore(row.deliveries)
+    group.setPending(row.id, consumer, nowMs, deliveries)
+    outcome.assigned(row.id, deliveries)
+  }
   group.settlePending()
 }
 

@@ -1,5 +1,5 @@
 // XCLAIM and XAUTOCLAIM: pending entries change owner. Used by: stream-commands. Uses: stream-arguments.
-// Both are journaled as they came: what they do depends on the data and on the record's clock only.
+// Both are journaled as outcomes.
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
@@ -12,6 +12,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { attempt, granted, groupAt, idAt, startAt, takeId } from './stream-arguments.js'
+import { ClaimOutcome } from './stream-outcomes.js'
 import { useConsumer } from './stream-readgroup.js'
 
 interface ClaimOptions {
@@ -87,19 +88,19 @@ function runClaim(ctx: CommandContext, options: ClaimOptions): void {
   const { key } = options
   const { stream, group } = groupAt(ctx, key, options.group)
   const claim = granted(options.claim)
+  const outcome = new ClaimOutcome(ctx, key, options, claim.ids.length)
   const lastIdMoves = compareIds(claim.lastId, group.lastDeliveredId) > 0
   if (lastIdMoves) group.raiseLastDeliveredId(claim.lastId)
   const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
   const deliveredMs = deliveryTimeMs(claim, ctx.nowMs)
   const claimed: Claimed[] = []
-  let changes = lastIdMoves ? 1 : 0
   for (const id of claim.ids) {
     const found = group.locatePending(id)
     const entry = stream.get(id)
     if (entry === undefined) {
       if (found === undefined) continue
       group.ack(id)
-      changes++
+      outcome.removed(id)
       continue
     }
     if (found === undefined && !claim.force) continue
@@ -109,14 +110,16 @@ function runClaim(ctx: CommandContext, options: ClaimOptions): void {
     const deliveries = claim.deliveries ?? (claim.justId ? before : oneMore(before))
     if (found === undefined) group.setPending(id, consumer, deliveredMs, deliveries)
     else group.setLocated(found, consumer, deliveredMs, deliveries)
+    outcome.assigned(id, deliveries)
     claimed.push({ id, entry })
   }
   group.settlePending()
   if (claimed.length > 0) consumer.setActive(ctx.nowMs)
   // Those who wait for entries that are idle long enough may find some earlier than they thought.
   if (claimed.length > 0 && deliveredMs < ctx.nowMs) ctx.wake(key)
+  const journaled = outcome.journal(deliveredMs, claimed.length > 0, lastIdMoves ? claim.lastId : undefined)
+  if (created && !journaled) ctx.effect('XGROUP', 'CREATECONSUMER', key, options.group, options.consumer)
   writeClaimed(ctx.reply, claimed, claim.justId)
-  journal(ctx, options, changes + claimed.length, created)
 }
 
 interface Claimed {
@@ -130,16 +133,6 @@ function writeClaimed(reply: Reply, claimed: readonly Claimed[], justId: boolean
     if (justId) reply.streamId(id)
     else reply.wire(entry.bytes, entry.from, entry.to)
   }
-}
-
-function journal(
-  ctx: CommandContext,
-  names: { key: string; group: string; consumer: string },
-  changes: number,
-  consumerCreated: boolean,
-): void {
-  if (changes > 0) ctx.changed(changes)
-  else if (consumerCreated) ctx.effect('XGROUP', 'CREATECONSUMER', names.key, names.group, names.consumer)
 }
 
 export const xclaim = defineCommand<ClaimOptions>({
@@ -216,16 +209,23 @@ function lookFor(group: ConsumerGroup, { minIdleMs, start, count }: AutoClaimOpt
 
 function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
   const { group } = groupAt(ctx, options.key, options.group)
-  const { consumer, created } = useConsumer(ctx, options.key, group, options.consumer)
   const { claims, deletedIds, next } = lookFor(group, options, ctx.nowMs)
+  const outcome = new ClaimOutcome(ctx, options.key, options, claims.length + deletedIds.length)
+  const { consumer, created } = useConsumer(ctx, options.key, group, options.consumer)
   // Before anything is removed: what was found has its place.
   for (const found of claims) {
-    const { deliveries } = found.row
-    group.setLocated(found, consumer, ctx.nowMs, options.justId ? deliveries : oneMore(deliveries))
+    const deliveries = options.justId ? found.row.deliveries : oneMore(found.row.deliveries)
+    group.setLocated(found, consumer, ctx.nowMs, deliveries)
+    outcome.assigned(found.row.id, deliveries)
   }
   group.settlePending()
-  for (const id of deletedIds) group.ack(id)
+  for (const id of deletedIds) {
+    group.ack(id)
+    outcome.removed(id)
+  }
   if (claims.length > 0) consumer.setActive(ctx.nowMs)
+  const journaled = outcome.journal(ctx.nowMs, claims.length > 0)
+  if (created && !journaled) ctx.effect('XGROUP', 'CREATECONSUMER', options.key, options.group, options.consumer)
   const reply = ctx.reply
   reply.array(3)
   reply.streamId(next ?? ID_MIN)
@@ -233,7 +233,6 @@ function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
   writeClaimed(reply, claimed, options.justId)
   reply.array(deletedIds.length)
   for (const id of deletedIds) reply.streamId(id)
-  journal(ctx, options, claims.length + deletedIds.length, created)
 }
 
 export const xautoclaim = defineCommand<AutoClaimOptions>({

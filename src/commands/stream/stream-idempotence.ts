@@ -19,19 +19,23 @@ export interface IdempotentAdd {
   readonly producer: string
   /** Of the ID given; undefined: that of fields and values is taken. */
   readonly digest: string | undefined
+  /** The option is arguments [from, to) of the request. */
+  readonly from: number
+  readonly to: number
 }
 
 /** Takes the next arguments if they are IDMP or IDMPAUTO and what belongs to it. @throws ReplyError */
 export function takeIdempotence(a: Args, given: IdempotentAdd | undefined): IdempotentAdd | undefined {
+  const from = a.at
   const auto = a.remaining > 1 && a.take('IDMPAUTO')
   if (!auto && !(a.remaining > 2 && a.take('IDMP'))) return undefined
   if (given !== undefined) throw new ReplyError(streamErrors.idempotenceTwice)
   const producer = a.text()
   if (producer === '') throw new ReplyError(streamErrors.producerEmpty(auto ? 'IDMPAUTO' : 'IDMP'))
-  if (auto) return { producer, digest: undefined }
+  if (auto) return { producer, digest: undefined, from, to: a.at }
   const id = a.bytes()
   if (id.length === 0) throw new ReplyError(streamErrors.idempotentIdEmpty)
-  return { producer, digest: digestOfId(id) }
+  return { producer, digest: digestOfId(id), from, to: a.at }
 }
 
 /** What stands for the entry of `request`, whose fields begin at argument `fieldsFrom`. */
@@ -126,7 +130,8 @@ function runRecord(ctx: CommandContext, { key, producer, idempotentId, id }: Rec
   const stream = streamNeeded(ctx, key)
   if (!stream.has(id)) throw new ReplyError(streamErrors.recordEntryMissing)
   const digest = digestOfId(idempotentId)
-  const known = stream.idempotence.find(producer, digest, ctx.nowMs)
+  // Only a new record is journaled.
+  const known = ctx.replaying ? undefined : stream.idempotence.find(producer, digest, ctx.nowMs)
   if (known !== undefined && compareIds(known, id) !== 0) throw new ReplyError(streamErrors.recordDiffers)
   ctx.reply.ok()
   if (known !== undefined) return

@@ -1,11 +1,9 @@
 // XREADGROUP and XACK. Uses: stream-read-options, stream-read (shape of the reply), stream-arguments.
-// What is journaled per stream: a delivery as the same read with COUNT <delivered>, which replays alike whatever the
-// stream holds by then (CLAIM belongs to it: what is claimed follows from the clock and the pending entries); a read
-// of history when it raised delivery counts; else a consumer that it created.
+// Deliveries and claims are journaled as outcomes, per stream.
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
-import { equalIds, formatId, ID_MAX, nextId } from '../../base/stream-id.js'
+import { equalIds, ID_MAX, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
 import type { Reply } from '../../resp/reply.js'
@@ -18,6 +16,7 @@ import type { LongReply } from '../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { attempt, granted, listIds, streamAt, streamIfAny } from './stream-arguments.js'
 import { claim, claimable, DELIVERY_BYTES, DeliveriesReply, hasClaimable, nextClaimMs } from './stream-claim-read.js'
+import { ClaimOutcome, deliverInBatches, journalDelivery, reserveOutcomes } from './stream-outcomes.js'
 import type { ReadBudget } from './stream-read-budget.js'
 import { closeReplies, EntriesReply, longRead, mayBeLong, writeStreamReplies } from './stream-read.js'
 import type { StreamReply } from './stream-read.js'
@@ -91,22 +90,22 @@ function take(
   budget: ReadBudget | undefined,
 ): StreamReply | undefined {
   const { key, group } = target
+  reserveOutcomes(ctx, key, options, 0)
   const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
-  let journaled = false
+  // At once: the consumer stays even if the read fails.
+  if (created) ctx.effect('XGROUP', 'CREATECONSUMER', key, options.group, options.consumer)
   let reply: StreamReply | undefined
   if (target.id !== ID_NEW) {
     const rows = historyOf(target, consumer, options.count, budget)
+    const outcome = new ClaimOutcome(ctx, key, options, rows.length)
     const history = new HistoryReply(target, rows, longHistory(ctx, target.stream, rows))
-    journaled = history.redeliver(ctx, consumer)
-    if (journaled)
-      effectOfRead(ctx, options, key, budget === undefined ? options.count : rows.length, formatId(target.id))
+    history.redeliver(ctx, consumer, outcome)
+    outcome.journal(ctx.nowMs, false)
     reply = history
   } else if (options.claimIdleMs !== undefined) {
     const deliveries = claimAndDeliver(ctx, options, target, consumer, budget)
-    journaled = deliveries.count > 0
-    if (journaled) {
+    if (deliveries.count > 0) {
       if (!options.noAck || deliveries.claimed.length > 0) consumer.setActive(ctx.nowMs)
-      effectOfRead(ctx, options, key, deliveries.count, '>')
       reply = deliveries
     }
   } else if (group.hasNew()) {
@@ -114,18 +113,13 @@ function take(
     const long =
       budget === undefined ? longRead(ctx, key, target.stream, group.lastDeliveredId, options.count) : undefined
     const entries = long === undefined ? deliver(ctx, options, target, consumer, count) : undefined
-    if (long !== undefined) deliverAll(ctx, options, target, consumer, long.count)
+    if (long !== undefined) deliverInBatches(group, consumer, long.count, ctx.nowMs, options.noAck)
     if (!options.noAck) consumer.setActive(ctx.nowMs)
-    journaled = true
     reply = entries ?? long
-    effectOfRead(ctx, options, key, entries?.count ?? long!.count, '>')
+    journalDelivery(ctx, key, options, group, entries?.count ?? long!.count)
   }
-  if (created && !journaled) ctx.effect('XGROUP', 'CREATECONSUMER', key, options.group, options.consumer)
   return reply
 }
-
-/** Entries delivered at a time when there are many: the pages of one batch are in memory together. */
-const DELIVERED_AT_ONCE = 10_000
 
 function deliver(
   ctx: CommandContext,
@@ -135,18 +129,6 @@ function deliver(
   max: number,
 ): EntriesReply {
   return new EntriesReply(target.key, target.group.deliver(consumer, max, ctx.nowMs, options.noAck))
-}
-
-/** Delivers `count` entries, which are there, without keeping them. */
-function deliverAll(
-  ctx: CommandContext,
-  options: ReadOptions,
-  target: Target,
-  consumer: Consumer,
-  count: number,
-): void {
-  for (let left = count; left > 0;)
-    left -= deliver(ctx, options, target, consumer, Math.min(left, DELIVERED_AT_ONCE)).count
 }
 
 /** How many of the next `max` entries may be delivered. */
@@ -166,23 +148,15 @@ function claimAndDeliver(
 ): DeliveriesReply {
   const query = { nowMs: ctx.nowMs, idleMsMin: options.claimIdleMs!, max: options.count }
   const claimed = claimable(group, query, budget)
-  claim(group, consumer, claimed, ctx.nowMs)
+  const outcome = new ClaimOutcome(ctx, key, options, claimed.length)
+  claim(group, consumer, claimed, ctx.nowMs, outcome)
+  outcome.journal(ctx.nowMs, true)
   let rest = options.count - claimed.length
   if (budget !== undefined) rest = upcoming(group, rest, budget, DELIVERY_BYTES)
   const fresh = rest > 0 ? group.deliver(consumer, rest, ctx.nowMs, options.noAck) : []
-  return new DeliveriesReply(key, claimed, fresh, ctx.nowMs)
-}
-
-function effectOfRead(ctx: CommandContext, options: ReadOptions, key: string, count: number, id: string): void {
-  const { group, consumer } = options
-  if (options.claimIdleMs !== undefined) {
-    const claimed = ['CLAIM', options.claimIdleMs, ...(options.noAck ? ['NOACK'] : [])]
-    ctx.effect('XREADGROUP', 'GROUP', group, consumer, 'COUNT', count, ...claimed, 'STREAMS', key, id)
-  } else if (options.noAck) {
-    ctx.effect('XREADGROUP', 'GROUP', group, consumer, 'COUNT', count, 'NOACK', 'STREAMS', key, id)
-  } else {
-    ctx.effect('XREADGROUP', 'GROUP', group, consumer, 'COUNT', count, 'STREAMS', key, id)
-  }
+  const deliveries = new DeliveriesReply(key, claimed, fresh, ctx.nowMs)
+  if (fresh.length > 0) journalDelivery(ctx, key, options, group, deliveries.count - claimed.length)
+  return deliveries
 }
 
 /** About what an entry that was deleted takes in the reply. */
@@ -213,19 +187,18 @@ class HistoryReply implements StreamReply {
     this.key = target.key
   }
 
-  /** Counts the delivery of each entry that still exists; false when there was none. */
-  redeliver(ctx: CommandContext, consumer: Consumer): boolean {
+  /** Counts the delivery of each entry that still exists. */
+  redeliver(ctx: CommandContext, consumer: Consumer, outcome: ClaimOutcome): void {
     const { stream, group } = this.target
-    let any = false
     for (const row of this.rows) {
       const slice = stream.get(row.id)
       if (this.rest === undefined) this.#slices.push(slice)
       if (slice === undefined) continue
-      group.setPending(row.id, consumer, ctx.nowMs, oneMore(row.deliveries))
-      any = true
+      const deliveries = oneMore(row.deliveries)
+      group.setPending(row.id, consumer, ctx.nowMs, deliveries)
+      outcome.assigned(row.id, deliveries)
     }
     group.settlePending()
-    return any
   }
 
   write(reply: Reply): void {
@@ -311,7 +284,7 @@ class ReadGroupWait implements Wait {
     const { claimIdleMs, group } = this.options
     if (claimIdleMs === undefined) return
     const waits = this.keys.map(key => nextClaimMs(streamIfAny(ctx, key), group, ctx.nowMs, claimIdleMs))
-    this.retryMs = Math.min(...waits)
+    this.retryMs = waits.reduce((a, b) => Math.min(a, b), Infinity)
   }
 
   onTimeout(reply: Reply): void {

@@ -6,7 +6,6 @@ import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import { ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import type { Request } from '../../resp/request.js'
 import { findUnreferenced, trimUnreferenced, trimWithReferences } from '../../types/stream/stream-api.js'
 import type { NodeLimits, ReferencePolicy, Stream, Trim, Trimmable } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
@@ -32,9 +31,9 @@ export class TrimClause {
     return this.#policy ?? 'keep'
   }
 
-  /** True when what a trim removes depends on the nodes of the stream and on the configuration. */
-  get approximate(): boolean {
-    return this.#approximate
+  /** True when what a trim removes depends on a search, on the nodes of the stream or on the configuration. */
+  get needsOutcome(): boolean {
+    return this.#approximate || (this.#policy === 'acked' && this.#by !== 'none')
   }
 
   /** Takes the next argument and its value if it is an option of the clause. @throws ReplyError */
@@ -84,11 +83,11 @@ export class TrimClause {
   }
 
   /**
-   * What has to be known before an entry is added to `stream`, for apply(); undefined when nothing has.
+   * What has to be known before `added` entries are added to `stream`, for apply(); undefined when nothing has.
    * @throws PageMiss among very many groups
    */
-  find(stream: Stream, limits: NodeLimits): Trimmable | undefined {
-    return this.#sparesReferences(stream) ? findUnreferenced(stream, this.trim(limits), 1) : undefined
+  find(stream: Stream, limits: NodeLimits, added: number): Trimmable | undefined {
+    return this.#sparesReferences(stream) ? findUnreferenced(stream, this.trim(limits), added) : undefined
   }
 
   /** Without groups nothing can refer to an entry. */
@@ -116,36 +115,4 @@ export class TrimClause {
 function defaultLimit(limits: NodeLimits): number {
   if (limits.entriesMax === 0) return LIMIT_DEFAULT_UNBOUNDED_NODES
   return Math.min(limits.entriesMax * LIMIT_DEFAULT_NODES, LIMIT_DEFAULT_MAX)
-}
-
-/** How many arguments an option of XADD has that has nothing to do with what is trimmed. */
-function otherOptionArgs(request: Request, at: number): number {
-  if (request.is(at, 'IDMP')) return 3
-  return request.is(at, 'IDMPAUTO') ? 2 : 1
-}
-
-/**
- * The options of an XADD, arguments [from, to), with an approximate clause made to remove exactly what it just removed,
- * whatever the configuration is at replay. The count of arguments stays, which the journal needs; that is why a LIMIT
- * stays too, as the 0 that means none, and with it the '~'.
- * @param length the stream's length after the trim, which with KEEPREF lies between two of its nodes
- */
-export function exactTrimOptions(request: Request, from: number, to: number, length: number): string[] {
-  const options: string[] = []
-  let limited = false
-  for (let i = from; i < to; i += otherOptionArgs(request, i)) limited ||= request.is(i, 'LIMIT')
-  for (let i = from; i < to; i++) {
-    if (request.is(i, 'LIMIT')) {
-      options.push('LIMIT', '0')
-      i++
-    } else if (request.is(i, 'MAXLEN') || request.is(i, 'MINID')) {
-      options.push('MAXLEN', limited ? '~' : '=', String(length))
-      i += 2
-    } else {
-      const args = otherOptionArgs(request, i)
-      for (let end = i + args; i < end; i++) options.push(request.text(i))
-      i--
-    }
-  }
-  return options
 }

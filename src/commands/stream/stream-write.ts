@@ -3,7 +3,17 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
-import { compareIds, equalIds, ID_MAX, ID_MIN, idOf, isZeroId, nextId, parseAutoSeqId } from '../../base/stream-id.js'
+import {
+  compareIds,
+  equalIds,
+  formatId,
+  ID_MAX,
+  ID_MIN,
+  idOf,
+  isZeroId,
+  nextId,
+  parseAutoSeqId,
+} from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { eachOnce, Stream } from '../../types/stream/stream-api.js'
 import type { Count } from '../../types/stream/stream-api.js'
@@ -13,11 +23,15 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { attempt, granted, idAt, nodeLimits, streamToWrite, takeId, takeIds } from './stream-arguments.js'
 import { digestOfAdd, idempotenceDefaults, takeIdempotence } from './stream-idempotence.js'
 import type { IdempotentAdd } from './stream-idempotence.js'
-import { exactTrimOptions, TrimClause } from './stream-trim-clause.js'
+import { TrimClause } from './stream-trim-clause.js'
+import { exactClause, journalHoles, planTrim, runTrim } from './stream-trim-outcome.js'
+import type { TrimOutcome } from './stream-trim-outcome.js'
 
 /** Redis' bound for the fields and values of one entry. */
 const ENTRY_BYTES_MAX = 1 << 30
 const STAR = 42
+/** Index of the ID in `XADD key MAXLEN ~ n id`. */
+const ID_AFTER_PLAIN_TRIM = 5
 
 interface AddOptions {
   key: string
@@ -148,31 +162,48 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   if (digest !== undefined && answersDuplicate(ctx, options, present, digest)) return
   const id = newId(options, present, ctx.nowMs)
   // Before anything is changed: among very many groups the command comes back for it.
-  const trimmable = present === undefined ? undefined : trim?.find(present, nodeLimits(ctx))
+  const trimmable = present && trim && planTrim(ctx, trim, present, 1)
   const stream = append(ctx, options, present, id)
   if (digest !== undefined) {
     stream.idempotence.add(idempotence!.producer, digest, id, ctx.nowMs, idempotenceDefaults(ctx))
   }
-  const removed = trim === undefined ? 0 : trim.apply(stream, nodeLimits(ctx), trimmable)
+  const trimmed = trim && runTrim(ctx, trim, stream, trimmable)
   ctx.reply.streamId(id)
-  // What ACKED removes follows from the groups, and from nothing else.
-  if (trim !== undefined && trim.approximate && trim.policy !== 'acked') {
-    ctx.effectSpliced(2, idIndex + 1, ...exactTrimOptions(request, 2, idIndex, stream.length), id)
-  } else journalAdd(ctx, options, id)
+  if (trim?.needsOutcome === true) journalTrimmedAdd(ctx, options, id, trimmed!)
+  else journalAdd(ctx, options, id)
   ctx.touched(key)
   ctx.notify('t', 'xadd', key)
-  if (removed > 0) ctx.notify('t', 'xtrim', key)
+  if (trimmed !== undefined && trimmed.removed > 0) ctx.notify('t', 'xtrim', key)
+}
+
+function journalTrimmedAdd(ctx: CommandContext, options: AddOptions, id: StreamId, trimmed: TrimOutcome): void {
+  const { key, idIndex, idempotence, trim } = options
+  const { request } = ctx
+  if (idIndex === ID_AFTER_PLAIN_TRIM) ctx.effectSpliced(2, idIndex + 1, 'MAXLEN', '=', trimmed.length, id)
+  else {
+    const args = ['XADD', key, ...exactClause(trim!, trimmed)]
+    if (idempotence !== undefined) for (let i = idempotence.from; i < idempotence.to; i++) args.push(request.bytes(i))
+    args.push(formatId(id))
+    for (let i = idIndex + 1; i < request.argc; i++) args.push(request.bytes(i))
+    ctx.effectList(args)
+  }
+  journalHoles(ctx, key, trimmed)
 }
 
 /** Answers an entry that its producer sent before with the ID it got then. False when it is new. */
 function answersDuplicate(
   ctx: CommandContext,
-  { idIndex, idempotence }: AddOptions,
+  { id, idIndex, idempotence }: AddOptions,
   stream: Stream | undefined,
   digest: string,
 ): boolean {
-  const known = stream?.idempotence.find(idempotence!.producer, digest, ctx.nowMs)
-  if (stream === undefined || known === undefined) return false
+  if (stream === undefined) return false
+  let known = stream.idempotence.find(idempotence!.producer, digest, ctx.nowMs)
+  // At replay the journaled ID decides: a version 1 journal may have recorded the window's limits too late.
+  if (id !== undefined && (known === undefined || !equalIds(known, id))) {
+    known = compareIds(id, stream.lastId) <= 0 ? id : undefined
+  }
+  if (known === undefined) return false
   stream.idempotence.countDuplicate()
   ctx.reply.streamId(known)
   ctx.effectWithId(idIndex, known)
@@ -248,12 +279,13 @@ export const xtrim = defineCommand<TrimOptions>({
   },
   run(ctx, { key, trim }) {
     const stream = streamToWrite(ctx, key)
-    const removed = stream === undefined ? 0 : trim.apply(stream, nodeLimits(ctx))
-    ctx.reply.integer(removed)
-    if (stream === undefined || removed === 0) return
-    if (!trim.approximate || trim.policy === 'acked') ctx.changed(removed)
-    else if (trim.policy === 'drop') ctx.effect('XTRIM', key, 'MAXLEN', '=', stream.length, 'DELREF')
-    else ctx.effect('XTRIM', key, 'MAXLEN', '=', stream.length)
+    if (stream === undefined) return ctx.reply.integer(0)
+    const trimmed = runTrim(ctx, trim, stream, planTrim(ctx, trim, stream, 0))
+    ctx.reply.integer(trimmed.removed)
+    if (trimmed.removed === 0) return
+    if (trim.needsOutcome) ctx.effectList(['XTRIM', key, ...exactClause(trim, trimmed)])
+    else ctx.changed(trimmed.removed)
+    journalHoles(ctx, key, trimmed)
     ctx.touched(key)
     ctx.notify('t', 'xtrim', key)
   },

@@ -207,7 +207,12 @@ export class CheckpointCoordinator {
     const { journal } = sink
     sink.staging.cuts++
     arena.lend()
-    this.#snapshotPosition = { sequence: journal.cut(), nextId: ids.next, checkpoints: this.#position.checkpoints + 1 }
+    this.#snapshotPosition = {
+      sequence: journal.cut(),
+      nextId: ids.next,
+      checkpoints: this.#position.checkpoints + 1,
+      history: journal.history,
+    }
     const retired = ids.snapshot()
     onCut?.()
     this.#snapshotSequence = journal.nextSequence

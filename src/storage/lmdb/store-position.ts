@@ -3,11 +3,13 @@
 
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import { getU48, putU48 } from '../row.js'
+import type { History } from '../wal/history.js'
 
-export const STORE_VERSION = 1
+export const STORE_VERSION = 2
 export const POSITION_KEY = Buffer.from('store')
-/** Offsets in the row, version 1. On disk, so frozen. Big-endian, as all numbers in the store. */
-export const POSITION = { VERSION: 0, SEQUENCE: 4, NEXT_ID: 10, CHECKPOINTS: 16, BYTES: 22 } as const
+/** Offsets in the row; version 1 ends at HISTORY. On disk, so frozen. Big-endian, as all numbers in the store. */
+export const POSITION = { VERSION: 0, SEQUENCE: 4, NEXT_ID: 10, CHECKPOINTS: 16, HISTORY: 22, EPOCHS: 42 } as const
+export const STORED_EPOCH = { NUMBER: 0, ID: 4, FIRST: 12, BYTES: 18 } as const
 
 export interface StorePosition {
   /** Sequence number of the first journal record that the checkpoint does not contain. */
@@ -16,29 +18,55 @@ export interface StorePosition {
   readonly nextId: number
   /** Checkpoints in the life of the data folder, this one included. */
   readonly checkpoints: number
+  /** Absent in a new, repaired or version 1 store. */
+  readonly history?: History
 }
 
 export const EMPTY_POSITION: StorePosition = { sequence: 1, nextId: 1, checkpoints: 0 }
 
 export function encodePosition(position: StorePosition): Buffer {
-  const bytes = Buffer.alloc(POSITION.BYTES)
+  const { history = [] } = position
+  const bytes = Buffer.alloc(POSITION.EPOCHS + history.length * STORED_EPOCH.BYTES)
   bytes.writeUInt32BE(STORE_VERSION, POSITION.VERSION)
   putU48(bytes, POSITION.SEQUENCE, position.sequence)
   putU48(bytes, POSITION.NEXT_ID, position.nextId)
   putU48(bytes, POSITION.CHECKPOINTS, position.checkpoints)
+  if (history.length > 0) bytes.write(history[0].historyId, POSITION.HISTORY, 'hex')
+  for (const [i, { number, id, first }] of history.entries()) {
+    const at = POSITION.EPOCHS + i * STORED_EPOCH.BYTES
+    bytes.writeUInt32BE(number, at + STORED_EPOCH.NUMBER)
+    bytes.write(id, at + STORED_EPOCH.ID, 'hex')
+    putU48(bytes, at + STORED_EPOCH.FIRST, first)
+  }
   return bytes
 }
 
 /** @throws UsageError for a version we do not know; CorruptionError when it makes no sense */
 export function decodePosition(bytes: Buffer): StorePosition {
   const version = bytes.length >= 4 ? bytes.readUInt32BE(POSITION.VERSION) : 0
-  if (version !== STORE_VERSION) {
-    throw new UsageError(`The store has format version ${version}; this program reads version ${STORE_VERSION}.`)
+  if (version < 1 || version > STORE_VERSION) {
+    throw new UsageError(`The store has format version ${version}; this program reads versions 1 to ${STORE_VERSION}.`)
   }
-  if (bytes.length !== POSITION.BYTES) throw new CorruptionError('The row "store" of table meta is cut short.')
+  const epochs = (bytes.length - POSITION.EPOCHS) / STORED_EPOCH.BYTES
+  const complete = version === 1 ? bytes.length === POSITION.HISTORY : epochs >= 0 && Number.isInteger(epochs)
+  if (!complete) throw new CorruptionError('The row "store" of table meta is cut short.')
   return {
     sequence: getU48(bytes, POSITION.SEQUENCE),
     nextId: getU48(bytes, POSITION.NEXT_ID),
     checkpoints: getU48(bytes, POSITION.CHECKPOINTS),
+    ...(epochs > 0 && { history: decodeHistory(bytes, epochs) }),
   }
+}
+
+function decodeHistory(bytes: Buffer, epochs: number): History {
+  const historyId = bytes.toString('hex', POSITION.HISTORY, POSITION.EPOCHS)
+  return Array.from({ length: epochs }, (_, i) => {
+    const epoch = bytes.subarray(POSITION.EPOCHS + i * STORED_EPOCH.BYTES)
+    return {
+      historyId,
+      number: epoch.readUInt32BE(STORED_EPOCH.NUMBER),
+      id: epoch.toString('hex', STORED_EPOCH.ID, STORED_EPOCH.FIRST),
+      first: getU48(epoch, STORED_EPOCH.FIRST),
+    }
+  })
 }

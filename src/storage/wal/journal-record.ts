@@ -14,9 +14,11 @@ import { putHeader } from '../../base/decimal.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { crc32c } from '../../native/crc32c.js'
 import { RECORD } from '../../native/journal-write.js'
+import { SEGMENT_VERSION } from './journal-segment.js'
 
-/** Offsets inside one effect of a record, version 1. On disk, so frozen. */
-export const EFFECT = { DATABASE: 0, LENGTH: 1, BODY: 5 } as const
+/** Offsets inside one effect of a record. On disk, so frozen. */
+export const EFFECT = { DATABASE: 0, LENGTH: 4, BODY: 8 } as const
+const EFFECT_V1 = { DATABASE: 0, LENGTH: 1, BODY: 5 } as const
 
 const BUFFER_BYTES_START = 1 << 20
 /** Buffers that one huge record made larger than this are given back. */
@@ -40,6 +42,8 @@ export interface Effect {
 }
 
 export interface JournalRecord {
+  /** Format version of its segment. */
+  readonly version: number
   readonly sequence: number
   /** The frozen clock of the command, Unix ms. */
   readonly nowMs: number
@@ -166,7 +170,7 @@ export class RecordBuffer {
   #openEffect(database: number, length: number): void {
     assert(this.#at !== 0, 'no journal record is open')
     this.#reserve(this.#at, EFFECT.BODY + length)
-    this.bytes[this.#at + EFFECT.DATABASE] = database
+    this.#view.setUint32(this.#at + EFFECT.DATABASE, database, true)
     this.#view.setUint32(this.#at + EFFECT.LENGTH, length, true)
     this.#at += EFFECT.BODY
     this.#effects++
@@ -214,20 +218,26 @@ export function sequenceAt(bytes: Buffer, at: number): number {
 }
 
 /** The record at `at`, whose checksum holds; undefined when its effects do not fill it exactly. Slices, not copies. */
-export function readRecord(bytes: Buffer, at: number, length: number): JournalRecord | undefined {
+export function readRecord(
+  bytes: Buffer,
+  at: number,
+  length: number,
+  version = SEGMENT_VERSION,
+): JournalRecord | undefined {
+  const layout = version === 1 ? EFFECT_V1 : EFFECT
   const end = at + length
   const count = bytes.readUInt32LE(at + RECORD.EFFECTS)
   const effects: Effect[] = []
   let position = at + RECORD.BODY
   for (let i = 0; i < count; i++) {
-    if (end - position < EFFECT.BODY) return undefined
-    const database = bytes[position + EFFECT.DATABASE]
-    const from = position + EFFECT.BODY
-    position = from + bytes.readUInt32LE(position + EFFECT.LENGTH)
+    if (end - position < layout.BODY) return undefined
+    const database = bytes.readUIntLE(position + layout.DATABASE, layout.LENGTH - layout.DATABASE)
+    const from = position + layout.BODY
+    position = from + bytes.readUInt32LE(position + layout.LENGTH)
     if (position > end) return undefined
     effects.push({ database, bytes: bytes.subarray(from, position) })
   }
   if (position !== end) return undefined
   const nowMs = bytes.readUInt32LE(at + RECORD.NOW_MS) + bytes.readUInt32LE(at + RECORD.NOW_MS + 4) * TWO_32
-  return { sequence: sequenceAt(bytes, at), nowMs, effects }
+  return { version, sequence: sequenceAt(bytes, at), nowMs, effects }
 }

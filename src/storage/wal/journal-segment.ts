@@ -1,28 +1,37 @@
 // One file of the journal: its name, its header, and the file operations the journal needs of the system. Handed in, so
 // that tests can let writes and syncs fail. Used by: journal.ts, recovery.ts. Layout: docs/format/journal.md.
 
-import {
-  close,
-  closeSync,
-  constants,
-  fdatasync,
-  fdatasyncSync,
-  fsync,
-  mkdirSync,
-  open,
-  openSync,
-  readdirSync,
-  unlinkSync,
-  writeSync,
-} from 'node:fs'
+import { close, constants, fdatasync, fdatasyncSync, fsync, open, openSync, readdirSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { FILE_MODE, makeDirectory, withFile, writeAll } from '../../base/durable-file.js'
 import { crc32c } from '../../native/crc32c.js'
 import { reserveRoom, writeRecords } from '../../native/journal-write.js'
+import { newEpoch } from './history.js'
+import type { Epoch } from './history.js'
 
-export const SEGMENT_VERSION = 1
+export const SEGMENT_VERSION = 2
 export const SEGMENT_MAGIC = 'MILLJRNL'
-/** Offsets in a segment's header, version 1. On disk, so frozen. Numbers are little-endian. */
-export const SEGMENT = { MAGIC: 0, VERSION: 8, FIRST: 12, CRC: 20, BODY: 24 } as const
+/** Offsets in a segment's header; that of version 1 ends at HISTORY. On disk, so frozen. Numbers are little-endian. */
+export const SEGMENT = {
+  MAGIC: 0,
+  VERSION: 8,
+  FIRST: 12,
+  CRC: 20,
+  HISTORY: 24,
+  EPOCH: 44,
+  EPOCH_ID: 48,
+  EPOCH_CRC: 56,
+  BODY: 60,
+} as const
+
+export interface SegmentHeader {
+  readonly version: number
+  readonly first: number
+  /** Offset of the first record. */
+  readonly bytes: number
+  /** Absent in version 1. */
+  readonly epoch?: Epoch
+}
 
 /** Room that is written ahead at once. */
 export const ZEROS_BYTES = 256 << 10
@@ -35,30 +44,45 @@ export function segmentName(first: number): string {
   return `${String(first).padStart(20, '0')}.seg`
 }
 
-export function encodeSegmentHeader(first: number): Buffer {
+/** @param epoch by default, the segment starts a new history */
+export function encodeSegmentHeader(first: number, epoch: Epoch = newEpoch()): Buffer {
   const header = Buffer.alloc(SEGMENT.BODY)
   header.write(SEGMENT_MAGIC, SEGMENT.MAGIC, 'latin1')
   header.writeUInt32LE(SEGMENT_VERSION, SEGMENT.VERSION)
   header.writeUInt32LE(first % TWO_32, SEGMENT.FIRST)
   header.writeUInt32LE(Math.floor(first / TWO_32), SEGMENT.FIRST + 4)
   header.writeUInt32LE(crc32c(header, 0, SEGMENT.CRC), SEGMENT.CRC)
+  header.write(epoch.historyId, SEGMENT.HISTORY, 'hex')
+  header.writeUInt32LE(epoch.number, SEGMENT.EPOCH)
+  header.write(epoch.id, SEGMENT.EPOCH_ID, 'hex')
+  header.writeUInt32LE(crc32c(header, SEGMENT.HISTORY, SEGMENT.EPOCH_CRC), SEGMENT.EPOCH_CRC)
   return header
 }
 
 /** What the header says, or undefined when it is cut short or damaged. */
-export function decodeSegmentHeader(bytes: Buffer): { version: number; first: number } | undefined {
-  if (bytes.length < SEGMENT.BODY) return undefined
+export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | undefined {
+  if (bytes.length < SEGMENT.HISTORY) return undefined
   if (bytes.toString('latin1', SEGMENT.MAGIC, SEGMENT.VERSION) !== SEGMENT_MAGIC) return undefined
   if (bytes.readUInt32LE(SEGMENT.CRC) !== crc32c(bytes, 0, SEGMENT.CRC)) return undefined
   const first = bytes.readUInt32LE(SEGMENT.FIRST) + bytes.readUInt32LE(SEGMENT.FIRST + 4) * TWO_32
-  return { version: bytes.readUInt32LE(SEGMENT.VERSION), first }
+  const version = bytes.readUInt32LE(SEGMENT.VERSION)
+  if (version !== SEGMENT_VERSION) return { version, first, bytes: SEGMENT.HISTORY }
+  if (bytes.length < SEGMENT.BODY) return undefined
+  if (bytes.readUInt32LE(SEGMENT.EPOCH_CRC) !== crc32c(bytes, SEGMENT.HISTORY, SEGMENT.EPOCH_CRC)) return undefined
+  const epoch = {
+    historyId: bytes.toString('hex', SEGMENT.HISTORY, SEGMENT.EPOCH),
+    number: bytes.readUInt32LE(SEGMENT.EPOCH),
+    id: bytes.toString('hex', SEGMENT.EPOCH_ID, SEGMENT.EPOCH_CRC),
+  }
+  return { version, first, bytes: SEGMENT.BODY, epoch }
 }
 
 /** Where the records of a segment end: behind them may be zeros, and the last byte of a record is a line feed. */
 export function segmentEnd(bytes: Buffer): number {
+  const body = decodeSegmentHeader(bytes)?.bytes ?? SEGMENT.BODY
   let end = bytes.length
   for (let step = ZEROS_BYTES; step > 0; step >>= 3) {
-    while (end >= SEGMENT.BODY + step && bytes.compare(ZEROS, 0, step, end - step, end) === 0) end -= step
+    while (end >= body + step && bytes.compare(ZEROS, 0, step, end - step, end) === 0) end -= step
   }
   return end
 }
@@ -98,17 +122,11 @@ export interface JournalFiles {
 }
 
 export const systemFiles: JournalFiles = {
-  makeFolder: path => void mkdirSync(path, { recursive: true }),
-  create: path => openSync(path, 'w', 0o640),
+  makeFolder: makeDirectory,
+  create: path => openSync(path, 'w', FILE_MODE),
   writeRecords,
-  writeHeader(fd, header) {
-    const wrote = writeSync(fd, header, 0, header.length, 0)
-    if (wrote !== header.length) throw new Error(`wrote ${wrote} of ${header.length} bytes`)
-  },
-  writeZeros(fd, offset) {
-    const wrote = writeSync(fd, ZEROS, 0, ZEROS_BYTES, offset)
-    if (wrote !== ZEROS_BYTES) throw new Error(`wrote ${wrote} of ${ZEROS_BYTES} bytes`)
-  },
+  writeHeader: (fd, header) => writeAll(fd, header, 0),
+  writeZeros: (fd, offset) => writeAll(fd, ZEROS, offset),
   reserve: reserveRoom,
   sync: fdatasync,
   syncNow(fd) {
@@ -127,12 +145,7 @@ export const systemFiles: JournalFiles = {
   },
   writeMark(path, bytes) {
     // Overwritten in place: emptied first, it would say nothing after a crash in between.
-    const fd = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o640)
-    try {
-      writeSync(fd, bytes, 0, bytes.length, 0)
-    } finally {
-      closeSync(fd)
-    }
+    withFile(path, constants.O_RDWR | constants.O_CREAT, fd => writeAll(fd, bytes, 0))
   },
   close: closeLater,
   remove(path) {

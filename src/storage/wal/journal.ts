@@ -17,6 +17,8 @@ import type { Log } from '../../base/log.js'
 import { Acknowledgements } from './acknowledgements.js'
 import type { Done } from './acknowledgements.js'
 import type { EffectSink } from './effects.js'
+import { newEpoch, withEpoch } from './history.js'
+import type { Epoch, History } from './history.js'
 import { RecordBuffer, sequenceAt } from './journal-record.js'
 import type { JournalFiles } from './journal-segment.js'
 import { SegmentChain } from './segment-chain.js'
@@ -34,6 +36,8 @@ export interface JournalOptions {
   readonly clock: Clock
   /** Sequence number of the next record. */
   readonly nextSequence: number
+  /** The epochs of the earlier records. */
+  readonly history: History
   /** Segments found at the start, lowest first. */
   readonly segments: readonly FoundSegment[]
   /** Acknowledged records may be lost with the power: only a checkpoint can make their effects durable. */
@@ -47,6 +51,9 @@ const RETRY_MS_MIN = 100
 const RETRY_MS_MAX = 1000
 
 export class Journal implements EffectSink {
+  /** The epoch of every record written here, and the history that ends with it. */
+  readonly epoch: Epoch
+  readonly history: History
   policy: FsyncPolicy
   /** Sequence number of the next record. */
   nextSequence: number
@@ -83,7 +90,9 @@ export class Journal implements EffectSink {
   constructor(options: JournalOptions) {
     this.#log = options.log
     this.#onRecordsLost = options.onRecordsLost
-    this.#segments = new SegmentChain(options.folder, options.files, options.log, options.segments)
+    this.epoch = newEpoch(options.history.at(-1))
+    this.history = withEpoch(options.history, this.epoch, options.nextSequence)
+    this.#segments = new SegmentChain(options.folder, options.files, options.log, options.segments, this.epoch)
     this.#group = new SyncGroup(options.clock, () => this.#syncForWaiting())
     this.policy = options.policy
     this.nextSequence = options.nextSequence
@@ -178,7 +187,7 @@ export class Journal implements EffectSink {
   /** Brings #records to the current segment. False (and a fault) when that failed; then all is as before. */
   #write(): boolean {
     try {
-      this.#segments.write(this.#records, this.#written, this.#firstUnwritten())
+      this.#segments.write(this.#records, this.#written)
     } catch (error) {
       this.#fail('Errors writing to the journal', error)
       return false
@@ -306,7 +315,7 @@ export class Journal implements EffectSink {
   #retry(): void {
     try {
       if (this.#relocate) this.#startAfresh()
-      else this.#segments.write(this.#records, this.#written, this.#firstUnwritten())
+      else this.#segments.write(this.#records, this.#written)
     } catch (error) {
       this.#fail('Errors writing to the journal', error)
       return
@@ -323,8 +332,8 @@ export class Journal implements EffectSink {
     const first = older.used > 0 ? sequenceAt(older.bytes, 0) : this.nextSequence
     // Segments with older records keep their tails; recovery stops reading them where the new one begins.
     this.#segments.abandon(first)
-    this.#segments.write(this.#syncing, 0, first)
-    this.#segments.write(this.#records, 0, first)
+    this.#segments.write(this.#syncing, 0)
+    this.#segments.write(this.#records, 0)
     this.#relocate = false
   }
 

@@ -4,24 +4,19 @@
 // checkpoint made superfluous are deleted. Everything else (a damaged record with good ones behind it, a segment or a
 // record that is missing) is refused: going on would silently lose what clients were told is kept.
 
-import { openSync, closeSync, ftruncateSync, fsyncSync, readFileSync, statSync, unlinkSync } from 'node:fs'
-import { join } from 'node:path'
+import { ftruncateSync, fsyncSync, readFileSync, statSync, unlinkSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { isOutOfSpace, syncPath, withFile } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { Log } from '../../base/log.js'
 import { INDEXED, indexRecords, NO_SUBJECT } from '../../native/journal-index.js'
 import { beginWriteBack, RECORD } from '../../native/journal-write.js'
 import { mappedFile } from '../../native/mapped-file.js'
-import { syncPath } from '../data-folder.js'
+import { continues, withEpoch } from './history.js'
+import type { Epoch, History } from './history.js'
 import { readRecord, recordBytesAt, sequenceAt } from './journal-record.js'
 import type { JournalRecord } from './journal-record.js'
-import {
-  decodeSegmentHeader,
-  listSegments,
-  SEGMENT,
-  SEGMENT_VERSION,
-  segmentEnd,
-  systemFiles,
-} from './journal-segment.js'
+import { decodeSegmentHeader, listSegments, SEGMENT_VERSION, segmentEnd, systemFiles } from './journal-segment.js'
 import type { FoundSegment } from './segment-chain.js'
 import { encodeSyncMark, readSyncMark, SYNC_MARK_NAME } from './sync-mark.js'
 
@@ -30,7 +25,11 @@ export interface Recovered {
   readonly nextSequence: number
   readonly segments: readonly FoundSegment[]
   readonly records: number
+  readonly history: History
 }
+
+/** The first sequence number to replay; with the checkpoint's history, segments of another history are refused. */
+export type ReplayStart = number | { readonly sequence: number; readonly history?: History }
 
 type Apply = (record: JournalRecord) => void
 /**
@@ -57,17 +56,28 @@ const MENDING: Mending = {
     beginWriteBack(path)
     return mappedFile(path)
   },
-  remove: unlinkSync,
+  remove(path) {
+    unlinkSync(path)
+    // A dropped segment that came back after a power cut would overrule newer records.
+    syncPath(dirname(path))
+  },
   cut(path, at) {
-    const fd = openSync(path, 'r+')
-    ftruncateSync(fd, at)
-    fsyncSync(fd)
-    closeSync(fd)
+    withFile(path, 'r+', fd => {
+      ftruncateSync(fd, at)
+      fsyncSync(fd)
+    })
   },
   settle(folder, paths, next) {
+    // The mark must not reach the device before the records that it vouches for.
+    for (const path of [...paths, folder]) syncPath(path)
     const mark = join(folder, SYNC_MARK_NAME)
-    systemFiles.writeMark(mark, encodeSyncMark(next))
-    for (const path of [...paths, mark, folder]) syncPath(path)
+    try {
+      systemFiles.writeMark(mark, encodeSyncMark(next))
+      for (const path of [mark, folder]) syncPath(path)
+    } catch (error) {
+      // The mark is optional, and startup must work on a full disk.
+      if (!isOutOfSpace(error)) throw error
+    }
   },
 }
 
@@ -82,13 +92,13 @@ const POSTPONED_RECORDS_MIN = 1000
  */
 export function recoverJournal(
   folder: string,
-  position: number,
+  start: ReplayStart,
   log: Warnings,
   apply: Apply,
   mending = MENDING,
   syncedTo?: number,
 ): Recovered {
-  const steps = recoveryOf(folder, position, log, apply, undefined, mending, syncedTo)
+  const steps = recoveryOf(folder, start, log, apply, undefined, mending, syncedTo)
   for (;;) {
     const step = steps.next()
     if (step.done === true) return step.value
@@ -103,18 +113,20 @@ export function recoveryBytes(folder: string, position: number): number {
 }
 
 /**
- * Hands every record from `position` on to `apply`, a few in each step; a step gives the bytes read so far.
+ * Hands every record from `start` on to `apply`, a few in each step; a step gives the bytes read so far.
  * @throws CorruptionError naming the damaged file and what to do; UsageError for a version we do not know
  */
 export function* recoveryOf(
   folder: string,
-  position: number,
+  start: ReplayStart,
   log: Warnings,
   apply: Apply,
   postpone?: Postpone,
   mending = MENDING,
   knownSyncedTo?: number,
 ): Generator<number, Recovered, undefined> {
+  const position = typeof start === 'number' ? start : start.sequence
+  let history = typeof start === 'number' ? [] : (start.history ?? [])
   const found = deleteSuperfluous(listSegments(folder), position, mending)
   const mark = readSyncMark(folder)
   const syncedTo = knownSyncedTo ?? mark ?? Infinity
@@ -127,9 +139,10 @@ export function* recoveryOf(
   let next = position
   let bytesBefore = 0
   for (let i = 0; i < found.length; i++) {
-    const reader = new SegmentReader(folder, found, i, log, mending, syncedTo)
+    const reader = new SegmentReader(folder, found, i, log, mending, syncedTo, history)
     for (const at of reader.read(position, apply, postpone)) yield bytesBefore + at
     next = reader.next
+    history = reader.history
     bytesBefore += reader.goodBytes
     if (reader.goodBytes > 0) segments.push({ ...found[i], bytes: reader.goodBytes })
     if (reader.wasCut) break // what follows holds no record and was deleted
@@ -138,7 +151,7 @@ export function* recoveryOf(
   // After a crash the kernel may still have to write what was found; what comes behind it must not be there alone.
   const paths = segments.map(({ path }) => path)
   if (mark === undefined || mark < nextSequence) mending.settle(folder, paths, nextSequence)
-  return { nextSequence, segments, records: Math.max(next - position, 0) }
+  return { nextSequence, segments, history, records: Math.max(next - position, 0) }
 }
 
 /**
@@ -173,6 +186,8 @@ class SegmentReader {
   /** The sequence number after the last record. */
   next = 0
   wasCut = false
+  /** Includes this segment's epoch once one of its records is replayed. */
+  history: History
 
   constructor(
     folder: string,
@@ -181,7 +196,9 @@ class SegmentReader {
     log: Warnings,
     mending: Mending,
     syncedTo: number,
+    history: History,
   ) {
+    this.history = history
     this.#syncedTo = syncedTo
     this.#folder = folder
     this.#log = log
@@ -197,26 +214,31 @@ class SegmentReader {
   *read(position: number, apply: Apply, postpone: Postpone | undefined): Generator<number, void, undefined> {
     const header = decodeSegmentHeader(this.#bytes)
     if (header === undefined) return this.#damagedAt(0, this.#first, position)
-    if (header.version !== SEGMENT_VERSION) {
+    if (header.version < 1 || header.version > SEGMENT_VERSION) {
       throw new UsageError(
         `The journal segment ${this.#path} has format version ${header.version}; ` +
-          `this program reads version ${SEGMENT_VERSION}.`,
+          `this program reads versions 1 to ${SEGMENT_VERSION}.`,
       )
     }
     if (header.first !== this.#first) {
       throw new CorruptionError(`The journal segment ${this.#path} begins with record ${header.first}: it was renamed.`)
     }
-    let at: number = SEGMENT.BODY
+    const firstReplayed = Math.max(this.#first, position)
+    let at = header.bytes
     let next = this.#first
     const index = indexRecords(this.#bytes, at, next)
-    const mayPostpone = postpone !== undefined && index.length >= POSTPONED_RECORDS_MIN * INDEXED.WORDS
+    const mayPostpone =
+      postpone !== undefined &&
+      header.version === SEGMENT_VERSION &&
+      index.length >= POSTPONED_RECORDS_MIN * INDEXED.WORDS
     for (let word = 0; next < this.#limit; word += INDEXED.WORDS) {
       const isKnown = word < index.length
       const length = isKnown ? index[word + INDEXED.BYTES] : this.#soundBytesAt(at, next)
       if (length === 0) return this.#damagedAt(at, next, position)
+      if (next === firstReplayed && header.epoch !== undefined) this.#enter(header.epoch)
       const subject = isKnown && next >= position ? index[word + INDEXED.SUBJECT] : NO_SUBJECT
       if (!mayPostpone || subject === NO_SUBJECT || !postpone(this.#bytes, at, subject)) {
-        const record = readRecord(this.#bytes, at, length)
+        const record = readRecord(this.#bytes, at, length, header.version)
         if (record === undefined) return this.#damagedAt(at, next, position)
         if (next >= position) apply(record)
       }
@@ -228,6 +250,16 @@ class SegmentReader {
     this.next = next
   }
 
+  #enter(epoch: Epoch): void {
+    if (!continues(this.history, epoch)) {
+      throw new CorruptionError(
+        `The journal segment ${this.#path} (history ${epoch.historyId}, epoch ${epoch.number}) does not continue ` +
+          'the data before it: it comes from another data folder. Restore store and journal from the same copy.',
+      )
+    }
+    this.history = withEpoch(this.history, epoch, this.#first)
+  }
+
   /** Length of the record `sequence` if that lies at `at`, else 0. */
   #soundBytesAt(at: number, sequence: number): number {
     const length = recordBytesAt(this.#bytes, at)
@@ -237,7 +269,7 @@ class SegmentReader {
   /** No good record `next` is at `at`: the end, a torn tail, or damage. */
   #damagedAt(at: number, next: number, position: number): void {
     this.next = next
-    const atEnd = at === this.#bytes.length && at >= SEGMENT.BODY
+    const atEnd = at === this.#bytes.length && at > 0
     const goodFollows = this.#goodRecordFollows(at, next, position)
     if (goodFollows && next < this.#syncedTo) {
       if (atEnd) throw missing(this.#folder, next, this.#limit - 1)
@@ -248,7 +280,7 @@ class SegmentReader {
       )
     }
     if (!atEnd || this.#later.length > 0) this.#cut(at, goodFollows)
-    this.goodBytes = at >= SEGMENT.BODY ? at : 0
+    this.goodBytes = at
   }
 
   /** None below `position` counts: a segment that a checkpoint contains is not synced, and may outlive its removal. */
@@ -264,7 +296,7 @@ class SegmentReader {
     else this.#log.warning(`The last write to the journal was not completed: ${what}.`)
     for (const { path } of this.#later) this.#mending.remove(path)
     this.wasCut = true
-    if (at < SEGMENT.BODY) this.#mending.remove(this.#path)
+    if (at === 0) this.#mending.remove(this.#path)
     else this.#mending.cut(this.#path, at)
   }
 }

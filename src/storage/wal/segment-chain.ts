@@ -5,6 +5,8 @@
 
 import { join } from 'node:path'
 import type { Log } from '../../base/log.js'
+import type { Epoch } from './history.js'
+import { sequenceAt } from './journal-record.js'
 import type { RecordBuffer } from './journal-record.js'
 import { encodeSegmentHeader, SEGMENT, segmentName, ZEROS_BYTES } from './journal-segment.js'
 import type { JournalFiles } from './journal-segment.js'
@@ -14,6 +16,8 @@ import { systemErrorText } from '../system-error.js'
 /** Room that is reserved at once: as much as the segment has, within these bounds. */
 const RESERVE_BYTES_MIN = 256 << 10
 const RESERVE_BYTES_MAX = 8 << 20
+/** Recovery reads a segment into one Buffer. Only a single write may make a segment larger than this. */
+const SEGMENT_BYTES_MAX = 1 << 30
 
 export interface FoundSegment {
   readonly first: number
@@ -40,6 +44,7 @@ export class SegmentChain {
   readonly #folder: string
   readonly #files: JournalFiles
   readonly #log: Log
+  readonly #epoch: Epoch
   #current: Segment | undefined
   #old: Segment[]
   /** Given up after a failed sync, to be removed: the records of a new segment would not be read in their place. */
@@ -48,7 +53,8 @@ export class SegmentChain {
   #folderDirty = false
 
   /** @param found segments of an earlier run, lowest first; they are only ever deleted */
-  constructor(folder: string, files: JournalFiles, log: Log, found: readonly FoundSegment[]) {
+  constructor(folder: string, files: JournalFiles, log: Log, found: readonly FoundSegment[], epoch: Epoch) {
+    this.#epoch = epoch
     this.#folder = folder
     this.#files = files
     this.#log = log
@@ -71,14 +77,15 @@ export class SegmentChain {
   }
 
   /**
-   * Appends the records from `from` on to the current segment, or to a new one that begins with sequence number
-   * `first`.
+   * Appends the records from `from` on to the current segment, or to a new one.
    * @throws Error with the system's reason; then the next call overwrites whatever part of the bytes reached the file
    */
-  write(records: RecordBuffer, from: number, first: number): void {
+  write(records: RecordBuffer, from: number): void {
     const length = records.used - from
     if (length === 0) return
-    const segment = this.#current ?? this.#open(first)
+    const bytesBefore = this.#current?.bytes ?? 0
+    if (bytesBefore > SEGMENT.BODY && bytesBefore + length > SEGMENT_BYTES_MAX) this.rotate()
+    const segment = this.#current ?? this.#open(sequenceAt(records.bytes, from))
     const bytes = from === 0 ? records.bytes : records.bytes.subarray(from)
     const wrote = this.#files.writeRecords(segment.fd, bytes, length, segment.bytes)
     if (wrote < 0) throw new Error(systemErrorText(wrote))
@@ -126,8 +133,10 @@ export class SegmentChain {
     this.#removeAbandoned()
     const path = join(this.#folder, segmentName(first))
     const fd = this.#files.create(path)
+    // A crash can leave a segment without records under this name. Deleting it later would delete the new one.
+    if (this.#old.at(-1)?.first === first) this.#close(this.#old.pop()!)
     try {
-      this.#files.writeHeader(fd, encodeSegmentHeader(first))
+      this.#files.writeHeader(fd, encodeSegmentHeader(first, this.#epoch))
     } catch (error) {
       this.#files.close(fd)
       throw error

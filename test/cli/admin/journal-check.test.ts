@@ -22,6 +22,7 @@ async function journalOf(t: Teardown, commands: readonly (readonly string[])[], 
     log: createLog('warning', { write: () => undefined }),
     nextSequence: first,
     segments: [],
+    history: [],
     onRecordsLost: () => undefined,
   })
   for (const command of commands) {
@@ -58,10 +59,10 @@ t.test('damage that good records follow is told, and the file stays', async t =>
   ])
   const path = join(folder, segmentsIn(folder)[0])
   const bytes = readFileSync(path)
-  bytes[40] ^= 1
+  bytes[76] ^= 1
   writeFileSync(path, bytes)
   const { findings } = checkJournal(folder, () => 1, false)
-  t.match(findings, [/is damaged at byte 24 \(record 1\), and good records follow/])
+  t.match(findings, [/is damaged at byte 60 \(record 1\), and good records follow/])
   t.ok(existsSync(path))
 })
 

@@ -24,7 +24,11 @@ t.test('idle pending entries come first, then new ones; all have four elements',
     ['2-0', ['n', '2'], 60, 1],
     ['3-0', ['n', '3'], 0, 0],
   ])
-  t.same(streams.ctx.effects, ['XREADGROUP GROUP g bob COUNT 3 CLAIM 50 STREAMS s >'])
+  t.same(streams.ctx.effects, [
+    'XGROUP CREATECONSUMER s g bob',
+    'XCLAIM s g bob 0 1-0 2-0 TIME 1700000000060 RETRYCOUNT 2 FORCE JUSTID',
+    'XREADGROUP GROUP g bob COUNT 1 STREAMS s >',
+  ])
   t.same(streams.pending(), ['1-0 bob 0 2', '2-0 bob 0 2', '3-0 bob 0 1'])
   t.equal(streams.ask('XREADGROUP GROUP g bob CLAIM 50 STREAMS s >'), null)
   streams.ctx.clock.advance(50)
@@ -32,7 +36,7 @@ t.test('idle pending entries come first, then new ones; all have four elements',
     (entriesOf(streams.ask('XREADGROUP GROUP g bob CLAIM 50 COUNT 1 STREAMS s >'))[0] as unknown[]).slice(2),
     [50, 2],
   )
-  t.same(streams.ctx.effects, ['XREADGROUP GROUP g bob COUNT 1 CLAIM 50 STREAMS s >'])
+  t.same(streams.ctx.effects, ['XCLAIM s g bob 0 1-0 TIME 1700000000110 RETRYCOUNT 3 FORCE JUSTID'])
 })
 
 t.test('COUNT is shared; what is not idle enough is left alone', async t => {
@@ -55,7 +59,11 @@ t.test('history and NOACK', async t => {
   ])
   streams.ctx.clock.advance(50)
   t.equal(entriesOf(streams.ask('XREADGROUP GROUP g bob CLAIM 10 NOACK STREAMS s >')).length, 3)
-  t.same(streams.ctx.effects, ['XREADGROUP GROUP g bob COUNT 3 CLAIM 10 NOACK STREAMS s >'])
+  t.same(streams.ctx.effects, [
+    'XGROUP CREATECONSUMER s g bob',
+    'XCLAIM s g bob 0 1-0 2-0 TIME 1700000000100 RETRYCOUNT 3 FORCE JUSTID',
+    'XREADGROUP GROUP g bob COUNT 1 NOACK STREAMS s >',
+  ])
   t.same(streams.pending(), ['1-0 bob 0 3', '2-0 bob 0 3'], 'claimed entries stay pending, new ones do not become so')
 })
 
@@ -133,7 +141,10 @@ t.test('MAXSIZE bounds what is claimed too', async t => {
   const streams = new Streams(...READ)
   streams.ctx.clock.advance(50)
   t.equal(entriesOf(streams.ask('XREADGROUP GROUP g bob CLAIM 10 MAXSIZE 1 STREAMS s >')).length, 1)
-  t.same(streams.ctx.effects, ['XREADGROUP GROUP g bob COUNT 1 CLAIM 10 STREAMS s >'])
+  t.same(streams.ctx.effects, [
+    'XGROUP CREATECONSUMER s g bob',
+    'XCLAIM s g bob 0 1-0 TIME 1700000000050 RETRYCOUNT 2 FORCE JUSTID',
+  ])
   t.same(streams.pending(), ['1-0 bob 0 2', '2-0 ann 50 1'])
 })
 
@@ -155,7 +166,7 @@ t.test('a client that waits looks again when the first entry can be idle enough'
   t.equal(wait.retryMs, 30)
   streams.ctx.clock.advance(30)
   t.equal(entriesOf(valueOf(streams.ctx.serve(wait, 's')!)).length, 3)
-  t.same(streams.ctx.effects, ['XREADGROUP GROUP g bob COUNT 3 CLAIM 100 STREAMS s >'])
+  t.same(streams.ctx.effects, ['XCLAIM s g bob 0 1-0 2-0 3-0 TIME 1700000000100 RETRYCOUNT 2 FORCE JUSTID'])
 })
 
 t.test('it looks again after the whole time when there is nothing to wait for yet', async t => {
@@ -188,7 +199,7 @@ t.test('a release and a claim with a time of the past wake who waits; a plain cl
 t.test('an idle time that nothing reaches is journaled so that it can be read again', async t => {
   const streams = new Streams(...READ)
   streams.ask('XREADGROUP GROUP g bob CLAIM 9223372036854775807 STREAMS s >')
-  t.same(streams.ctx.effects, ['XREADGROUP GROUP g bob COUNT 1 CLAIM 9007199254740991 STREAMS s >'])
+  t.same(streams.ctx.effects, ['XGROUP CREATECONSUMER s g bob', 'XREADGROUP GROUP g bob COUNT 1 STREAMS s >'])
 })
 
 t.test('errors', async t => {

@@ -62,12 +62,12 @@ t.test('IDMPAUTO looks at the pairs: names, values and how often, not at their o
 t.test('options stand in any order before the ID; a duplicate does not trim', async t => {
   const streams = new Streams('XADD s 1-0 f v', 'XADD s 2-0 f v')
   const id = streams.ask('XADD s IDMP p 1 KEEPREF MAXLEN ~ 100 * f v')
-  t.same(streams.ctx.effects, [`XADD s IDMP p 1 KEEPREF MAXLEN = 3 ${String(id)} f v`])
+  t.same(streams.ctx.effects, [`XADD s MAXLEN = 3 IDMP p 1 ${String(id)} f v`])
   t.equal(streams.ask('XADD s MAXLEN 1 NOMKSTREAM IDMP p 1 * f v'), id)
   t.equal(streams.ask('XLEN s'), 3)
   t.equal(streams.ask('XADD none NOMKSTREAM IDMP p 1 * f v'), null)
   t.equal(streams.ask('XADD s IDMP p limit MAXLEN ~ 100 LIMIT 5 * f v') === id, false)
-  t.match(streams.ctx.effects[0], /^XADD s IDMP p limit MAXLEN ~ 4 LIMIT 0 \S+ f v$/)
+  t.match(streams.ctx.effects[0], /^XADD s MAXLEN = 4 IDMP p limit \S+ f v$/)
 })
 
 t.test('a window ends by its duration', async t => {

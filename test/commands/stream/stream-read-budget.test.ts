@@ -80,7 +80,12 @@ t.test('what a group did not get is neither pending nor passed', async t => {
   const streams = new Streams(...THREE)
   for (const key of ['s', 'u', 'w']) streams.ask(`XGROUP CREATE ${key} g 0`)
   t.same(shape(streams.ask('XREADGROUP GROUP g c MAXCOUNT 4 STREAMS s u w > > >')), ['s:1-0 2-0 3-0', 'u:1-0'])
-  t.same(streams.ctx.effects, ['XREADGROUP GROUP g c COUNT 3 STREAMS s >', 'XREADGROUP GROUP g c COUNT 1 STREAMS u >'])
+  t.same(streams.ctx.effects, [
+    'XGROUP CREATECONSUMER s g c',
+    'XREADGROUP GROUP g c COUNT 3 STREAMS s >',
+    'XGROUP CREATECONSUMER u g c',
+    'XREADGROUP GROUP g c COUNT 1 STREAMS u >',
+  ])
   t.same(streams.pending('g', 'u'), ['1-0 c 0 1'])
   t.same(streams.pending('g', 'w'), [])
   t.same(shape(streams.ask('XREADGROUP GROUP g c MAXSIZE 1 STREAMS s u w > > >')), ['u:2-0'])
@@ -88,7 +93,11 @@ t.test('what a group did not get is neither pending nor passed', async t => {
   t.same(streams.pending('g', 's'), ['1-0 c 0 2', '2-0 c 0 2', '3-0 c 0 1'])
   t.same(streams.ctx.effects, [])
   streams.ask('XREADGROUP GROUP g c MAXSIZE 45 STREAMS s 0')
-  t.same(streams.ctx.effects, ['XREADGROUP GROUP g c COUNT 2 STREAMS s 0-0'], 'no more than was given')
+  t.same(
+    streams.ctx.effects,
+    ['XCLAIM s g c 0 1-0 2-0 TIME 1700000000000 RETRYCOUNT 3 FORCE JUSTID'],
+    'no more than was given',
+  )
 })
 
 t.test('a client that waited gets no more than it asked for', async t => {

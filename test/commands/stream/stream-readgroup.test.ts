@@ -17,7 +17,12 @@ const START = ['XADD s 1-1 f v', 'XADD s 2-1 f v', 'XADD s 3-1 f v', 'XGROUP CRE
 t.test('a delivery is journaled per stream with the number of entries it gave', async t => {
   const ctx = contextWith(...START, 'XADD u 1-1 f v', 'XGROUP CREATE u g 0', 'XGROUP CREATE u h $')
   ask(ctx, 'XREADGROUP GROUP g c BLOCK 9 COUNT 2 STREAMS s u > >')
-  t.same(ctx.effects, ['XREADGROUP GROUP g c COUNT 2 STREAMS s >', 'XREADGROUP GROUP g c COUNT 1 STREAMS u >'])
+  t.same(ctx.effects, [
+    'XGROUP CREATECONSUMER s g c',
+    'XREADGROUP GROUP g c COUNT 2 STREAMS s >',
+    'XGROUP CREATECONSUMER u g c',
+    'XREADGROUP GROUP g c COUNT 1 STREAMS u >',
+  ])
   t.same(ctx.notices, ['xgroup-createconsumer s', 'xgroup-createconsumer u'])
   t.same(ctx.touches, [], 'as in Redis, WATCH does not mind a read')
   ask(ctx, 'XREADGROUP GROUP g c NOACK STREAMS s >')
@@ -54,7 +59,7 @@ t.test('a read of history is journaled when it raised delivery counts', async t 
   const ctx = contextWith(...START, 'XREADGROUP GROUP g c STREAMS s >', 'XDEL s 2-1')
   ctx.clock.advance(10)
   t.match(ask(ctx, 'XREADGROUP GROUP g c COUNT 2 STREAMS s 0'), /\$3\r\n2-1\r\n\*-1\r\n$/)
-  t.same(ctx.effects, ['XREADGROUP GROUP g c COUNT 2 STREAMS s 0-0'])
+  t.same(ctx.effects, ['XCLAIM s g c 0 1-1 TIME 1700000000010 RETRYCOUNT 2 FORCE JUSTID'])
   t.match(ask(ctx, 'XPENDING s g - + 10'), /1-1\r\n\$1\r\nc\r\n:0\r\n:2.*2-1\r\n\$1\r\nc\r\n:10\r\n:1/s)
   ask(ctx, 'XREADGROUP GROUP g c COUNT 1 STREAMS s 1-1')
   t.same(ctx.effects, [], 'the deleted entry keeps its count')

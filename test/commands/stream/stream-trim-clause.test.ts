@@ -2,7 +2,7 @@
 
 import t from 'tap'
 import { Args } from '../../../src/commands/table/args.js'
-import { exactTrimOptions, TrimClause } from '../../../src/commands/stream/stream-trim-clause.js'
+import { TrimClause } from '../../../src/commands/stream/stream-trim-clause.js'
 import { requestOf } from '../../../src/resp/request.js'
 
 const LIMITS = { entriesMax: 100, bytesMax: 4096 }
@@ -38,15 +38,4 @@ t.test('contradictions are refused with the words of Redis', async t => {
   refused('LIMIT 1', 'ERR syntax error, LIMIT cannot be used without specifying a trimming strategy')
   refused('LIMIT 0', 'ERR syntax error, XTRIM must be called with a trimming strategy')
   refused('MAXLEN 1 MINID 1', 'ERR syntax error, MAXLEN and MINID options at the same time are not compatible')
-})
-
-t.test('what is journaled has as many arguments and removes exactly what was removed', async t => {
-  const exact = (...words: string[]) => {
-    const request = requestOf(['XADD', 'key', ...words, '*', 'f', 'v'])
-    return exactTrimOptions(request, 2, 2 + words.length, 90).join(' ')
-  }
-  t.equal(exact('MAXLEN', '~', '100'), 'MAXLEN = 90')
-  t.equal(exact('minid', '~', '5-5'), 'MAXLEN = 90')
-  t.equal(exact('NOMKSTREAM', 'MAXLEN', '~', '100'), 'NOMKSTREAM MAXLEN = 90')
-  t.equal(exact('LIMIT', '5', 'NOMKSTREAM', 'MINID', '~', '5-5'), 'LIMIT 0 NOMKSTREAM MAXLEN ~ 90')
 })

@@ -17,6 +17,9 @@ t.test('another version is refused by its number, a row cut short as damage', as
   const bytes = encodePosition(EMPTY_POSITION)
   t.throws(() => decodePosition(bytes.subarray(0, bytes.length - 1)), CorruptionError)
   bytes.writeUInt32BE(STORE_VERSION + 1)
-  t.throws(() => decodePosition(bytes), new UsageError('The store has format version 2; this program reads version 1.'))
+  t.throws(
+    () => decodePosition(bytes),
+    new UsageError('The store has format version 3; this program reads versions 1 to 2.'),
+  )
   t.throws(() => decodePosition(Buffer.alloc(0)), UsageError)
 })

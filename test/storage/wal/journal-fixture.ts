@@ -111,6 +111,7 @@ export function openJournal(folder: string, options: Partial<JournalOptions> = {
     log: silentLog(),
     nextSequence: 1,
     segments: [],
+    history: [],
     onRecordsLost: () => undefined,
     ...options,
   })

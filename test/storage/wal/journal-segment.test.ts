@@ -1,6 +1,7 @@
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { newEpoch } from '../../../src/storage/wal/history.js'
 import {
   decodeSegmentHeader,
   encodeSegmentHeader,
@@ -26,8 +27,9 @@ t.test('names sort as their numbers, and other files are passed over', async t =
 })
 
 t.test('a header says its first record; with any byte wrong or missing it is none', async t => {
-  const header = encodeSegmentHeader(2 ** 40 + 3)
-  t.same(decodeSegmentHeader(header), { version: 1, first: 2 ** 40 + 3 })
+  const epoch = newEpoch()
+  const header = encodeSegmentHeader(2 ** 40 + 3, epoch)
+  t.same(decodeSegmentHeader(header), { version: 2, first: 2 ** 40 + 3, bytes: 60, epoch })
   for (let at = 0; at < SEGMENT.BODY; at++) {
     const flipped = Buffer.from(header)
     flipped[at] ^= 2
@@ -42,8 +44,9 @@ t.test('the system’s files: made, headed, synced with their folder, removed; f
   systemFiles.makeFolder(folder)
   const path = join(folder, segmentName(1))
   const fd = systemFiles.create(path)
-  systemFiles.writeHeader(fd, encodeSegmentHeader(1))
-  t.same(readFileSync(path), encodeSegmentHeader(1))
+  const header = encodeSegmentHeader(1)
+  systemFiles.writeHeader(fd, header)
+  t.same(readFileSync(path), header)
   t.equal(await new Promise(resolve => systemFiles.sync(fd, resolve)), null)
   t.equal(systemFiles.syncNow(fd), null)
   t.match(systemFiles.syncNow(2 ** 30), { code: 'EBADF' })

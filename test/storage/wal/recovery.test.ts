@@ -3,9 +3,12 @@ import { join } from 'node:path'
 import t from 'tap'
 import { CorruptionError, UsageError } from '../../../src/base/errors.js'
 import { crc32c } from '../../../src/native/crc32c.js'
+import { newEpoch } from '../../../src/storage/wal/history.js'
 import { SEGMENT, segmentEnd, segmentName } from '../../../src/storage/wal/journal-segment.js'
 import { encodeSyncMark, readSyncMark, SYNC_MARK_NAME } from '../../../src/storage/wal/sync-mark.js'
 import { committed, openJournal, record, recover, segmentsIn, temporaryFolder } from './journal-fixture.js'
+
+const EPOCH = newEpoch()
 
 /** A journal of one segment with a record per text; returns its bytes and where each record begins. */
 async function write(
@@ -13,7 +16,7 @@ async function write(
   texts: readonly string[],
   nextSequence = 1,
 ): Promise<{ bytes: Buffer; starts: number[] }> {
-  const journal = openJournal(folder, { nextSequence })
+  const journal = openJournal(folder, { nextSequence, history: [{ ...EPOCH, number: nextSequence, first: 1 }] })
   const path = join(folder, segmentName(nextSequence))
   const starts: number[] = []
   let end: number = SEGMENT.BODY
@@ -85,11 +88,11 @@ t.test('zeros behind the last record are room that was written ahead, and nothin
     t.same([texts, warnings, next], [['one', 'two', 'three'], [], 4])
     t.ok(readFileSync(path).equals(padded))
   }
-  const torn = Buffer.concat([bytes, Buffer.alloc(100), bytes.subarray(SEGMENT.BODY, SEGMENT.BODY + 30)])
+  const torn = Buffer.concat([bytes, Buffer.alloc(100), bytes.subarray(SEGMENT.BODY, SEGMENT.BODY + 40)])
   writeFileSync(path, Buffer.concat([torn, Buffer.alloc(1000)]))
   const { texts, warnings } = recover(folder)
   t.same(texts, ['one', 'two', 'three'])
-  t.match(warnings, [/was not completed: .* is cut at byte \d+, 130 bytes are dropped/])
+  t.match(warnings, [/was not completed: .* is cut at byte \d+, 140 bytes are dropped/])
   t.equal(readFileSync(path).length, bytes.length)
 })
 
@@ -179,13 +182,13 @@ t.test('a segment under a wrong name, and one of an unknown version, are refused
   cpSync(folder, renamed, { recursive: true })
   copyFileSync(join(folder, segmentName(1)), join(renamed, segmentName(2)))
   t.throws(() => recover(renamed, 2), /begins with record 1: it was renamed/)
-  bytes.writeUInt32LE(2, SEGMENT.VERSION)
+  bytes.writeUInt32LE(3, SEGMENT.VERSION)
   bytes.writeUInt32LE(crc32c(bytes, 0, SEGMENT.CRC), SEGMENT.CRC)
   writeFileSync(join(folder, segmentName(1)), bytes)
   t.throws(
     () => recover(folder),
     new UsageError(
-      `The journal segment ${join(folder, segmentName(1))} has format version 2; this program reads version 1.`,
+      `The journal segment ${join(folder, segmentName(1))} has format version 3; this program reads versions 1 to 2.`,
     ),
   )
 })

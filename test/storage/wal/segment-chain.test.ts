@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
 import { silentLog } from '../../../src/base/log.js'
+import { newEpoch } from '../../../src/storage/wal/history.js'
 import { RecordBuffer } from '../../../src/storage/wal/journal-record.js'
 import { SEGMENT, ZEROS_BYTES } from '../../../src/storage/wal/journal-segment.js'
 import { SegmentChain } from '../../../src/storage/wal/segment-chain.js'
@@ -11,7 +12,7 @@ import { FaultyFiles, recover, temporaryFolder } from './journal-fixture.js'
 function setUp(t: Test) {
   const folder = temporaryFolder(t)
   const files = new FaultyFiles()
-  const chain = new SegmentChain(folder, files, silentLog(), [])
+  const chain = new SegmentChain(folder, files, silentLog(), [], newEpoch())
   const names = () => readdirSync(folder).map(name => Number(name.slice(0, 20)))
   const sync = () => new Promise<Error | null>(resolve => chain.sync(false, resolve))
   return { folder, files, chain, names, sync }
@@ -29,11 +30,11 @@ function records(...sequences: number[]): RecordBuffer {
 
 t.test('a segment is made by the first record that goes to it, and counts its bytes', async t => {
   const { folder, chain, names } = setUp(t)
-  chain.write(records(), 0, 1)
+  chain.write(records(), 0)
   t.same(names(), [], 'nothing to write makes nothing')
   const two = records(5, 6)
-  chain.write(two, 0, 5)
-  chain.write(records(7), 0, 7)
+  chain.write(two, 0)
+  chain.write(records(7), 0)
   t.same(names(), [5])
   t.equal(chain.count, 1)
   t.equal(chain.bytes, statSync(join(folder, readdirSync(folder)[0])).size)
@@ -41,7 +42,7 @@ t.test('a segment is made by the first record that goes to it, and counts its by
   chain.rotate()
   chain.rotate()
   t.equal(chain.count, 1, 'an end without a successor is no segment')
-  chain.write(records(8, 9), two.used / 2, 9)
+  chain.write(records(8, 9), two.used / 2)
   t.same(names(), [5, 9], 'only the tail was written')
   chain.close()
 })
@@ -51,7 +52,7 @@ t.test('room written ahead is used before more is written, and holds no record',
   const size = () => statSync(join(folder, readdirSync(folder)[0])).size
   chain.writeAhead()
   t.same(readdirSync(folder), [], 'no segment, no room')
-  chain.write(records(1), 0, 1)
+  chain.write(records(1), 0)
   const bytes = chain.bytes
   chain.writeAhead()
   t.equal(size(), bytes + ZEROS_BYTES)
@@ -59,11 +60,11 @@ t.test('room written ahead is used before more is written, and holds no record',
   const one = bytes - SEGMENT.BODY
   let sequence = 2
   for (; chain.bytes + one <= bytes + ZEROS_BYTES; sequence++) {
-    chain.write(records(sequence), 0, sequence)
+    chain.write(records(sequence), 0)
     chain.writeAhead()
   }
   t.equal(size(), bytes + ZEROS_BYTES)
-  chain.write(records(sequence), 0, sequence)
+  chain.write(records(sequence), 0)
   chain.writeAhead()
   t.equal(size(), chain.bytes + ZEROS_BYTES)
   chain.close()
@@ -72,15 +73,15 @@ t.test('room written ahead is used before more is written, and holds no record',
 
 t.test('room that the disk does not have is done without', async t => {
   const { folder, files, chain } = setUp(t)
-  chain.write(records(1), 0, 1)
+  chain.write(records(1), 0)
   files.zerosError = new Error('no space left on device (ENOSPC)')
   chain.writeAhead()
   files.zerosError = undefined
-  chain.write(records(2), 0, 2)
+  chain.write(records(2), 0)
   chain.writeAhead()
   t.equal(statSync(join(folder, readdirSync(folder)[0])).size, chain.bytes, 'nor asked for again in this segment')
   chain.rotate()
-  chain.write(records(3), 0, 3)
+  chain.write(records(3), 0)
   chain.writeAhead()
   t.equal(statSync(join(folder, readdirSync(folder)[1])).size, SEGMENT.BODY + records(3).used + ZEROS_BYTES)
   chain.close()
@@ -94,7 +95,7 @@ t.test('reserved room grows with the segment, is topped up in time, and holds no
   let [sequence, least] = [1, Infinity]
   const write = (count: number): void => {
     const some = records(...Array.from({ length: count }, (_, i) => sequence + i))
-    chain.write(some, 0, sequence)
+    chain.write(some, 0)
     sequence += count
     least = Math.min(least, size() - chain.bytes)
     chain.reserveAhead()
@@ -114,7 +115,7 @@ t.test('a segment that is very large reserves no more at once than others', asyn
   large.begin(1, 0)
   large.addArguments(0, ['SET', 'k', Buffer.alloc(30 << 20, 'x')])
   large.end()
-  chain.write(large, 0, 1)
+  chain.write(large, 0)
   chain.reserveAhead()
   t.same(files.reserved, [8 << 20])
   chain.close()
@@ -123,7 +124,7 @@ t.test('a segment that is very large reserves no more at once than others', asyn
 t.test('no room is reserved while the segment is being synced, and none after a refusal', async t => {
   const { folder, files, chain, sync } = setUp(t)
   files.holdSyncs = true
-  chain.write(records(1), 0, 1)
+  chain.write(records(1), 0)
   const synced = sync()
   chain.reserveAhead()
   t.same(files.reserved, [], 'it would wait for the same journal of the file system')
@@ -135,7 +136,7 @@ t.test('no room is reserved while the segment is being synced, and none after a 
   chain.reserveAhead()
   t.same(files.reserved, [], 'a disk that is full is not asked again in this segment')
   chain.rotate()
-  chain.write(records(2), 0, 2)
+  chain.write(records(2), 0)
   chain.reserveAhead()
   t.equal(files.reserved.length, 1)
   chain.close()
@@ -145,9 +146,9 @@ t.test('no room is reserved while the segment is being synced, and none after a 
 t.test('a write that failed is overwritten by the next', async t => {
   const { folder, files, chain } = setUp(t)
   files.writeError = -28
-  t.throws(() => chain.write(records(1), 0, 1), new Error('no space left on device (ENOSPC)'))
+  t.throws(() => chain.write(records(1), 0), new Error('no space left on device (ENOSPC)'))
   files.writeError = 0
-  chain.write(records(1), 0, 1)
+  chain.write(records(1), 0)
   t.equal(statSync(join(folder, readdirSync(folder)[0])).size, chain.bytes)
   chain.close()
 })
@@ -155,19 +156,19 @@ t.test('a write that failed is overwritten by the next', async t => {
 t.test('a segment whose file cannot be made leaves no half of it behind', async t => {
   const { files, chain } = setUp(t)
   files.createError = new Error('EACCES')
-  t.throws(() => chain.write(records(1), 0, 1), files.createError)
+  t.throws(() => chain.write(records(1), 0), files.createError)
   t.match(chain, { count: 0, bytes: 0, dirty: false })
   files.createError = undefined
-  chain.write(records(1), 0, 1)
+  chain.write(records(1), 0)
   t.equal(chain.count, 1)
   chain.close()
 })
 
 t.test('what is written is dirty until a sync that began later succeeded, older segments too', async t => {
   const { files, chain, sync } = setUp(t)
-  chain.write(records(1), 0, 1)
+  chain.write(records(1), 0)
   chain.rotate()
-  chain.write(records(2), 0, 2)
+  chain.write(records(2), 0)
   t.equal(chain.dirty, true)
   files.syncError = new Error('EIO')
   t.equal(await sync(), files.syncError)
@@ -178,9 +179,9 @@ t.test('what is written is dirty until a sync that began later succeeded, older 
   t.equal(files.syncsStarted, 2, 'both segments')
   t.equal(chain.dirty, false)
   files.holdSyncs = true
-  chain.write(records(3), 0, 3)
+  chain.write(records(3), 0)
   const synced = sync()
-  chain.write(records(4), 0, 4)
+  chain.write(records(4), 0)
   files.releaseSyncs()
   await synced
   t.equal(chain.dirty, true, 'written while the sync ran')
@@ -190,7 +191,7 @@ t.test('what is written is dirty until a sync that began later succeeded, older 
 t.test('segments are deleted when all their records lie below the position, also under a running sync', async t => {
   const { files, chain, names, sync } = setUp(t)
   for (const first of [1, 3, 5]) {
-    chain.write(records(first, first + 1), 0, first)
+    chain.write(records(first, first + 1), 0)
     if (first < 5) chain.rotate()
   }
   chain.deleteBelow(2, 7)
@@ -212,28 +213,28 @@ t.test('segments are deleted when all their records lie below the position, also
 
 t.test('giving up after a failed sync keeps the segments with older records', async t => {
   const { chain, names } = setUp(t)
-  chain.write(records(1, 2, 3), 0, 1)
+  chain.write(records(1, 2, 3), 0)
   chain.rotate()
-  chain.write(records(4), 0, 4)
+  chain.write(records(4), 0)
   chain.abandon(3)
   t.equal(chain.count, 1)
-  chain.write(records(3, 4), 0, 3)
+  chain.write(records(3, 4), 0)
   t.same(names(), [1, 3])
   chain.close()
 })
 
 t.test('nothing is written beside a segment that was given up and cannot be removed', async t => {
   const { chain, files, names } = setUp(t)
-  chain.write(records(1), 0, 1)
+  chain.write(records(1), 0)
   chain.rotate()
-  chain.write(records(2), 0, 2)
+  chain.write(records(2), 0)
   // Record 1 goes to a segment that would end where the second, whose records may be lost, begins.
   chain.abandon(1)
   files.removeError = new Error('read-only file system')
-  t.throws(() => chain.write(records(1, 2, 3), 0, 1), /read-only/)
-  t.throws(() => chain.write(records(1, 2, 3), 0, 1), /read-only/, 'and again')
+  t.throws(() => chain.write(records(1, 2, 3), 0), /read-only/)
+  t.throws(() => chain.write(records(1, 2, 3), 0), /read-only/, 'and again')
   files.removeError = undefined
-  chain.write(records(1, 2, 3), 0, 1)
+  chain.write(records(1, 2, 3), 0)
   t.same(names(), [1])
   chain.close()
 })

@@ -1,0 +1,101 @@
+// What each format version stored opens with all its data. The archives are written by generate.ts.
+
+import { execFileSync } from 'node:child_process'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { brotliDecompressSync } from 'node:zlib'
+import { Redis } from 'ioredis'
+import t from 'tap'
+import type { Test } from 'tap'
+import { systemClock } from '../../src/base/clock.js'
+import { restoreTool } from '../../src/cli/admin/backup.js'
+import { checkTool } from '../../src/cli/admin/check.js'
+import { loadStreamTool } from '../../src/cli/admin/stream-load.js'
+import { FOLDER_VERSION } from '../../src/storage/data-folder.js'
+import { startInProcess } from '../support/in-process.js'
+import { tempDir } from '../support/temp-dir.js'
+import { run, stateOf, streamOf } from './workload.js'
+
+const QUIET = { out: () => undefined, err: () => undefined }
+const FORMAT = `millrace data folder, version ${FOLDER_VERSION}\n`
+
+for (let version = 1; version <= FOLDER_VERSION; version++) {
+  const root = tempDir(t)
+  const input = brotliDecompressSync(readFileSync(new URL(`version-${version}.tar.br`, import.meta.url)))
+  execFileSync('tar', ['-xf', '-', '-C', root], { input })
+  const expected = JSON.parse(readFileSync(join(root, 'expected.json'), 'utf8'))
+  // Idempotent IDs expire, so the server runs at the fixture's time.
+  const clock = Object.assign(Object.create(systemClock), { nowMs: () => expected.nowMs })
+
+  const copyOf = (t: Test, name: string): string => {
+    const dir = tempDir(t)
+    cpSync(join(root, name), dir, { recursive: true })
+    return dir
+  }
+
+  /** Runs a server and stops it without a checkpoint. */
+  const session = async (t: Test, dir: string, work: (client: Redis, replayed: number) => Promise<unknown>) => {
+    const values = { databases: 300, checkpointReplayRecords: 0 }
+    const { server, port } = await startInProcess(t, dir, values, undefined, { clock })
+    const client = new Redis(port, '127.0.0.1', { protocol: 2 })
+    await work(client, server.replayedRecords).finally(() => client.disconnect())
+    await server.close({ save: false })
+  }
+
+  const differences = async (client: Redis, name: string): Promise<string[]> => {
+    const state = await stateOf(client)
+    return Object.keys({ ...state, ...expected[name] }).filter(
+      key => !isDeepStrictEqual(state[key], expected[name][key]),
+    )
+  }
+
+  for (const name of ['store', 'journal', 'backup', 'limits']) {
+    t.test(`version ${version}: ${name} opens at every stage of the upgrade`, async t => {
+      const dir = name === 'backup' ? join(tempDir(t), 'restored') : copyOf(t, name)
+      if (name === 'backup') t.equal(await restoreTool([join(root, name), dir], QUIET), 0)
+      t.equal(await checkTool([dir], QUIET), 0)
+      await session(t, dir, async (client, replayed) => {
+        t.equal(replayed > 0, name !== 'store')
+        t.same(await differences(client, name), [])
+        await run(client, 'SELECT 299', 'SET new 1')
+      })
+      t.equal(readFileSync(join(dir, 'FORMAT'), 'latin1'), FORMAT, 'which earlier releases refuse')
+      for (const stage of name === 'journal' ? ['old and new segments', 'a new checkpoint'] : []) {
+        await session(t, dir, async client => {
+          t.same(await differences(client, name), [], stage)
+          t.equal(await run(client, 'SELECT 299', 'SAVE', 'GET new'), '1')
+        })
+      }
+      t.equal(await checkTool([dir], QUIET), 0)
+    })
+  }
+
+  t.test(`version ${version}: after a crash just behind the FORMAT upgrade, duplicates are still known`, async t => {
+    const dir = copyOf(t, 'journal')
+    writeFileSync(join(dir, 'FORMAT'), FORMAT)
+    await session(t, dir, async client => {
+      const again = ['IDMP producer id1', 'IDMP producer id2', 'IDMPAUTO other'].map(
+        as => `XADD idempotent ${as} * n 1`,
+      )
+      t.equal(await run(client, ...again, 'XLEN idempotent'), 4)
+    })
+  })
+
+  t.test(`version ${version}: the stream file loads`, t =>
+    session(t, tempDir(t), async client => {
+      t.equal(await loadStreamTool([join(root, 'stream-file'), '--port', String(client.options.port)], QUIET), 0)
+      t.same(await streamOf(client, 'stream'), expected.stream)
+      if (version > 1) t.match(String(await run(client, 'XINFO GROUPS stream')), 'entries-read,1056')
+    }),
+  )
+
+  t.test(`version ${version}: a write to database 256 does not prevent startup`, async t => {
+    const dir = copyOf(t, 'databases')
+    await session(t, dir, async client => {
+      t.equal(await client.get('other'), '1')
+      if (version === 1) t.match(readFileSync(join(dir, 'set-aside-0.resp'), 'latin1'), 'RPUSH')
+      else t.same(await run(client, 'SELECT 256', 'LRANGE k 0 -1'), ['a'])
+    })
+  })
+}

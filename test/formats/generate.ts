@@ -1,0 +1,72 @@
+// Writes a format fixture with a built release, and records what that release answered about the data:
+//   MILLRACE_MAIN=<checkout>/dist/millrace.js node --import tsx test/formats/generate.ts test/formats/version-<n>.tar.br
+
+import { execFileSync } from 'node:child_process'
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { brotliCompressSync, constants } from 'node:zlib'
+import { Redis } from 'ioredis'
+import { startServer } from '../support/start-server.js'
+import { run, stateOf, streamOf, writeRound } from './workload.js'
+
+const main = process.env.MILLRACE_MAIN
+const [archive] = process.argv.slice(2)
+if (main === undefined || archive === undefined) throw new Error('Set MILLRACE_MAIN and name the archive to write.')
+const root = mkdtempSync(join(tmpdir(), 'millrace-fixture-'))
+const expected: Record<string, unknown> = {}
+
+/** Runs a server in the directory `name` and kills it. */
+async function session(name: string, work: (client: Redis) => Promise<unknown>, databases = 16): Promise<void> {
+  const args = ['--bind', '127.0.0.1', '--checkpoint-replay-records', '0', '--databases', String(databases)]
+  const server = await startServer({ dir: join(root, name), args })
+  const client = new Redis(server.port, '127.0.0.1', { protocol: 2 })
+  try {
+    await work(client)
+  } finally {
+    client.disconnect()
+    await server.kill9()
+  }
+}
+
+await session('store', async client => {
+  await writeRound(client, 1)
+  await client.save()
+  expected.store = await stateOf(client)
+  expected.stream = await streamOf(client, 'stream')
+})
+execFileSync(main, ['dump-stream', join(root, 'store'), 'stream', join(root, 'stream-file')])
+cpSync(join(root, 'store'), join(root, 'journal'), { recursive: true })
+await session('journal', async client => {
+  await writeRound(client, 2)
+  expected.journal = expected.backup = await stateOf(client)
+  execFileSync(main, ['backup', join(root, 'journal'), join(root, 'backup')])
+})
+
+// Limits changed at run time, and a high database number: version 1 recorded neither completely.
+await session('limits', async client => {
+  await run(client, 'CONFIG SET proto-max-bulk-len 513mb', 'SETBIT bits 4294967296 1', 'DEL bits')
+  for (const [key, size] of [
+    ['narrow', 1],
+    ['wide', 100],
+  ]) {
+    const add = (id: string): string => `XADD ${key} IDMP p ${id} * n 1`
+    await run(client, 'MULTI', 'INCR n', `CONFIG SET stream-idmp-maxsize ${size}`, add('a'), 'EXEC', add('b'), add('a'))
+  }
+  expected.limits = await stateOf(client)
+})
+await session('databases', client => run(client, 'SET k 1', 'SET other 1', 'SELECT 256', 'RPUSH k a'), 300)
+
+writeFileSync(join(root, 'expected.json'), JSON.stringify({ ...expected, nowMs: Date.now() }))
+const anonymous = [
+  '--owner=0',
+  '--group=0',
+  '--numeric-owner',
+  '--exclude=LOCK',
+  '--exclude=lock.mdb',
+  '--exclude=reserve',
+]
+const tar = execFileSync('tar', ['-cf', '-', ...anonymous, '-C', root, '.'], { maxBuffer: Infinity })
+// A wide window finds what the directories have in common.
+writeFileSync(archive, brotliCompressSync(tar, { params: { [constants.BROTLI_PARAM_LGWIN]: 24 } }))
+rmSync(root, { recursive: true })
