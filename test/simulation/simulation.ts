@@ -64,11 +64,11 @@ export class Simulation {
     await this.#start()
     for (let i = 0; i < 4; i++) await this.#exchange(this.#workload.fill())
     while (this.#crashes < this.#options.crashes) {
-      for (let left = rng.below(rng.pick([5, 30, 90])); left > 0; left--) {
+      for (let left = rng.below(rng.pick([5, 20, 60])); left > 0; left--) {
         loop.advance(rng.chance(0.02) ? rng.below(6000) : rng.below(4))
         await this.#disturb()
         if (rng.chance(0.03)) await this.#administer(this.#workload.administrative())
-        else await this.#exchange(this.#workload.next())
+        else await this.#request(this.#workload.next())
       }
       await this.#crash()
       await this.#start()
@@ -140,6 +140,16 @@ export class Simulation {
 
   async #answered(client: Client, count: number): Promise<void> {
     await this.#until(() => client.blocked || (client.executed && splitReplies(client.received).length >= count))
+  }
+
+  /** Sends the commands as one pipeline, or one by one with background work in between. */
+  async #request(commands: readonly Command[]): Promise<void> {
+    const needsOneConnection = commands.some(([name]) => name === 'MULTI' || name === 'SELECT')
+    if (needsOneConnection || this.#rng.chance(0.25)) return this.#exchange(commands)
+    for (const [i, command] of commands.entries()) {
+      if (i > 0) await this.#disturb()
+      await this.#exchange([command])
+    }
   }
 
   async #exchange(commands: readonly Command[], mayBeOvertaken = true): Promise<void> {

@@ -2,7 +2,7 @@
 //
 //   $name   a generated argument (workload.ts)      a|b,c|   one of: a, the two arguments b c, nothing
 //   *word   the word, repeated                      #word    the same, after the number of repetitions
-//   A & B   commands sent together                  3x ...   the template's weight
+//   A & B   consecutive commands                    3x ...   the template's weight
 
 export interface Family {
   /** Gives a value some size. Sent when a run begins, and now and then. */
@@ -28,6 +28,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
     commands: `
       4x XGROUP CREATE $stream $group 0|0|$ MKSTREAM ||ENTRIESREAD,$count; XGROUP DESTROY $stream $group
       2x XGROUP CREATECONSUMER $stream $group $consumer; XGROUP DELCONSUMER $stream $group $consumer
+      4x XGROUP DESTROY $stream g2 & XGROUP CREATE $same g2 0 & XGROUP CREATECONSUMER $same g2 c0 & $firstDelivery
       XGROUP SETID $stream $group 0|$id|$; 3x XADD $stream * f $value
       8x XREADGROUP GROUP $group $consumer COUNT $count|$many |||NOACK|BLOCK,0|CLAIM,$idle STREAMS $stream >
       XREADGROUP GROUP $group $consumer COUNT $count STREAMS $stream 0|$id
@@ -144,6 +145,7 @@ export const ADMINISTRATIVE = `
 /** Arguments that are templates themselves. */
 export const MACROS: Readonly<Record<string, string>> = {
   trim: 'MAXLEN,$many|MAXLEN,~,$many|MAXLEN,~,$count,LIMIT,$many|MINID,$id|MINID,~,$id|MAXLEN,0',
+  firstDelivery: 'XREADGROUP,GROUP,g2,c0,COUNT,$count,STREAMS,$same,>|XCLAIM,$same,g2,c0,0,$id,FORCE',
   policy: '|KEEPREF|DELREF|ACKED',
   when: '||||NX|XX|GT|LT',
   side: 'LEFT|RIGHT',

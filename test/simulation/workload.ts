@@ -47,7 +47,7 @@ export class Workload {
     this.#fills = names.map(name => FAMILIES[name].fill)
     this.#templates = names.flatMap(name => parse(FAMILIES[name].commands))
     this.#types = names.map(name => (TYPES.includes(name) ? name : 'stream'))
-    this.#large = rng.chance(0.12)
+    this.#large = rng.chance(0.08)
   }
 
   fill(): Command[] {
