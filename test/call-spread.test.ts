@@ -1,0 +1,38 @@
+// Spread arguments go on the stack, so `f(...list)` throws for a list of about 120,000 items. The server and its tools
+// may spread only lists whose length no client controls. Use a loop, or pass the array (`ctx.effectList`).
+
+import t from 'tap'
+import ts from 'typescript'
+import { filesIn, parse, textOf } from './support/sources.js'
+
+/** By file: the first name in each spread expression that is known to be short. */
+const BOUNDED: Record<string, readonly string[]> = {
+  'cli/admin/stream-load': ['progress', 'released', 'ids', 'rest'],
+  'commands/keys/dump': ['replace'],
+  'commands/server/latency-graph': ['shown', 'columns'],
+  'commands/shared/help': ['sentences'],
+  'commands/stream/stream-group': ['made', 'read'],
+  'commands/stream/stream-readgroup': ['claimed'],
+  'commands/stream/stream-write': ['exactTrimOptions'],
+  'commands/string/bit-values': ['bitsOf'],
+  'exec/command-runner': ['event'],
+  'exec/staged-arguments': ['pieces'],
+  'resp/output-pieces': ['parts'],
+  'storage/disk/disk-space': ['verdicts'],
+}
+
+t.test('no list of unbounded length is spread into a call', async t => {
+  const unreviewed: string[] = []
+  for (const path of filesIn('src', ['.ts'])) {
+    if (path.startsWith('src/sdk/') || !textOf(path).includes('...')) continue
+    const bounded = BOUNDED[path.slice('src/'.length, -'.ts'.length)] ?? []
+    const visit = (node: ts.Node): void => {
+      if (ts.isSpreadElement(node) && ts.isCallOrNewExpression(node.parent)) {
+        if (!bounded.includes(/\w+/.exec(node.getText())![0])) unreviewed.push(`${path}: ${node.getText()}`)
+      }
+      ts.forEachChild(node, visit)
+    }
+    visit(parse(path))
+  }
+  t.same(unreviewed, [])
+})

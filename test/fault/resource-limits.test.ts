@@ -1,0 +1,122 @@
+// Clients that push against the limits of the process get an error, and the server keeps serving.
+
+import { createHash } from 'node:crypto'
+import t, { type Test } from 'tap'
+import { TEXT_BYTES_MAX } from '../../src/exec/request-size.js'
+import { RespClient } from '../support/resp-client.js'
+import { startServer, type StartOptions } from '../support/start-server.js'
+
+const OK = '+OK\r\n'
+const LONG_ONLY = { skip: process.env.LONG ? false : 'needs LONG=1 and 8 GB of memory', timeout: 3_600_000 }
+t.setTimeout(LONG_ONLY.timeout)
+
+async function start(t: Test, options: StartOptions = {}) {
+  const server = await startServer(options)
+  const clients: RespClient[] = []
+  t.teardown(async () => {
+    for (const client of clients) client.close()
+    await server.kill9()
+    await server.stop()
+  })
+  const connect = async (): Promise<RespClient> => clients[clients.push(await RespClient.connect(server.port)) - 1]
+  const client = await connect()
+  return { server, connect, client, run: (line: string) => client.text(...line.split(' ')) }
+}
+
+const ulimit = (flags: string): string[] => ['sh', '-c', `ulimit ${flags} && exec "$@"`, 'sh']
+const sha1 = (text: string): string => createHash('sha1').update(text).digest('hex')
+
+t.test('more connections than descriptors', async t => {
+  const { server, connect, run } = await start(t, {
+    through: ulimit('-n 256'),
+    args: ['--enable-debug-command', 'yes'],
+  })
+  t.match(server.output(), 'maxclients has been reduced from 10000 to 192')
+  t.match(await run('CONFIG SET maxclients 193'), /^-ERR .*not able to handle .* try with 192/)
+  t.match(await run('CONFIG GET maxclients'), '\r\n192\r\n')
+  for (let i = 0; i < 300; i++) await connect()
+  t.equal(String(await (await connect()).closed()), '-ERR max number of clients reached\r\n')
+  t.match(await run('INFO'), 'connected_clients:192\r\n')
+  for (const line of ['SET a 1', 'SAVE', 'DEBUG RELOAD', 'SET a 2', 'SAVE']) t.equal(await run(line), OK, line)
+  t.equal(await run('EVAL return(1) 0'), ':1\r\n')
+})
+
+t.test('replies larger than memory', async t => {
+  const { client, connect, run } = await start(t, { through: ulimit('-d 600000') })
+  await client.lines(['SADD s a', 'HSET h a 1', 'ZADD z 1 a', `SADD wide ${'x'.repeat(1500)}`])
+  for (const command of ['SRANDMEMBER s', 'HRANDFIELD h', 'ZRANDMEMBER z']) {
+    const line = `${command} -${2n ** 62n}`
+    t.match(await run(line), /^-ERR value is out of range/)
+    t.match(await run(`EVAL return(redis.call(unpack(ARGV))) 0 ${line}`), /^-ERR value is out of range/)
+    t.equal(await run(`${command} -5000`), `*5000\r\n${'$1\r\na\r\n'.repeat(5000)}`)
+  }
+  t.match(await run('SRANDMEMBER wide -9000000'), /^-ERR value is out of range/)
+  t.match(await run('SRANDMEMBER wide -600000'), /^-OOM/)
+  t.match((await client.lines(['MULTI', 'INCR n', 'SRANDMEMBER wide -600000', 'EXEC']))[3], /^\*2\r\n:1\r\n-OOM/)
+  t.match(await run("EVAL return(redis.call('SRANDMEMBER','wide',-600000)) 0"), /^-OOM/)
+  await client.text('CONFIG', 'SET', 'client-output-buffer-limit', 'normal 1000000 0 0')
+  await t.rejects(run('SRANDMEMBER s -999999999'), /closed/, 'an output limit disconnects, as in Redis')
+  t.equal(await (await connect()).text('INCR', 'n'), ':2\r\n')
+})
+
+t.test('results and requests larger than the heap', async t => {
+  const through = [process.execPath, '--max-old-space-size=100', '--max-semi-space-size=8']
+  const { client, run } = await start(t, { through })
+  await client.text('EVAL', "local x = ('x'):rep(10000) for i = 1, 6000 do redis.call('SADD', 's', i .. x) end", 0)
+  const lines =
+    `SUNION s none; SINTER s; SDIFF s none; ZUNION 1 s; ZINTER 1 s; ZDIFF 1 s; ZUNIONSTORE to 1 s; SPOP s 5999
+    SORT s ALPHA STORE to; SSCAN s 0 COUNT 100000`.split(/[;\n] */)
+  for (const line of lines) t.equal((await run(line)).slice(0, 4), '-OOM', line)
+  for (const [name, count] of [
+    ['DEL', 1e6],
+    ['WATCH', 15e4],
+    ['SUBSCRIBE', 15e4],
+  ] as const) {
+    client.send(`*${count + 1}\r\n$${name.length}\r\n${name}\r\n${'$1\r\ns\r\n'.repeat(count)}`)
+    t.match(String(await client.reply()), /^-OOM/, name)
+  }
+  t.same(await client.lines(['SCARD s', 'EXISTS to']), [':6000\r\n', ':0\r\n'])
+})
+
+t.test('scripts of EVAL are evicted, least recently used first', async t => {
+  const { client, run } = await start(t, { args: ['--maxmemory', '32mb'] })
+  const count = process.env.LONG ? 30_000 : 3000
+  const [loaded, promoted, used, unused] = ['return(-1)', 'return(-2)', 'return(-3)', 'return(-4)']
+  await client.lines([promoted, used, unused].map(script => `EVAL ${script} 0`))
+  await client.lines([`SCRIPT LOAD ${loaded}`, `SCRIPT LOAD ${promoted}`, `EVALSHA ${sha1(unused)} 0`])
+  for (let from = 0; from < count; from += 300) {
+    const lines = Array.from({ length: 300 }, (_, i) => `EVAL return(${from + i}) 0`)
+    await client.lines([...lines, `EVALSHA ${sha1(used)} 0`])
+  }
+  t.equal(await client.text('SCRIPT', 'EXISTS', ...[loaded, promoted, used].map(sha1)), '*3\r\n:1\r\n:1\r\n:1\r\n')
+  t.match(await run(`EVALSHA ${sha1(unused)} 0`), /^-NOSCRIPT/)
+  const info = await run('INFO')
+  t.match(info, 'number_of_cached_scripts:502\r')
+  t.match(info, `evicted_scripts:${count - 498}\r`)
+  t.ok(Number(/used_memory_lua:(\d+)/.exec(info)![1]) < 8e6)
+  t.equal(await run('SET a 1'), OK)
+})
+
+t.test('a union of more members than a Map holds', LONG_ONLY, async t => {
+  const { client, run } = await start(t, { through: [process.execPath, '--max-old-space-size=4096'] })
+  const fill = "for i = ARGV[1] * 1e5, ARGV[1] * 1e5 + 99999 do redis.call('SADD', KEYS[1], 'm' .. i) end"
+  const keys = Array.from({ length: 168 }, (_, i) => `s${i}`)
+  for (const [i, key] of keys.entries()) await client.text('EVAL', fill, 1, key, i)
+  t.equal(await run(`SUNIONSTORE all ${keys.join(' ')}`), ':16800000\r\n')
+  t.equal(await run('ZUNIONSTORE z 2 all s0'), ':16800000\r\n')
+  t.equal(await run('ZMSCORE z m0 m16799999'), '*2\r\n$1\r\n2\r\n$1\r\n1\r\n')
+})
+
+t.test('an argument longer than a string', LONG_ONLY, async t => {
+  const { client, run } = await start(t)
+  const huge = Buffer.alloc(2 ** 29, 'x')
+  const send = async (line: string) =>
+    String((await client.command(...line.split(' ').map(word => (word === '?' ? huge : word)))).subarray(0, 100))
+  for (const line of ['?', 'GET ?', 'MSET a 1 ? 1', 'SADD s a ?'])
+    t.match(await send(line), `longer than ${TEXT_BYTES_MAX}`)
+  for (const line of ['SET v ?', 'MSET m ?', 'HSET h a 1 b ?', 'RPUSH l a ?', 'XADD x * f ?', 'EVAL return(1) 0 ?']) {
+    t.match(await send(line), /^[+:$]/, line)
+  }
+  t.match((await client.lines(['MULTI', 'SORT l ALPHA', 'EXEC']))[2], /^\*1\r\n-OOM/)
+  t.equal(await run('EXISTS a s'), ':0\r\n')
+})
