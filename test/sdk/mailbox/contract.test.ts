@@ -2,10 +2,10 @@
 // with streams, redis-server with streams. Equal observable results: the cases do not know what they run on.
 
 import t from 'tap'
-import { appendCases } from '../../mailbox/contract/append-cases.js'
-import { allBackends } from '../../mailbox/contract/harness.js'
-import { scanCases } from '../../mailbox/contract/scan-cases.js'
-import { registryCases, watermarkCases } from '../../mailbox/contract/watermark-cases.js'
+import { appendCases } from './contract/append-cases.js'
+import { allBackends } from './contract/harness.js'
+import { scanCases } from './contract/scan-cases.js'
+import { registryCases, watermarkCases } from './contract/watermark-cases.js'
 
 const CASES_MIN = 80
 const cases = [...appendCases, ...scanCases, ...watermarkCases, ...registryCases]

@@ -14,8 +14,8 @@ import { Materializer } from '../../../src/sdk/mailbox/materializer.js'
 import { MemoryDispatchLog } from '../../../src/sdk/mailbox/memory-dispatch-log.js'
 import { lowestOf } from '../../../src/sdk/mailbox/watermarks.js'
 import { Seeded, seeded } from '../../support/seeded.js'
-import { allBackends } from '../../mailbox/contract/harness.js'
-import type { World } from '../../mailbox/contract/harness.js'
+import { allBackends } from './contract/harness.js'
+import type { World } from './contract/harness.js'
 
 const OPS = Number(process.env.MODEL_OPS ?? 250)
 const USERS = Array.from({ length: 10 }, (_, i) => `user:${i}`)

@@ -1,7 +1,7 @@
 // Device fan-out of the streams backend: each device is a consumer group. The rest is in the contract.
 
 import t from 'tap'
-import { allBackends, payloadsOf } from '../../mailbox/contract/harness.js'
+import { allBackends, payloadsOf } from './contract/harness.js'
 import type { StreamsMailboxStore } from '../../../src/sdk/mailbox/streams-store.js'
 
 const backends = (await allBackends(t)).filter(({ name }) => name.endsWith('streams'))

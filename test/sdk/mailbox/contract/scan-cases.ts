@@ -1,7 +1,7 @@
 // The contract of scans, natural expiry and truncation.
 
-import { beforeEpoch, endOfEpoch, mailboxSeq } from '../../../src/sdk/mailbox/mailbox-seq.js'
-import type { MailboxSeq } from '../../../src/sdk/mailbox/mailbox-seq.js'
+import { beforeEpoch, endOfEpoch, mailboxSeq } from '../../../../src/sdk/mailbox/mailbox-seq.js'
+import type { MailboxSeq } from '../../../../src/sdk/mailbox/mailbox-seq.js'
 import { proves } from './case.js'
 import { payloadsOf } from './harness.js'
 import type { World } from './harness.js'

@@ -1,6 +1,6 @@
 // The contract of appends: replay identity, day buckets, what is refused before anything is written.
 
-import { beforeEpoch, formatSeq, LOG_OFFSET_MAX, mailboxSeq } from '../../../src/sdk/mailbox/mailbox-seq.js'
+import { beforeEpoch, formatSeq, LOG_OFFSET_MAX, mailboxSeq } from '../../../../src/sdk/mailbox/mailbox-seq.js'
 import { proves } from './case.js'
 import type { World } from './harness.js'
 

@@ -1,7 +1,7 @@
 // The contract of watermarks, dispatches, the hot path and the registry.
 
-import { beforeEpoch, epochOf, mailboxSeq } from '../../../src/sdk/mailbox/mailbox-seq.js'
-import type { FreshRecord } from '../../../src/sdk/mailbox/mailbox-store.js'
+import { beforeEpoch, epochOf, mailboxSeq } from '../../../../src/sdk/mailbox/mailbox-seq.js'
+import type { FreshRecord } from '../../../../src/sdk/mailbox/mailbox-store.js'
 import { proves } from './case.js'
 import type { World } from './harness.js'
 
