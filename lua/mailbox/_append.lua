@@ -39,9 +39,11 @@ end
 -- A stream takes no entry below its last: what follows the group is lifted off and put back.
 local function replace_in_stream(events_key, at)
   local tail = redis.call('XRANGE', events_key, ARGV[at + 1] .. '-0', '+')
-  for i = 1, #tail do redis.call('XDEL', events_key, tail[i][1]) end
   local below = ARGV[at + 2] .. '-18446744073709551615'
-  redis.call('XSETID', events_key, below, 'ENTRIESADDED', redis.call('XLEN', events_key), 'MAXDELETEDID', below)
+  for i = 1, #tail do redis.call('XDEL', events_key, tail[i][1]) end
+  -- Newer servers refuse a last ID below the current max-deleted-entry-id, so that is lowered in a call of its own.
+  redis.call('XSETID', events_key, '18446744073709551615-0', 'MAXDELETEDID', below)
+  redis.call('XSETID', events_key, below)
   fill(events_key, at)
   for i = 1, #tail do
     if string.match(tail[i][1], '^%d+') ~= ARGV[at + 1] then
@@ -56,6 +58,8 @@ local function rewrite(events_key, at, offset)
     or redis.call('ZRANGEBYSCORE', events_key, offset, offset)
   if is_same(stored, at) then return 'replayed' end
   if isStream then
+    need('XSETID', events_key, '0')
+    need('XADD', events_key, '*', 'e', '')
     replace_in_stream(events_key, at)
   else
     redis.call('ZREMRANGEBYSCORE', events_key, offset, offset)
@@ -121,6 +125,7 @@ local function append(meta_key, days_key, index_key, events_key, at)
   if expiry <= now then
     if isKnown then return nil, redis.error_reply('MBXCONFLICT ' .. seq .. ' lives in another day than ' .. day) end
     if offset <= state.trim then return 'trimmed' end
+    need('ZADD', index_key, '0', '')
     if state.plan then commit(state.plan, meta_key, days_key, index_key, stream_key, prefix) end
     redis.call('HSET', meta_key, 'retention_format_version', '4', 'active_day_count', state.count,
       'expired_gap_boundary', seq_text(prefix, math.max(state.gap, offset)),
@@ -130,11 +135,16 @@ local function append(meta_key, days_key, index_key, events_key, at)
 
   local ttl = redis.call('EXPIRETIME', index_key)
   if ttl == -2 and state.count > 0 then return nil, broken('mbseqbucket is gone while a day is active') end
+  need('ZADD', index_key, '0', '')
+  need('HSET', meta_key, '', '')
+  need('EXPIREAT', events_key, '0')
+  if isKnown or ttl < 0 or state.plan then need('ZRANGE', index_key, '0', '0') end
   if isKnown then
     if not isActive or score ~= expiry then
       return nil, redis.error_reply('MBXCONFLICT ' .. seq .. ' lives in another day than ' .. day)
     end
     if offset > state.max then return nil, broken(seq .. ' lies above bucket_max_seq of its day') end
+    if stream_key and redis.call('EXISTS', stream_key) == 0 then return nil, broken('the stream is gone') end
     if state.plan then commit(state.plan, meta_key, days_key, index_key, stream_key, prefix) end
     local outcome = rewrite(events_key, at, offset)
     local newest = tonumber(redis.call('ZRANGE', index_key, -1, -1, 'WITHSCORES')[2])
@@ -170,7 +180,8 @@ local function append(meta_key, days_key, index_key, events_key, at)
       'bucket_max_seq:' .. day, seq, 'bucket_expires_at:' .. day, expires_at)
   end
   local until_s = string.format('%d', expiry - ahead)
-  if ttl < 0 then
+  -- Folding the last active day deletes the index, and its expiry with it.
+  if ttl < 0 or (state.plan and state.count == 0) then
     local newest = tonumber(redis.call('ZRANGE', index_key, -1, -1, 'WITHSCORES')[2])
     ttl = newest - ahead
     redis.call('EXPIREAT', index_key, string.format('%d', ttl))

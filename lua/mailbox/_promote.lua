@@ -17,6 +17,8 @@ local function plan_of(meta_key, days_key, index_key, prefix, now)
       if not plan[name] then return nil, broken(field .. ' is no sequence of this epoch') end
     end
   end
+  plan.rebuild_id = tonumber(meta.rebuild_id) or 0
+  plan.is_rebuilding = plan.highest < (tonumber(meta.rebuild_until) or -1)
   local by_expiry, proofs, low, high = {}, 0, nil, nil
   for name in pairs(meta) do
     if string.sub(name, 1, 7) == 'bucket_' then proofs = proofs + 1 end
@@ -92,6 +94,9 @@ end
 -- Phase two: only writes. `events_key` is the stream, nil for day buckets, which expire by themselves.
 local function commit(plan, meta_key, days_key, index_key, events_key, prefix)
   if #plan.gone == 0 then return end
+  need('HDEL', meta_key, '')
+  need('HSET', meta_key, '', '')
+  need('ZREM', days_key, '')
   if events_key then drop_from_stream(events_key, plan) end
   for _, day in ipairs(plan.gone) do
     redis.call('HDEL', meta_key, 'bucket_max_seq:' .. day, 'bucket_expires_at:' .. day)

@@ -1,6 +1,8 @@
 -- Writes the group of one record for one user, under the fence.
 -- KEYS 1 wm, 2 mbmeta, 3 mbdays, 4 mbseqbucket, 5 the day's bucket or the stream
 -- ARGV 1 epoch, from 2 on as _append.lua says   Answers 'appended', 'replayed', 'replaced', 'expired' or 'trimmed'.
+-- include ../client/_checks.lua
+-- include _need.lua
 -- include _watermark.lua
 -- include _lanes.lua
 -- include _retention.lua

@@ -1,32 +1,40 @@
 -- Forgets the events of a user in one epoch, so that the dispatch log can be replayed; the boundaries stay if they can
 -- be read.
--- KEYS 1 wm, 2 mbmeta, 3 mbdays, 4 mbseqbucket, 5 the stream, only in that layout
--- ARGV 1 epoch of the owner, 2 the epoch as four hex digits, 3 seconds the clock is ahead, 4 and 5 what stands before
--- and behind the day in the name of a bucket
+-- Scans return nothing while highest_seq is below rebuild_until.
+-- KEYS 1 wm, 2 mbmeta, 3 mbdays, 4 mbseqbucket, 5 what precedes the day in a bucket's name, 6 the stream, only in that
+-- layout
+-- ARGV 1 epoch of the owner, 2 the epoch as four hex digits, 3 seconds the clock is ahead, 4 what follows the day in a
+-- bucket's name, 5 id of this rebuild, 6 '1' if finish_rebuild.lua ends it (else it ends at the previous highest_seq),
+-- 7 the greatest offset that cannot be replayed, or -1
+-- Returns the offset of the previous highest_seq, -1 if unknown.
+-- include ../client/_checks.lua
+-- include _need.lua
 -- include _watermark.lua
 -- include _retention.lua
 
 local blob, fault = watermark(KEYS[1], ARGV[1])
 if not blob then return fault end
 local prefix = ARGV[2]
-local kept = redis.pcall('HMGET', KEYS[2], 'expired_gap_boundary', 'trim_watermark')
-local gap = not kept.err and kept[1] and offset_in(kept[1], prefix) or -1
-local trim = not kept.err and kept[2] and offset_in(kept[2], prefix) or -1
-redis.call('DEL', KEYS[2], KEYS[3], KEYS[4])
-if KEYS[5] then
-  redis.call('DEL', KEYS[5])
-else
+need('HMGET', KEYS[2], '')
+local kept = redis.pcall('HMGET', KEYS[2], 'expired_gap_boundary', 'trim_watermark', 'highest_seq', 'rebuild_until')
+local function kept_offset(i) return kept[i] and offset_in(kept[i], prefix) or -1 end
+local gap, trim, highest = math.max(kept_offset(1), tonumber(ARGV[7])), kept_offset(2), kept_offset(3)
+local rebuild_until = ARGV[6] == '1' and 2 ^ 48 or math.max(highest, tonumber(kept[4] or -1) or -1)
+local keys = { KEYS[2], KEYS[3], KEYS[4], KEYS[6] }
+if not KEYS[6] then
   local today = math.floor((tonumber(redis.call('TIME')[1]) + tonumber(ARGV[3])) / DAY_S)
   for day = today - SPAN_DAYS - 1, today + SPAN_DAYS do
-    redis.call('DEL', ARGV[4] .. string.format('%d', day) .. ARGV[5])
+    keys[#keys + 1] = KEYS[5] .. string.format('%d', day) .. ARGV[4]
   end
 end
-if gap >= 0 or trim >= 0 then
-  -- highest_seq is not raised to the gap: what the log replays in active days may lie below what has expired.
-  redis.call('HSET', KEYS[2], 'retention_format_version', '4', 'active_day_count', 0)
-  if gap >= 0 then redis.call('HSET', KEYS[2], 'expired_gap_boundary', seq_text(prefix, gap)) end
-  if trim >= 0 then
-    redis.call('HSET', KEYS[2], 'trim_watermark', seq_text(prefix, trim), 'highest_seq', seq_text(prefix, trim))
-  end
+need('HSET', KEYS[2], '', '')
+
+redis.call('DEL', unpack(keys))
+redis.call('HSET', KEYS[2], 'retention_format_version', '4', 'active_day_count', 0,
+  'rebuild_id', ARGV[5], 'rebuild_until', string.format('%d', rebuild_until))
+-- highest_seq is not raised to the gap: what the log replays in active days may lie below what has expired.
+if gap >= 0 then redis.call('HSET', KEYS[2], 'expired_gap_boundary', seq_text(prefix, gap)) end
+if trim >= 0 then
+  redis.call('HSET', KEYS[2], 'trim_watermark', seq_text(prefix, trim), 'highest_seq', seq_text(prefix, trim))
 end
-return redis.status_reply('OK')
+return highest

@@ -2,6 +2,8 @@
 -- same.
 -- KEYS 1 registry, 2 wm   ARGV 1 'packed-v1' or 'packed-v2', 2 '1' to write nothing
 -- Answers {layout before, layout after, epoch, blob}. The 192 fields become packed-v1; their epoch is the registry's.
+-- include ../client/_checks.lua
+-- include _need.lua
 -- include _watermark.lua
 -- include _lanes.lua
 
@@ -69,6 +71,7 @@ end
 
 if differs(blob) then return damaged('the new blob does not say the same') end
 if ARGV[2] ~= '1' and before ~= ARGV[1] then
+  need('HSET', KEYS[2], '', '')
   if before == 'legacy-192' then redis.call('DEL', KEYS[2]) end
   redis.call('HSET', KEYS[2], 'wm_layout', ARGV[1], 'wm_epoch', epoch, 'wm_blob', blob)
   local stored, layout = watermark(KEYS[2])

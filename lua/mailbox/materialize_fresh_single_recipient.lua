@@ -4,6 +4,8 @@
 -- ARGV 1 epoch, 2 expected_previous ('' for empty lanes), 3 log_offset, 4 dispatch_id, from 5 on as _append.lua says
 -- Answers what _append.lua says or 'duplicate', the watermark then stands at log_offset; or, with nothing written,
 -- 'past' (materialized already), 'gap' (the lanes stand elsewhere) or 'diverged' (the lanes are not equal).
+-- include ../client/_checks.lua
+-- include _need.lua
 -- include _watermark.lua
 -- include _retention.lua
 -- include _promote.lua

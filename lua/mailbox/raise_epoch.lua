@@ -5,6 +5,8 @@
 -- current or '', 6 an epoch known from elsewhere or '', 7 seconds an earlier log's dispatches are remembered,
 -- 8 split_at (a log offset) or '', 9 the words of the split boundary, 10 1 for a new log (E3, E4)
 -- Answers {epoch, start}.
+-- include ../client/_checks.lua
+-- include _need.lua
 -- include _watermark.lua
 -- include _lanes.lua
 
@@ -41,8 +43,31 @@ end
 if ARGV[8] ~= '' and lowest < tonumber(ARGV[8]) - 1 then
   return redis.error_reply('MBXNOTDRAINED the lowest watermark is ' .. lowest .. ', the split at ' .. ARGV[8])
 end
+if ARGV[8] ~= '' and blob then
+  for moved in string.gmatch(string.match(ARGV[9], '^%d+ (%S+)'), '%d+') do
+    if ws[moved + 1] >= tonumber(ARGV[8]) then
+      return redis.error_reply('MBXMALFORMED lane ' .. moved .. ' has passed the split at ' .. ARGV[8])
+    end
+  end
+end
 
 local raised, isNewLog = current + 1, ARGV[10] == '1'
+need_type(KEYS[2], 'hash')
+need_type(KEYS[5], 'zset')
+need('ZREMRANGEBYSCORE', KEYS[5], '0', '0')
+if ARGV[9] ~= '' then
+  need_type(KEYS[3], 'list')
+  need('RPUSH', KEYS[3], '')
+end
+if isNewLog then
+  if not string.find(ARGV[7], '^%d+$') or #ARGV[7] > 15 then
+    return redis.error_reply('MBXMALFORMED earlierDispatchesS must be a whole number of seconds')
+  end
+  need_type(KEYS[6], 'zset')
+  need('ZUNIONSTORE', KEYS[6], '1', KEYS[5])
+  need('EXPIRE', KEYS[6], '1')
+  need('DEL', KEYS[5])
+end
 local start = string.format('%04x%012x', raised, (isNewLog and EMPTY or lowest) + 1)
 local ended = highest ~= EMPTY and string.format('%04x%012x', current, highest) or ''
 local epoch = string.format('%d', raised)

@@ -2,7 +2,7 @@
 // Used by: mailbox-tool. Uses: convert_watermarks.lua, which refuses a shard that is not fenced and does all in one
 // step.
 
-import type { Redis } from 'ioredis'
+import type { RedisClient } from '../client/redis-client.js'
 import type { LaneWatermark } from './lane.js'
 import { CorruptWatermark } from './mailbox-error.js'
 import { MailboxKeys } from './mailbox-keys.js'
@@ -24,7 +24,7 @@ export interface Conversion {
 
 /** @throws NotFenced, CorruptWatermark, LegacyLayout (192 fields to v2), ShardNotOpen; then nothing has changed */
 export async function convertWatermarks(
-  client: Redis,
+  client: RedisClient,
   shard: number,
   to: WatermarkLayout,
   options: { readonly dryRun: boolean; readonly keyPrefix?: string },

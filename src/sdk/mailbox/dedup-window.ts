@@ -1,5 +1,8 @@
 // Which offsets are old enough that their dispatches need not be known any more. Used by: materializer.
-// It only knows what it saw: after a restart dispatches are kept a whole window longer.
+// After a restart it is restored from the epoch boundaries, each of which dates an offset.
+
+import type { EpochBoundary } from './boundary.js'
+import { logOffsetOf } from './mailbox-seq.js'
 
 interface Mark {
   readonly logOffset: number
@@ -12,6 +15,17 @@ const MARKS_PER_WINDOW = 256
 export class DedupWindow {
   #marks: Mark[] = []
   constructor(readonly windowMs: number) {}
+
+  /** Starts over from a shard's boundaries. Their ages count from the last one: the registry has its own clock. */
+  restore(boundaries: readonly EpochBoundary[], nowMs: number): void {
+    const skewMs = nowMs - (boundaries.at(-1)?.atMs ?? nowMs)
+    this.#marks = []
+    for (const { start, atMs } of boundaries) {
+      // An epoch that starts at offset 0 has a new log, to which earlier offsets do not apply.
+      if (logOffsetOf(start) === 0) this.#marks = []
+      else this.note(logOffsetOf(start) - 1, atMs + skewMs)
+    }
+  }
 
   /** Records up to `logOffset` were there at `nowMs`. */
   note(logOffset: number, nowMs: number): void {

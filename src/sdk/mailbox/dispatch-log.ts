@@ -2,7 +2,7 @@
 // One partition is one shard, for ever. Offsets of a partition only grow.
 
 import type { Dispatch, DispatchRecord } from './dispatch-record.js'
-import { KeyHashRefused } from './mailbox-error.js'
+import { KeyHashRefused, LogLost } from './mailbox-error.js'
 
 export interface LogBounds {
   /** The first offset that was ever possible. */
@@ -11,6 +11,8 @@ export interface LogBounds {
   readonly oldest: number
   /** The offset that the next record will have, at least. */
   readonly next: number
+  /** The greatest offset that was deleted from between `oldest` and `next`, if any was. */
+  readonly lastDeleted?: number
 }
 
 /** Where a producer puts a dispatch. It names the partition itself; a `key` is refused. */
@@ -19,7 +21,7 @@ export interface Destination {
 }
 
 export interface DispatchLog {
-  /** Answers the offset. @throws KeyHashRefused, BadGroup, SeqOverflow */
+  /** Answers the offset. @throws KeyHashRefused, BadGroup, FutureWindow, SeqOverflow */
   append(destination: Destination, dispatch: Dispatch): Promise<number>
   /** At most `count` records behind `afterOffset` (undefined: from the beginning), ascending. */
   read(partition: number, afterOffset: number | undefined, count: number): Promise<DispatchRecord[]>
@@ -36,4 +38,18 @@ export function checkedPartition(destination: Destination): number {
     throw new KeyHashRefused('a dispatch goes to a partition that the producer names, never to one of a hashed key')
   }
   return partition
+}
+
+/** @throws LogLost unless the log still holds every record after `afterOffset` (undefined: every record) */
+export function checkRetained(shard: number, bounds: LogBounds, afterOffset: number | undefined): void {
+  const { origin, oldest, next, lastDeleted = -1 } = bounds
+  const wanted = Math.max((afterOffset ?? -1) + 1, origin)
+  if (oldest > wanted) throw new LogLost(`shard ${shard}: the log begins at ${oldest}, ${wanted} is wanted`)
+  if (next < wanted) throw new LogLost(`shard ${shard}: the log ends before ${next}, ${wanted} is wanted`)
+  if (lastDeleted >= wanted) throw new LogLost(`shard ${shard}: record ${lastDeleted} was deleted from the log`)
+}
+
+/** Whether the records follow `afterOffset` without a hole. A hole alone proves no loss: offsets may be sparse. */
+export function areConsecutive(records: readonly DispatchRecord[], afterOffset: number | undefined): boolean {
+  return records.every(({ logOffset }, i) => logOffset === (afterOffset ?? -1) + 1 + i)
 }

@@ -4,7 +4,8 @@
 // Body, all numbers big-endian: u32 recipients; each u16 bytes of the user, the user, u16 events; each event u32
 // ordinal, u8 bytes of the message id, the id, u32 bytes of the payload, the payload.
 
-import { EVENTS_MAX, MESSAGE_ID_BYTES_MAX, ORDINAL_MAX } from './event-group.js'
+import { isUint8Array } from 'node:util/types'
+import { CREATED_AT_MS_MAX, EVENTS_MAX, MESSAGE_ID_BYTES_MAX, ORDINAL_MAX } from './event-group.js'
 import type { EventGroup } from './event-group.js'
 import { BadGroup, CorruptEntry } from './mailbox-error.js'
 import type { MailboxSeq } from './mailbox-seq.js'
@@ -49,10 +50,11 @@ export function checkedDispatch(dispatch: Dispatch): Dispatch {
   if (idBytes === 0 || idBytes > DISPATCH_ID_BYTES_MAX) {
     throw new BadGroup(`a dispatch id has 1 to ${DISPATCH_ID_BYTES_MAX} bytes`)
   }
-  if (!Number.isSafeInteger(committedAtMs) || committedAtMs < 0) {
+  if (!Number.isSafeInteger(committedAtMs) || committedAtMs < 0 || committedAtMs > CREATED_AT_MS_MAX) {
     throw new BadGroup(`dispatch ${dispatchId}: committed_at ${committedAtMs} is no time in milliseconds`)
   }
-  const users = new Set(recipients.map(({ user }) => user))
+  // Compared as stored: UTF-8 turns every lone surrogate into the same character.
+  const users = new Set(recipients.map(({ user }) => Buffer.from(user).toString()))
   if (users.size !== recipients.length) throw new BadGroup(`dispatch ${dispatchId}: a user appears twice`)
   for (const { user, events } of recipients) {
     const bytes = Buffer.byteLength(user)
@@ -63,7 +65,8 @@ export function checkedDispatch(dispatch: Dispatch): Dispatch {
     if (new Set(events.map(({ ordinal }) => ordinal)).size !== events.length) {
       throw new BadGroup(`dispatch ${dispatchId}: an ordinal appears twice for ${user}`)
     }
-    for (const { ordinal, messageId } of events) {
+    for (const { ordinal, messageId, payload } of events) {
+      if (!isUint8Array(payload)) throw new BadGroup(`dispatch ${dispatchId}: a payload must be a Buffer or Uint8Array`)
       if (!Number.isSafeInteger(ordinal) || ordinal < 0 || ordinal > ORDINAL_MAX) {
         throw new BadGroup(`dispatch ${dispatchId}: ordinal ${ordinal} is no u32`)
       }

@@ -24,7 +24,7 @@ export function encodeBody(event: MailboxEvent): Buffer {
   body.writeUIntBE(event.createdAtMs, AT.CREATED, CREATED_BYTES)
   body[AT.ID_LENGTH] = id.length
   id.copy(body, AT.ID)
-  event.payload.copy(body, AT.ID + id.length)
+  body.set(event.payload, AT.ID + id.length)
   return body
 }
 

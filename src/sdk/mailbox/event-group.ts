@@ -3,6 +3,7 @@
 // One group has one UTC day: created_at of its events is the committed_at of one record. The day decides how long it
 // lives, its mailbox_seq where it stands.
 
+import { isUint8Array } from 'node:util/types'
 import { BadGroup } from './mailbox-error.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 
@@ -16,7 +17,7 @@ export const RETENTION_S_MAX = (SPAN_DAYS_MAX + 1) * DAY_S
 export const EVENTS_MAX = 1_024
 export const ORDINAL_MAX = 2 ** 32 - 1
 export const MESSAGE_ID_BYTES_MAX = 255
-const CREATED_AT_MS_MAX = 2 ** 47
+export const CREATED_AT_MS_MAX = 2 ** 47
 
 export interface MailboxEvent {
   /** Unique in its group; the order inside it. */
@@ -58,9 +59,15 @@ export function checkedEvents(group: EventGroup): { readonly day: number; readon
     if (Buffer.byteLength(event.messageId) > MESSAGE_ID_BYTES_MAX) {
       throw new BadGroup(`${place}: a message id is longer than ${MESSAGE_ID_BYTES_MAX} bytes`)
     }
+    if (!isUint8Array(event.payload)) throw new BadGroup(`${place}: a payload must be a Buffer or Uint8Array`)
     ordinals.add(event.ordinal)
   }
   return { day, events: [...events].sort((a, b) => a.ordinal - b.ordinal) }
+}
+
+/** A copy that shares no bytes with the original, whose buffer the caller may reuse. */
+export function copyOfEvent<Event extends { readonly payload: Buffer }>(event: Event): Event {
+  return { ...event, payload: Buffer.from(event.payload) }
 }
 
 function isWholeUpTo(value: number, max: number): boolean {

@@ -3,6 +3,7 @@
 
 export type { Clock } from '../../base/clock.js'
 export { systemClock } from '../../base/clock.js'
+export type { RedisClient } from '../client/redis-client.js'
 export type { EpochBoundary, EpochEvent, ShardSplitBoundary } from './boundary.js'
 export { convertWatermarks } from './convert-watermarks.js'
 export type { Conversion } from './convert-watermarks.js'
@@ -40,6 +41,7 @@ export type {
   MailboxStore,
   RangePage,
   RangeRequest,
+  Rebuild,
   Retention,
   ScannedEvent,
 } from './mailbox-store.js'

@@ -1,7 +1,7 @@
 // A mailbox service's three parts on one backend. Used by: index, materializer, mailbox-reader.
 
-import type { Redis } from 'ioredis'
 import type { Clock } from '../../base/clock.js'
+import type { RedisClient } from '../client/redis-client.js'
 import { MailboxKeys } from './mailbox-keys.js'
 import type { BetweenReads, MailboxStore } from './mailbox-store.js'
 import { MemoryRegistry } from './memory-registry.js'
@@ -48,18 +48,18 @@ export function memoryMailbox(options: MemoryMailboxOptions): Mailbox<MemoryMail
 }
 
 /** Day buckets in sorted sets; on redis-server 7 and on Millrace. */
-export function redisMailbox(client: Redis, options: ServerMailboxOptions): Mailbox<RedisMailboxStore> {
+export function redisMailbox(client: RedisClient, options: ServerMailboxOptions): Mailbox<RedisMailboxStore> {
   const keys = new MailboxKeys(options.keyPrefix)
   return { ...serverParts(client, keys, options), store: new RedisMailboxStore(client, { ...options, keys }) }
 }
 
 /** One stream per user and epoch; on Millrace and on redis-server 7. */
-export function streamsMailbox(client: Redis, options: ServerMailboxOptions): Mailbox<StreamsMailboxStore> {
+export function streamsMailbox(client: RedisClient, options: ServerMailboxOptions): Mailbox<StreamsMailboxStore> {
   const keys = new MailboxKeys(options.keyPrefix)
   return { ...serverParts(client, keys, options), store: new StreamsMailboxStore(client, { ...options, keys }) }
 }
 
-function serverParts(client: Redis, keys: MailboxKeys, options: ServerMailboxOptions) {
+function serverParts(client: RedisClient, keys: MailboxKeys, options: ServerMailboxOptions) {
   const { clock, durability, earlierDispatchesS } = options
   return {
     registry: new RedisRegistry(client, { keys, clock, durability, earlierDispatchesS }),

@@ -63,7 +63,13 @@ export class BadToken extends MailboxError {
 /** Stored retention data contradict each other or cannot be read. */
 export class CorruptEntry extends MailboxError {
   readonly code = 'CORRUPT_ENTRY'
-  readonly next = 'beginRebuild() the user and replay the dispatch log'
+  readonly next = 'replay the dispatch log with rebuildUser()'
+}
+
+/** The mailbox is being rebuilt, or a rebuild was interrupted. */
+export class Rebuilding extends MailboxError {
+  readonly code = 'REBUILDING'
+  readonly next = 'keep the token and pull again later; if no rebuild is running, call rebuildUser()'
 }
 
 /** Stored watermarks are damaged. */
@@ -81,7 +87,7 @@ export class LegacyLayout extends MailboxError {
 /** Retention data of a format other than 4. */
 export class UnknownFormat extends MailboxError {
   readonly code = 'UNKNOWN_FORMAT'
-  readonly next = 'migrate offline, or beginRebuild() the user and replay the dispatch log'
+  readonly next = 'migrate offline, or replay the dispatch log with rebuildUser()'
 }
 
 /** The same sequence already lives in another day bucket. */

@@ -4,7 +4,7 @@
 
 import type { CursorSigner, Cursor } from './cursor.js'
 import { laneOf } from './lane.js'
-import { CursorExpired, CursorRebased } from './mailbox-error.js'
+import { CursorExpired, CursorRebased, Malformed, Rebuilding, ShardNotOpen } from './mailbox-error.js'
 import type { Mailbox } from './mailbox-backend.js'
 import { beforeEpoch, mailboxSeq } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
@@ -59,9 +59,10 @@ export class MailboxReader {
   /**
    * Events behind the token, about `limit`.
    * @throws CursorExpired: rebuild the client; CursorRebased: store its newCursor and pull again; BadToken,
-   * UnknownEpoch
+   * UnknownEpoch; Rebuilding: pull again later
    */
   async pull(user: string, token: string, limit: number): Promise<Pull> {
+    if (!(limit >= 1)) throw new Malformed(`the limit of a pull is at least 1, not ${limit}`)
     const cursor = this.#signer.verify(user, token)
     const watermark = await this.#visible(cursor.shard, user)
     const history = await this.#history(cursor.shard, watermark.epoch)
@@ -94,6 +95,7 @@ export class MailboxReader {
       if (upTo > lastApplied) {
         const request = { shard, user, epoch, afterSeq: lastApplied, upTo, limit: limit - events.length }
         const page = await this.#mailbox.store.rangeScan(request)
+        if (page.covered === lastApplied) throw new Rebuilding(`shard ${shard}, user ${user}: a rebuild is unfinished`)
         events.push(...page.events)
         lastApplied = page.covered
         if (page.covered < upTo) {
@@ -134,6 +136,7 @@ export class MailboxReader {
 
   async #reload(shard: number): Promise<ShardHistory> {
     const history = await historyOf(this.#mailbox.registry, shard)
+    if (history.epoch === 0) throw new ShardNotOpen(`shard ${shard}: the shard has had no owner yet`)
     this.#histories.set(shard, history)
     return history
   }

@@ -1,8 +1,8 @@
 // The scripts of lua/mailbox, called with typed errors. Used by: whatever of this layer lives on a server.
 
-import type { Redis } from 'ioredis'
 import { LuaScripts } from '../client/lua-scripts.js'
 import type { ScriptCall } from '../client/lua-scripts.js'
+import type { RedisClient } from '../client/redis-client.js'
 import { CorruptEntry, errorFromReply } from './mailbox-error.js'
 import type { MailboxError } from './mailbox-error.js'
 
@@ -14,6 +14,7 @@ export type MailboxScript =
   | 'begin_rebuild'
   | 'claim_dispatch'
   | 'convert_watermarks'
+  | 'finish_rebuild'
   | 'gc_completed_dispatch'
   | 'materialize_fresh_single_recipient'
   | 'promote'
@@ -29,7 +30,7 @@ type Damage = new (message: string) => MailboxError
 export class MailboxScripts {
   static readonly #scripts = LuaScripts.from<MailboxScript>(new URL('../../../lua/mailbox/', import.meta.url))
 
-  constructor(readonly client: Redis) {}
+  constructor(readonly client: RedisClient) {}
 
   /** @throws MailboxError, or the connection's error */
   async run(call: MailboxCall, place: string, damage: Damage = CorruptEntry): Promise<unknown> {

@@ -1,5 +1,5 @@
 // The mailboxes themselves: what every backend offers. Used by: memory-store, redis-store, streams-store, materializer,
-// mailbox-reader. The contract is test/mailbox/contract.
+// mailbox-reader. The contract is test/sdk/mailbox/contract.
 
 import type { EventGroup, MailboxEvent } from './event-group.js'
 import { CursorExpired, ForeignEpoch, Malformed } from './mailbox-error.js'
@@ -82,8 +82,20 @@ export interface MailboxStore {
   promote(place: MailboxPlace): Promise<Retention>
   /** Removes events below `before`, as far as the user has any. Answers the trim watermark. */
   truncateBefore(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined>
-  /** Forgets a damaged mailbox, so that the log can be replayed into it. `ownerEpoch`: the fence. */
+  /**
+   * Forgets a damaged mailbox, so that the log can be replayed into it. Scans cover nothing until the replay reaches
+   * the highest sequence the mailbox had, if that is still readable. `ownerEpoch`: the fence.
+   */
   beginRebuild(place: MailboxPlace, ownerEpoch: number): Promise<void>
+  /** Like beginRebuild, but scans cover nothing until `finish()`. Raises the gap boundary to `lost`. */
+  openRebuild?(place: MailboxPlace, ownerEpoch: number, lost: MailboxSeq | undefined): Promise<Rebuild>
+}
+
+export interface Rebuild {
+  /** The highest sequence the mailbox had before it was emptied, if known. */
+  readonly highest: MailboxSeq | undefined
+  /** Opens the mailbox to readers. False if another rebuild has begun since. */
+  finish(): Promise<boolean>
 }
 
 /** What a scan can be refused for before anything is read; true when there is nothing to read. */

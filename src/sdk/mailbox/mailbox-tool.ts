@@ -4,6 +4,7 @@ import { parseArgs } from 'node:util'
 import { Redis } from 'ioredis'
 import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
+import { printable } from '../../base/printable.js'
 import { convertWatermarks } from './convert-watermarks.js'
 import { MailboxError } from './mailbox-error.js'
 import { MailboxKeys, SHARD_MAX } from './mailbox-keys.js'
@@ -53,11 +54,11 @@ export async function runMailboxTool(argv: readonly string[], output: Output): P
   client.on('error', () => undefined)
   try {
     await client.connect()
-    output.out(`${await act(client, options)}\n`)
+    output.out(`${printable(await act(client, options))}\n`)
     return 0
   } catch (error) {
     if (!(error instanceof MailboxError)) throw asUsage(error, options)
-    output.err(`millrace mailbox: ${error.message} (${error.code})\n${error.next}\n`)
+    output.err(`millrace mailbox: ${printable(error.message)} (${error.code})\n${error.next}\n`)
     return 1
   } finally {
     client.disconnect()
@@ -152,5 +153,5 @@ function wholeNumber(option: string, text: string, max: number): number {
 /** A server that cannot be reached or does not let us in is the operator's matter, in one sentence. */
 function asUsage(error: unknown, { connection }: Options): UsageError {
   const reason = error instanceof Error ? error.message : String(error)
-  return new UsageError(`the server at ${connection.host}:${connection.port} did not do it: ${reason}`)
+  return new UsageError(`the server at ${connection.host}:${connection.port} did not do it: ${printable(reason)}`)
 }

@@ -13,11 +13,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Clock } from '../../base/clock.js'
 import { checkedDispatch, groupOf } from './dispatch-record.js'
 import type { DispatchRecord } from './dispatch-record.js'
+import { areConsecutive, checkRetained } from './dispatch-log.js'
 import type { DispatchLog } from './dispatch-log.js'
 import { checkedEvents } from './event-group.js'
 import { LANES, laneOf } from './lane.js'
 import type { LaneWatermark } from './lane.js'
-import { Fenced, LogLost, MailboxError, ShardNotOpen, WatermarkGap, WrongShard } from './mailbox-error.js'
+import { Fenced, MailboxError, ShardNotOpen, WatermarkGap, WrongShard } from './mailbox-error.js'
 import type { Mailbox } from './mailbox-backend.js'
 import { mailboxSeq } from './mailbox-seq.js'
 import { DedupWindow } from './dedup-window.js'
@@ -78,6 +79,7 @@ export class Materializer {
   #position: number | undefined
   #isHome: (user: string) => boolean = () => true
   #sinceCollection = 0
+  #collectedUpTo: number | undefined
 
   constructor(mailbox: Mailbox, log: DispatchLog, options: MaterializerOptions) {
     this.#mailbox = mailbox
@@ -102,20 +104,28 @@ export class Materializer {
     await this.#lookAgain()
     const moved = new Set((await this.#mailbox.registry.splits(shard)).flatMap(({ lanes }) => lanes))
     this.#isHome = isHome ?? (user => !moved.has(laneOf(user)))
-    const { origin, oldest, next } = await this.#log.bounds(shard)
-    const wanted = this.#position === undefined ? origin : this.#position + 1
-    if (oldest > wanted) throw new LogLost(`shard ${shard}: the log begins at ${oldest}, ${wanted} is wanted`)
-    if (next < wanted) throw new LogLost(`shard ${shard}: the log ends before ${next}, ${wanted} is wanted`)
+    checkRetained(shard, await this.#log.bounds(shard), this.#position)
+    this.#window.restore(await this.#mailbox.registry.boundaries(shard), this.#options.clock.nowMs())
     return this.#ownership
   }
 
-  /** Materializes one batch; answers how many records that were. @throws Fenced and the errors of refused records */
-  async step(): Promise<number> {
+  /** Materializes one batch and returns its size. @throws Fenced, LogLost and the errors of refused records */
+  step(): Promise<number> {
+    return this.#step(true)
+  }
+
+  /** @param checksWhenIdle whether an empty read is followed by checks that are too costly for every poll */
+  async #step(checksWhenIdle: boolean): Promise<number> {
     const { shard, batch = 256 } = this.#options
     if (this.#ownership === undefined) throw new ShardNotOpen(`shard ${shard}: open() comes first`)
-    const records = await this.#log.read(shard, this.#position, batch)
+    const after = this.#position
+    const records = await this.#log.read(shard, after, batch)
     await this.#at('read')
-    if (records.length === 0) return 0
+    if (records.length === 0 ? checksWhenIdle : !areConsecutive(records, after)) await this.#checkLog(after)
+    if (records.length === 0) {
+      if (checksWhenIdle) await this.#collectWhenIdle()
+      return 0
+    }
     this.#window.note(records[records.length - 1].logOffset, this.#options.clock.nowMs())
     let done = 0
     while (done < records.length) {
@@ -123,6 +133,8 @@ export class Materializer {
       const count = run > 0 ? await this.#fast(records.slice(done, done + run)) : await this.#general(records[done])
       if (count === 0) break
       done += count
+      // A server that lost writes has moved the watermark back: the rest of the batch no longer follows it.
+      if (this.#position !== records[done - 1].logOffset) break
     }
     this.counts.records += done
     this.#sinceCollection += done
@@ -140,10 +152,11 @@ export class Materializer {
     let lookedUs = clock.monotonicUs()
     while (!signal.aborted) {
       try {
-        if ((await this.step()) === 0) {
+        const isLookDue = clock.monotonicUs() - lookedUs > IDLE_LOOK_US
+        if ((await this.#step(isLookDue)) === 0) {
           await sleep(idleMs)
           // Whoever writes nothing is refused nothing: it has to look whether it still is the owner.
-          if (clock.monotonicUs() - lookedUs > IDLE_LOOK_US) {
+          if (isLookDue) {
             await this.#lookAgain()
             lookedUs = clock.monotonicUs()
           }
@@ -167,6 +180,28 @@ export class Materializer {
     const gone = await this.#mailbox.watermarks.collect(this.#options.shard, this.#epoch, upTo)
     await this.#at('collected')
     return gone
+  }
+
+  /** An owner of a quiet shard may never see `collectEvery` records. */
+  async #collectWhenIdle(): Promise<void> {
+    const { shard, clock } = this.#options
+    if (this.#position !== undefined) this.#window.note(this.#position, clock.nowMs())
+    const upTo = this.#window.olderThan(clock.nowMs())
+    if (upTo === undefined || upTo === this.#collectedUpTo) return
+    await this.#mailbox.watermarks.collect(shard, this.#epoch, upTo)
+    this.#collectedUpTo = upTo
+  }
+
+  async #checkLog(after: number | undefined): Promise<void> {
+    const { shard } = this.#options
+    const bounds = await this.#log.bounds(shard)
+    try {
+      checkRetained(shard, bounds, after)
+    } catch (error) {
+      // A successor may have trimmed the log, and then the right error is Fenced.
+      await this.#lookAgain()
+      throw error
+    }
   }
 
   get #epoch(): number {
@@ -232,7 +267,7 @@ export class Materializer {
   /** Answers 1 when the record is whole now, 0 when the place has to be found again. */
   async #general(record: DispatchRecord): Promise<number> {
     const { shard } = this.#options
-    const fault = this.#faultOf(record) ?? this.#strangerIn(record)
+    const fault = this.#faultOf(record)
     if (fault) return this.#refused(record, fault)
     const claim = await this.#mailbox.watermarks.claim(shard, this.#epoch, record.logOffset, record.dispatchId)
     await this.#at('claimed')
@@ -242,17 +277,22 @@ export class Materializer {
     }
     // A lane that has passed the record is whole: the work of a predecessor.
     const groups = record.recipients
-      .filter(({ user }) => (this.#lanes[laneOf(user)]?.w ?? -1) < record.logOffset)
+      .filter(({ user }) => this.#isHome(user) && (this.#lanes[laneOf(user)]?.w ?? -1) < record.logOffset)
       .sort((a, b) => laneOf(a.user) - laneOf(b.user))
       .map(recipient => this.#groupOf(record, recipient))
     const { chunk = 128 } = this.#options
+    // The other recipients are served before a refusal is reported: 'skip' must not cost them their events.
+    let refusal = this.#strangerIn(record)
     for (let from = 0; from < groups.length; from += chunk) {
       const outcomes = await this.#mailbox.store.appendAll(groups.slice(from, from + chunk), this.#epoch)
       await this.#at('chunk')
-      const refusal = outcomes.find(outcome => outcome instanceof MailboxError)
-      if (refusal !== undefined) return this.#refused(record, refusal as MailboxError)
-      for (const outcome of outcomes) this.#count(outcome as string)
+      for (const outcome of outcomes) {
+        if (outcome instanceof Fenced) throw outcome
+        if (outcome instanceof MailboxError) refusal ??= outcome
+        else this.#count(outcome)
+      }
     }
+    if (refusal !== undefined) return this.#refused(record, refusal)
     await this.#at('appended')
     return this.#pass(record)
   }
@@ -286,8 +326,7 @@ export class Materializer {
 
   async #refused(record: DispatchRecord, error: MailboxError): Promise<number> {
     if (error instanceof Fenced || error instanceof ShardNotOpen) throw error
-    const answer = (await this.#options.onRefused?.(record, error)) ?? 'stop'
-    if (answer === 'stop') throw error
+    if ((await this.#options.onRefused?.(record, error)) !== 'skip') throw error
     this.counts.skipped++
     return this.#pass(record)
   }

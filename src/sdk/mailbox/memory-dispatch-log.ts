@@ -5,6 +5,7 @@ import { checkedPartition } from './dispatch-log.js'
 import type { Destination, DispatchLog, LogBounds } from './dispatch-log.js'
 import { checkedDispatch } from './dispatch-record.js'
 import type { Dispatch, DispatchRecord } from './dispatch-record.js'
+import { copyOfEvent } from './event-group.js'
 
 interface Partition {
   next: number
@@ -16,7 +17,11 @@ export class MemoryDispatchLog implements DispatchLog {
 
   async append(destination: Destination, dispatch: Dispatch): Promise<number> {
     const partition = this.#of(checkedPartition(destination))
-    partition.records.push({ ...checkedDispatch(dispatch), logOffset: partition.next })
+    const recipients = checkedDispatch(dispatch).recipients.map(({ user, events }) => ({
+      user,
+      events: events.map(copyOfEvent),
+    }))
+    partition.records.push({ ...dispatch, recipients, logOffset: partition.next })
     return partition.next++
   }
 

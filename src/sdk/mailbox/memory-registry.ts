@@ -4,10 +4,10 @@
 import type { Clock } from '../../base/clock.js'
 import type { EpochEvent, ShardSplitBoundary } from './boundary.js'
 import { LANES } from './lane.js'
-import { Fenced, Malformed, NotDrained, SeqOverflow } from './mailbox-error.js'
+import { Fenced, Malformed, SeqOverflow } from './mailbox-error.js'
 import { mailboxSeq, SHARD_EPOCH_MAX } from './mailbox-seq.js'
 import type { MemoryShard, MemoryShards } from './memory-shards.js'
-import { checkedSplit } from './redis-registry.js'
+import { checkedSplit, checkSplitOffset } from './redis-registry.js'
 import type { Ownership, RaiseOptions, ShardRegistry, ShardState, SplitRequest } from './shard-registry.js'
 import { highestOf, lowestOf } from './watermarks.js'
 
@@ -48,11 +48,11 @@ export class MemoryRegistry implements ShardRegistry {
     const { oldShard, newShard, lanes, splitAtOffset } = checkedSplit(request)
     const state = this.#shards.of(oldShard)
     const expectedEpoch = options.expectedEpoch ?? state.epoch
-    const newEpoch = await this.raise(newShard, 'E2')
     checkExpected(oldShard, state, { expectedEpoch })
-    if ((lowestOf(state.lanes) ?? -1) < splitAtOffset - 1) {
-      throw new NotDrained(`shard ${oldShard}: a watermark is below the split at ${splitAtOffset}`)
-    }
+    checkSplitOffset(request, state.lanes)
+    const target = this.#shards.of(newShard)
+    this.#raise(newShard, target, 'E2')
+    const newEpoch = target.epoch
     const splitAt = mailboxSeq(expectedEpoch, splitAtOffset)
     const sorted = [...lanes].sort((a, b) => a - b)
     const split = { oldShard, newShard, lanes: sorted, splitAt, newEpoch, atMs: this.#clock.nowMs() }

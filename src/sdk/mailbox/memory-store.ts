@@ -1,8 +1,8 @@
 // Mailboxes in memory. Used by: backends. The rules of retention and replay identity in their plainest form: the other
-// two stores answer the same (test/mailbox/contract).
+// two stores answer the same (test/sdk/mailbox/contract).
 
 import type { Clock } from '../../base/clock.js'
-import { checkedEvents, DAY_S, FUTURE_DAYS_MAX, SPAN_DAYS_MAX } from './event-group.js'
+import { checkedEvents, copyOfEvent, DAY_S, FUTURE_DAYS_MAX, SPAN_DAYS_MAX } from './event-group.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'
 import {
   Conflict,
@@ -25,6 +25,7 @@ import type {
   MailboxStore,
   RangePage,
   RangeRequest,
+  Rebuild,
   Retention,
 } from './mailbox-store.js'
 import type { MemoryShard, MemoryShards } from './memory-shards.js'
@@ -45,6 +46,8 @@ interface Box {
   gap: MailboxSeq | undefined
   trim: MailboxSeq | undefined
   highest: MailboxSeq | undefined
+  /** Scans cover nothing while `highest` is below `until`. */
+  rebuild?: { readonly until: bigint }
 }
 
 export interface MemoryStoreOptions {
@@ -99,11 +102,12 @@ export class MemoryMailboxStore implements MailboxStore {
     checkCursor(request.afterSeq, await this.promote(request))
     await this.#options.betweenReads?.()
     const box = this.#boxOf(request)
+    if (box.rebuild && (box.highest ?? -1n) < box.rebuild.until) return { events: [], covered: request.afterSeq }
     const groups = [...box.days.values()].flatMap(day => [...day.groups])
     const events = groups
       .filter(([seq]) => seq > request.afterSeq && seq <= request.upTo)
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .flatMap(([seq, group]) => group.map(event => ({ ...event, seq })))
+      .flatMap(([seq, group]) => group.map(event => ({ ...copyOfEvent(event), seq })))
     checkCursor(request.afterSeq, await this.promote(request))
     return pageOf(events, request, true)
   }
@@ -138,9 +142,23 @@ export class MemoryMailboxStore implements MailboxStore {
   async beginRebuild(place: MailboxPlace, ownerEpoch: number): Promise<void> {
     this.#shards.fenced(place.shard, ownerEpoch)
     const box = this.#boxOf(place)
-    box.format = FORMAT
-    box.days.clear()
-    box.highest = box.trim
+    if (box.highest !== undefined && box.highest > (box.rebuild?.until ?? -1n)) box.rebuild = { until: box.highest }
+    clear(box)
+  }
+
+  async openRebuild(place: MailboxPlace, ownerEpoch: number, lost: MailboxSeq | undefined): Promise<Rebuild> {
+    this.#shards.fenced(place.shard, ownerEpoch)
+    const box = this.#boxOf(place)
+    const { highest } = box
+    const rebuild = (box.rebuild = { until: 1n << 64n })
+    if (lost !== undefined) box.gap = maxSeq(box.gap ?? lost, lost)
+    clear(box)
+    const finish = async (): Promise<boolean> => {
+      if (box.rebuild !== rebuild) return false
+      box.rebuild = undefined
+      return true
+    }
+    return { highest, finish }
   }
 
   /** For tests: what a store of another format would have left. */
@@ -193,7 +211,7 @@ export class MemoryMailboxStore implements MailboxStore {
     if (home) {
       const stored = home[1].groups.get(seq)!
       this.#fold(box)
-      home[1].groups.set(seq, events)
+      home[1].groups.set(seq, events.map(copyOfEvent))
       return isSame(stored, events) ? 'replayed' : 'replaced'
     }
     if (box.trim !== undefined && seq <= box.trim) return 'trimmed'
@@ -212,7 +230,7 @@ export class MemoryMailboxStore implements MailboxStore {
       day = { expiresAtS, max: seq, groups: new Map() }
       box.days.set(dayNumber, day)
     }
-    day.groups.set(seq, events)
+    day.groups.set(seq, events.map(copyOfEvent))
     day.max = seq
     box.highest = seq
   }
@@ -238,6 +256,12 @@ export class MemoryMailboxStore implements MailboxStore {
     }
     return box
   }
+}
+
+function clear(box: Box): void {
+  box.format = FORMAT
+  box.days.clear()
+  box.highest = box.trim
 }
 
 function checkFormat(place: { readonly shard: number; readonly user: string }, box: Box): void {

@@ -3,17 +3,21 @@
 // An epoch counts when it is on the disk: WAITAOF confirms it where the server has it, else the server must write its
 // log with `appendfsync always`.
 
-import type { Redis } from 'ioredis'
 import type { Clock } from '../../base/clock.js'
+import { Connection } from '../client/connection.js'
+import type { RedisClient } from '../client/redis-client.js'
+import { pairsOf } from '../client/replies.js'
 import { formatSplit, parseBoundary, parseSplit } from './boundary.js'
 import type { EpochBoundary, EpochEvent, ShardSplitBoundary } from './boundary.js'
-import { CorruptWatermark, Malformed, NotDurable } from './mailbox-error.js'
+import type { LaneWatermark } from './lane.js'
+import { CorruptWatermark, Fenced, Malformed, NotDrained, NotDurable } from './mailbox-error.js'
 import { MailboxKeys } from './mailbox-keys.js'
 import { mailboxSeq, parseSeq } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 import { MailboxScripts, textOf } from './mailbox-scripts.js'
-import { laneNumber, offsetNumber, placeOf } from './redis-watermarks.js'
+import { laneNumber, offsetNumber, placeOf, RedisWatermarks } from './redis-watermarks.js'
 import type { Ownership, RaiseOptions, ShardRegistry, ShardState, SplitRequest } from './shard-registry.js'
+import { lowestOf } from './watermarks.js'
 
 export interface RegistryOptions {
   readonly keys?: MailboxKeys
@@ -37,13 +41,13 @@ const WEEK_S = 7 * 86_400
 const CONFIRM_MS = 10_000
 
 export class RedisRegistry implements ShardRegistry {
-  readonly #client: Redis
+  readonly #connection: Connection
   readonly #scripts: MailboxScripts
   readonly #keys: MailboxKeys
   readonly #options: RegistryOptions
 
-  constructor(client: Redis, options: RegistryOptions) {
-    this.#client = client
+  constructor(client: RedisClient, options: RegistryOptions) {
+    this.#connection = Connection.borrow(client)
     this.#scripts = new MailboxScripts(client)
     this.#keys = options.keys ?? new MailboxKeys()
     this.#options = options
@@ -66,28 +70,40 @@ export class RedisRegistry implements ShardRegistry {
   async split(request: SplitRequest, options: RaiseOptions = {}): Promise<ShardSplitBoundary> {
     const { oldShard, newShard, lanes, splitAtOffset } = checkedSplit(request)
     const { epoch } = await this.state(oldShard)
+    // Raising the new shard fences its owner, so a split that the old shard would refuse is refused first.
+    if ((options.expectedEpoch ?? epoch) !== epoch) {
+      throw new Fenced(`shard ${oldShard}: epoch ${options.expectedEpoch} is not the current one, which is ${epoch}`)
+    }
+    const watermarks = new RedisWatermarks(this.#connection.client, this.#keys)
+    checkSplitOffset(request, epoch === 0 ? [] : (await watermarks.read(oldShard)).lanes)
     const newEpoch = await this.raise(newShard, 'E2')
     const splitAt = mailboxSeq(options.expectedEpoch ?? epoch, splitAtOffset)
-    const atMs = this.#options.clock.nowMs()
+    const atMs = Math.floor(this.#options.clock.nowMs())
     const split = { oldShard, newShard, lanes: [...lanes].sort((a, b) => a - b), splitAt, newEpoch, atMs }
     await this.#raise(oldShard, { mode: 'raise', kind: 'E2', expectedEpoch: options.expectedEpoch ?? epoch, split })
     return split
   }
 
   async state(shard: number): Promise<ShardState> {
-    const [epoch, owner, waiting] = await this.#client.hmget(this.#keys.registry(shard), 'epoch', 'owner', 'waiting')
+    const [epoch, owner, waiting] = await this.#connection.text<(string | null)[]>(
+      'HMGET',
+      this.#keys.registry(shard),
+      'epoch',
+      'owner',
+      'waiting',
+    )
     return { shard, epoch: Number(epoch ?? 0), owner: owner ?? '', isWaiting: waiting === '1' }
   }
 
   async boundaries(shard: number): Promise<readonly EpochBoundary[]> {
-    const stored = await this.#client.hgetall(this.#keys.boundaries(shard))
-    return Object.entries(stored)
+    const stored = await this.#connection.text<string[]>('HGETALL', this.#keys.boundaries(shard))
+    return pairsOf(stored)
       .map(([epoch, words]) => parseBoundary(shard, Number(epoch), words))
       .sort((a, b) => a.epoch - b.epoch)
   }
 
   async splits(shard: number): Promise<readonly ShardSplitBoundary[]> {
-    const stored = await this.#client.lrange(this.#keys.splits(shard), 0, -1)
+    const stored = await this.#connection.text<string[]>('LRANGE', this.#keys.splits(shard), 0, -1)
     return stored.map(words => parseSplit(shard, words))
   }
 
@@ -109,7 +125,7 @@ export class RedisRegistry implements ShardRegistry {
           mode,
           owner,
           kind,
-          this.#options.clock.nowMs(),
+          Math.floor(this.#options.clock.nowMs()),
           expectedEpoch ?? '',
           minEpoch ?? '',
           this.#options.earlierDispatchesS ?? WEEK_S,
@@ -127,12 +143,14 @@ export class RedisRegistry implements ShardRegistry {
 
   async #confirm(shard: number, epoch: number): Promise<void> {
     if (this.#options.durability === 'trusted') return
+    const connection = this.#connection
+    const key = this.#keys.registry(shard)
     try {
-      const [local] = (await this.#client.call('WAITAOF', 1, 0, CONFIRM_MS)) as number[]
+      const [local] = await connection.textAt<number[]>(key, 'WAITAOF', 1, 0, connection.safeBlockMs(CONFIRM_MS))
       if (local === 1) return
     } catch (error) {
       if (!(error instanceof Error) || !/unknown command|appendonly is disabled/i.test(error.message)) throw error
-      const policy = (await this.#client.config('GET', 'append*')) as unknown
+      const policy = await connection.textAt<string[]>(key, 'CONFIG', 'GET', 'append*')
       const settings = new Map(pairsOf(policy))
       if (settings.get('appendonly') === 'yes' && settings.get('appendfsync') === 'always') return
     }
@@ -152,8 +170,16 @@ export function checkedSplit(request: SplitRequest): SplitRequest {
   return request
 }
 
-/** CONFIG GET answers pairs in RESP2 and a map in RESP3. */
-function pairsOf(reply: unknown): [string, string][] {
-  if (!Array.isArray(reply)) return Object.entries(reply as Record<string, string>)
-  return Array.from({ length: reply.length / 2 }, (_, i) => [String(reply[2 * i]), String(reply[2 * i + 1])])
+/** Cursors leave the old shard at the split: all below it must be there, and nothing of a moving lane above. */
+export function checkSplitOffset(request: SplitRequest, watermarks: readonly (LaneWatermark | undefined)[]): void {
+  const { oldShard, lanes, splitAtOffset } = request
+  if ((lowestOf(watermarks) ?? -1) < splitAtOffset - 1) {
+    throw new NotDrained(`shard ${oldShard}: a watermark is below the split at ${splitAtOffset}`)
+  }
+  const highest = Math.max(...lanes.map(lane => watermarks[lane]?.w ?? -1))
+  if (highest >= splitAtOffset) {
+    throw new Malformed(
+      `shard ${oldShard}: offset ${highest} is materialized; split at ${highest + 1}, not ${splitAtOffset}`,
+    )
+  }
 }

@@ -33,18 +33,16 @@ export class RedisMailboxStore extends ScriptStore {
   ): Promise<Slice> {
     const { afterSeq, upTo, epoch } = request
     const low = afterSeq === beforeEpoch(epoch) ? '-inf' : `(${logOffsetOf(afterSeq)}`
-    const pipeline = this.client.pipeline()
-    const asked = days.filter(({ max }) => max > afterSeq)
-    for (const { day } of asked) {
-      const key = this.eventsKey(request, day)
-      pipeline.callBuffer('ZRANGEBYSCORE', key, low, logOffsetOf(upTo), 'LIMIT', 0, count)
-    }
+    const { connection } = this
+    const keys = days.filter(({ max }) => max > afterSeq).map(({ day }) => this.eventsKey(request, day))
+    const replies = connection.pipelined(() =>
+      keys.map(key => connection.send<Buffer[]>('ZRANGEBYSCORE', key, low, logOffsetOf(upTo), 'LIMIT', 0, count)),
+    )
     const events: ScannedEvent[] = []
     // Of a day that was cut at `count` only what lies below its last group is known to be whole.
     let horizon: MailboxSeq | undefined
-    for (const [error, reply] of asked.length === 0 ? [] : ((await pipeline.exec()) ?? [])) {
-      if (error) throw error
-      const members = (reply as Buffer[]).map(member => decodeMember(member, placeName(request)))
+    for (const reply of await Promise.all(replies)) {
+      const members = reply.map(member => decodeMember(member, placeName(request)))
       for (const { seq, event } of members) events.push({ ...event, seq })
       const last = members.at(-1)
       if (last && members.length === count && (horizon === undefined || last.seq < horizon)) horizon = last.seq

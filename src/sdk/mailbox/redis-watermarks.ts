@@ -1,6 +1,6 @@
 // Watermarks on a server, by the five scripts. Used by: backends. Uses: mailbox-scripts.
 
-import type { Redis } from 'ioredis'
+import type { RedisClient } from '../client/redis-client.js'
 import { LANE_BYTES, LANES } from './lane.js'
 import { CorruptWatermark, Malformed, WatermarkGap } from './mailbox-error.js'
 import { MailboxKeys } from './mailbox-keys.js'
@@ -14,7 +14,7 @@ import type { Advance, Claim, LaneMove, ShardWatermarks, Watermarks } from './wa
 export class RedisWatermarks implements Watermarks {
   readonly #scripts: MailboxScripts
   constructor(
-    client: Redis,
+    client: RedisClient,
     readonly keys: MailboxKeys = new MailboxKeys(),
   ) {
     this.#scripts = new MailboxScripts(client)

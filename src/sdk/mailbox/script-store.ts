@@ -1,11 +1,13 @@
 // What redis-store and streams-store share: everything but where the events lie. Used by: these two.
 // Identity, days and boundaries are the same keys and scripts in both (lua/mailbox/_retention.lua).
 
-import type { Redis } from 'ioredis'
+import { randomInt } from 'node:crypto'
 import type { ScriptArgument } from '../client/lua-scripts.js'
+import { Connection } from '../client/connection.js'
+import type { RedisClient } from '../client/redis-client.js'
 import { checkedEvents, DAY_S, RETENTION_S_MAX } from './event-group.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'
-import { CorruptEntry, ForeignEpoch, MailboxError, Malformed } from './mailbox-error.js'
+import { CorruptEntry, errorFromReply, ForeignEpoch, MailboxError, Malformed } from './mailbox-error.js'
 import { MailboxKeys } from './mailbox-keys.js'
 import { epochOf, formatSeq, logOffsetOf, mailboxSeq } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
@@ -21,6 +23,7 @@ import type {
   MailboxStore,
   RangePage,
   RangeRequest,
+  Rebuild,
   Retention,
   ScannedEvent,
 } from './mailbox-store.js'
@@ -42,6 +45,8 @@ interface ActiveDay {
 
 export interface Promoted extends Retention {
   readonly days: readonly ActiveDay[]
+  /** Changes with each rebuild; negative during one. */
+  readonly rebuildId: number
 }
 
 /** What one read gave: events in order, and whether the range holds no others. */
@@ -51,15 +56,15 @@ export interface Slice {
 }
 
 export abstract class ScriptStore implements MailboxStore {
-  protected readonly client: Redis
+  protected readonly connection: Connection
   protected readonly keys: MailboxKeys
   readonly #scripts: MailboxScripts
   readonly #retentionS: number
   readonly #aheadS: () => number
   readonly #betweenReads: BetweenReads | undefined
 
-  constructor(client: Redis, options: StoreOptions) {
-    this.client = client
+  constructor(client: RedisClient, options: StoreOptions) {
+    this.connection = Connection.borrow(client)
     this.keys = options.keys ?? new MailboxKeys()
     this.#scripts = new MailboxScripts(client)
     this.#retentionS = checkedRetention(options.retentionS)
@@ -90,38 +95,68 @@ export abstract class ScriptStore implements MailboxStore {
   }
 
   async rangeScan(request: RangeRequest): Promise<RangePage> {
-    if (isEmptyRange(request)) return { events: [], covered: request.afterSeq }
+    const nothing: RangePage = { events: [], covered: request.afterSeq }
+    if (isEmptyRange(request)) return nothing
     const before = await this.#promote(request)
     checkCursor(request.afterSeq, before)
+    if (before.rebuildId < 0) return nothing
     await this.#betweenReads?.()
     for (let count = request.limit + 1; ; count *= 4) {
-      const slice = await this.read(request, before.days, count)
-      checkCursor(request.afterSeq, await this.#promote(request))
-      if (slice.complete) this.#checkMaxima(request, before.days, slice.events)
+      const slice = await this.read(request, before.days, count).catch((error: unknown) => {
+        throw errorFromReply(error, placeName(request))
+      })
+      const after = await this.#promote(request)
+      checkCursor(request.afterSeq, after)
+      if (after.rebuildId !== before.rebuildId) return nothing
+      const upTo = slice.complete ? request.upTo : (slice.events.at(-1)?.seq ?? request.afterSeq)
+      this.#checkMaxima({ ...request, upTo }, before.days, slice.events)
       // A slice without one whole group is read again, larger.
       if (slice.complete || slice.events.length > 0) return pageOf(slice.events, request, slice.complete)
     }
   }
 
   async promote(place: MailboxPlace): Promise<Retention> {
-    const { days, ...retention } = await this.#promote(place)
-    return { ...retention, activeDays: days.map(({ day }) => day).sort((a, b) => a - b) }
+    const { days, gapBoundary, trimWatermark } = await this.#promote(place)
+    return { gapBoundary, trimWatermark, activeDays: days.map(({ day }) => day).sort((a, b) => a - b) }
   }
 
   async truncateBefore(place: MailboxPlace, before: MailboxSeq): Promise<MailboxSeq | undefined> {
     checkTruncation(place, before)
     const offset = logOffsetOf(before)
-    const parts = this.keys.bucketParts(place.shard, place.epoch, place.user)
-    const args = [epochDigits(place.epoch), this.#aheadS(), offset, before.toString(), ...parts]
-    const call: MailboxCall = { script: 'truncate_before', keys: this.#identityKeys(place), args }
-    return seqAt(place.epoch, (await this.#scripts.run(call, placeName(place))) as number)
+    const { keys, bucketSuffix } = this.#allKeys(place)
+    const args = [epochDigits(place.epoch), this.#aheadS(), offset, before.toString(), bucketSuffix]
+    const call: MailboxCall = { script: 'truncate_before', keys, args }
+    return seqAt(place.epoch, Number(await this.#scripts.run(call, placeName(place))))
   }
 
   async beginRebuild(place: MailboxPlace, ownerEpoch: number): Promise<void> {
-    const parts = this.keys.bucketParts(place.shard, place.epoch, place.user)
-    const keys = [this.keys.watermarks(place.shard), ...this.#identityKeys(place)]
-    const args = [ownerEpoch, epochDigits(place.epoch), this.#aheadS(), ...parts]
-    await this.#scripts.run({ script: 'begin_rebuild', keys, args }, placeName(place))
+    await this.#rebuild(place, ownerEpoch, false, -1)
+  }
+
+  async openRebuild(place: MailboxPlace, ownerEpoch: number, lost: MailboxSeq | undefined): Promise<Rebuild> {
+    return this.#rebuild(place, ownerEpoch, true, lost === undefined ? -1 : logOffsetOf(lost))
+  }
+
+  async #rebuild(place: MailboxPlace, ownerEpoch: number, needsFinish: boolean, lostOffset: number): Promise<Rebuild> {
+    const { keys, bucketSuffix } = this.#allKeys(place)
+    const id = randomInt(1, 2 ** 47)
+    const begin: MailboxCall = {
+      script: 'begin_rebuild',
+      keys: [this.keys.watermarks(place.shard), ...keys],
+      args: [ownerEpoch, epochDigits(place.epoch), this.#aheadS(), bucketSuffix, id, Number(needsFinish), lostOffset],
+    }
+    const finish: MailboxCall = { script: 'finish_rebuild', keys: [keys[0]], args: [id] }
+    return {
+      highest: seqAt(place.epoch, Number(await this.#scripts.run(begin, placeName(place)))),
+      finish: async () => Number(await this.#scripts.run(finish, placeName(place))) === 1,
+    }
+  }
+
+  /** The start of the bucket names is passed as a key, so that the client's `keyPrefix` applies to it. */
+  #allKeys(place: MailboxPlace): { keys: string[]; bucketSuffix: string } {
+    const [bucketPrefix, bucketSuffix] = this.keys.bucketParts(place.shard, place.epoch, place.user)
+    const [meta, days, index, ...stream] = this.#identityKeys(place)
+    return { keys: [meta, days, index, bucketPrefix, ...stream], bucketSuffix }
   }
 
   async #promote(place: MailboxPlace): Promise<Promoted> {
@@ -136,6 +171,7 @@ export abstract class ScriptStore implements MailboxStore {
       gapBoundary: seqAt(place.epoch, reply[0]),
       trimWatermark: seqAt(place.epoch, reply[1]),
       activeDays: [],
+      rebuildId: reply[2],
       days,
     }
   }

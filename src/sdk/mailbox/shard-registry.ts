@@ -37,7 +37,7 @@ export interface SplitRequest {
   readonly newShard: number
   /** The lanes that move; all 64 is a merge into the new shard. */
   readonly lanes: readonly number[]
-  /** In the old shard's current epoch; everything below it must be materialized. */
+  /** In the old shard's current epoch; the first offset that is not materialized: `owner.position + 1`. */
   readonly splitAtOffset: number
 }
 
@@ -54,7 +54,7 @@ export interface ShardRegistry {
    * system that did not keep it here. Works on damaged and on legacy watermarks, too.
    */
   fence(shard: number, minEpoch?: number): Promise<number>
-  /** E2 on both shards, first the new one. @throws NotDrained, Fenced */
+  /** E2 on both shards, first the new one. @throws NotDrained, Malformed (a lane has passed the split), Fenced */
   split(request: SplitRequest, options?: RaiseOptions): Promise<ShardSplitBoundary>
   state(shard: number): Promise<ShardState>
   /** Ascending by epoch. */

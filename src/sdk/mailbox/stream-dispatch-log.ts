@@ -1,7 +1,9 @@
 // A dispatch log on a server: one partition is one stream, an offset is the first half of an entry's ID (`<offset>-0`),
 // from 1 on without holes. Used by: services. Uses: append_dispatch.lua.
 
-import type { Redis } from 'ioredis'
+import { Connection } from '../client/connection.js'
+import type { RedisClient } from '../client/redis-client.js'
+import { pairsOf } from '../client/replies.js'
 import { checkedPartition } from './dispatch-log.js'
 import type { Destination, DispatchLog, LogBounds } from './dispatch-log.js'
 import { checkedDispatch, decodeRecipients, encodeRecipients } from './dispatch-record.js'
@@ -14,13 +16,13 @@ type Entry = readonly [id: Buffer, fields: readonly Buffer[]]
 const ORIGIN = 1
 
 export class StreamDispatchLog implements DispatchLog {
-  readonly #client: Redis
+  readonly #connection: Connection
   readonly #scripts: MailboxScripts
   constructor(
-    client: Redis,
+    client: RedisClient,
     readonly keyPrefix = '',
   ) {
-    this.#client = client
+    this.#connection = Connection.borrow(client)
     this.#scripts = new MailboxScripts(client)
   }
 
@@ -35,7 +37,7 @@ export class StreamDispatchLog implements DispatchLog {
 
   async read(partition: number, afterOffset: number | undefined, count: number): Promise<DispatchRecord[]> {
     const from = `${(afterOffset ?? ORIGIN - 1) + 1}-0`
-    const reply = await this.#client.callBuffer('XRANGE', this.streamKey(partition), from, '+', 'COUNT', count)
+    const reply = await this.#connection.send('XRANGE', this.streamKey(partition), from, '+', 'COUNT', count)
     return (reply as Entry[]).map(entry => recordOf(entry, partition))
   }
 
@@ -45,22 +47,32 @@ export class StreamDispatchLog implements DispatchLog {
   async readWaiting(partition: number, afterOffset: number | undefined, count: number, blockMs: number) {
     const key = this.streamKey(partition)
     const id = `${afterOffset ?? ORIGIN - 1}-0`
-    const reply = await this.#client.callBuffer('XREAD', 'COUNT', count, 'BLOCK', blockMs, 'STREAMS', key, id)
-    return reply === null ? [] : entriesOf(reply).map(entry => recordOf(entry, partition))
+    // A wait longer than the client's commandTimeout is made of several shorter ones.
+    for (let leftMs = blockMs; ;) {
+      const waitMs = this.#connection.safeBlockMs(leftMs)
+      const words = ['COUNT', count, 'BLOCK', waitMs, 'STREAMS', key, id]
+      const reply = await this.#connection.send<[Buffer, Entry[]][] | null>('XREAD', words)
+      if (reply !== null) return reply[0][1].map(entry => recordOf(entry, partition))
+      if (waitMs === leftMs) return []
+      if (blockMs > 0) leftMs -= waitMs
+    }
   }
 
   async bounds(partition: number): Promise<LogBounds> {
     const key = this.streamKey(partition)
-    if ((await this.#client.exists(key)) === 0) return { origin: ORIGIN, oldest: ORIGIN, next: ORIGIN }
-    const info = fieldsOf(await this.#client.call('XINFO', 'STREAM', key))
-    const next = Number(String(info.get('last-generated-id')).split('-')[0]) + 1
-    const [first] = (await this.#client.callBuffer('XRANGE', key, '-', '+', 'COUNT', 1)) as Entry[]
-    return { origin: ORIGIN, oldest: first === undefined ? next : offsetOf(first, partition), next }
+    if ((await this.#connection.send('EXISTS', key)) === 0) return { origin: ORIGIN, oldest: ORIGIN, next: ORIGIN }
+    const reply = await this.#connection.send<unknown[]>('XINFO', 'STREAM', key)
+    const info = new Map(pairsOf(reply).map(([name, value]) => [String(name), value]))
+    const next = Number.parseInt(String(info.get('last-generated-id'))) + 1
+    const lastDeleted = Number.parseInt(String(info.get('max-deleted-entry-id')))
+    const first = info.get('first-entry') as Entry | null
+    const oldest = first === null ? next : offsetOf(first, partition)
+    return { origin: ORIGIN, oldest, next, ...(lastDeleted > oldest && { lastDeleted }) }
   }
 
   /** Forgets records below an offset: never above what is materialized. */
   async trimBefore(partition: number, offset: number): Promise<number> {
-    return Number(await this.#client.call('XTRIM', this.streamKey(partition), 'MINID', `${offset}-0`))
+    return Number(await this.#connection.send('XTRIM', this.streamKey(partition), 'MINID', `${offset}-0`))
   }
 
   streamKey(partition: number): string {
@@ -85,16 +97,4 @@ function recordOf(entry: Entry, partition: number): DispatchRecord {
     committedAtMs: Number(committedAt.toString()),
     recipients: decodeRecipients(body, place),
   }
-}
-
-/** XREAD of one stream: pairs (RESP2), or a map as an object or flat (RESP3). */
-function entriesOf(reply: unknown): readonly Entry[] {
-  if (!Array.isArray(reply)) return Object.values(reply as Record<string, readonly Entry[]>)[0] ?? []
-  const [first] = reply as unknown[]
-  return Array.isArray(first) ? (first[1] as Entry[]) : (reply[1] as Entry[])
-}
-
-function fieldsOf(reply: unknown): Map<string, unknown> {
-  if (!Array.isArray(reply)) return new Map(Object.entries(reply as Record<string, unknown>))
-  return new Map(Array.from({ length: reply.length / 2 }, (_, i) => [String(reply[2 * i]), reply[2 * i + 1]]))
 }

@@ -33,7 +33,7 @@ export class StreamsMailboxStore extends ScriptStore {
 
   protected async read(request: RangeRequest, _days: unknown, count: number): Promise<Slice> {
     const [low, high] = [`${request.afterSeq + 1n}-0`, `${request.upTo}-${ORDINAL_END}`]
-    const reply = await this.client.callBuffer('XRANGE', this.eventsKey(request), low, high, 'COUNT', count)
+    const reply = await this.connection.send('XRANGE', this.eventsKey(request), low, high, 'COUNT', count)
     const events = (reply as Entry[]).map(entry => eventOf(entry, request))
     if (events.length < count) return { events, complete: true }
     const last = events[events.length - 1].seq
@@ -48,15 +48,18 @@ export class StreamsMailboxStore extends ScriptStore {
     await this.promote(place)
     const key = this.eventsKey(place)
     const words = ['GROUP', device, CONSUMER, 'COUNT', count, 'STREAMS', key, again ? '0' : '>'] as const
-    for (let attempt = 0; ; attempt++) {
+    for (let hasMadeGroup = false; ;) {
       try {
-        const entries = entriesOf(await this.client.callBuffer('XREADGROUP', ...words))
-        // What was not acknowledged may have expired since: such an entry has no fields.
-        return entries.filter(([, fields]) => fields !== null).map(entry => eventOf(entry, place))
+        const entries = (await this.connection.send<[Buffer, Entry[]][] | null>('XREADGROUP', words))?.[0]?.[1] ?? []
+        // Unacknowledged entries that have expired come without fields, and would fill every later page.
+        const expired = entries.filter(([, fields]) => fields === null).map(([id]) => id)
+        if (expired.length === 0) return entries.map(entry => eventOf(entry, place))
+        await this.connection.send('XACK', key, device, expired)
       } catch (error) {
         // The stream went with its last event, its groups with it.
-        if (attempt > 0 || !(error instanceof Error) || !error.message.startsWith('NOGROUP')) throw error
+        if (hasMadeGroup || !(error instanceof Error) || !error.message.startsWith('NOGROUP')) throw error
         await this.#makeGroup(key, device)
+        hasMadeGroup = true
       }
     }
   }
@@ -64,24 +67,16 @@ export class StreamsMailboxStore extends ScriptStore {
   async ackDevice(place: MailboxPlace, device: string, events: readonly ScannedEvent[]): Promise<number> {
     if (events.length === 0) return 0
     const ids = events.map(({ seq, ordinal }) => `${seq}-${ordinal}`)
-    return this.client.xack(this.eventsKey(place), device, ...ids)
+    return this.connection.send<number>('XACK', this.eventsKey(place), device, ids)
   }
 
   async #makeGroup(key: string, device: string): Promise<void> {
     try {
-      await this.client.xgroup('CREATE', key, device, '0', 'MKSTREAM')
+      await this.connection.send('XGROUP', 'CREATE', key, device, '0', 'MKSTREAM')
     } catch (error) {
       if (!(error instanceof Error) || !error.message.startsWith('BUSYGROUP')) throw error
     }
   }
-}
-
-/** XREADGROUP of one stream answers null, pairs (RESP2) or a map (RESP3, handed out as one or flat). */
-function entriesOf(reply: unknown): readonly Entry[] {
-  if (reply === null) return []
-  if (!Array.isArray(reply)) return Object.values(reply as Record<string, readonly Entry[]>)[0] ?? []
-  const [first] = reply as unknown[]
-  return Array.isArray(first) ? (first[1] as Entry[]) : (reply[1] as Entry[])
 }
 
 function eventOf([id, fields]: Entry, place: { readonly shard: number; readonly user: string }): ScannedEvent {

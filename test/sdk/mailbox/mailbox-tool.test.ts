@@ -1,7 +1,10 @@
 // What the tool says to wrong words; what it does is proved by convert-watermarks.test.ts.
 
+import { Redis } from 'ioredis'
 import t from 'tap'
-import { freePort } from '../../support/redis-server.js'
+import { streamsMailbox, systemClock } from '../../../src/sdk/mailbox/index.js'
+import { closingPort } from '../../support/closing-port.js'
+import { startRedisServer } from '../../support/redis-server.js'
 import { runMailboxTool } from '../../../src/sdk/mailbox/mailbox-tool.js'
 
 const silent = { out: () => undefined, err: () => undefined }
@@ -34,7 +37,24 @@ t.test('wrong words are one sentence', async t => {
 })
 
 t.test('a server that is not there is one sentence', async t => {
-  const port = String(await freePort())
+  const port = String(await closingPort(t))
   const message = new RegExp(`the server at 127.0.0.1:${port} did not do it: `)
   await t.rejects(runMailboxTool(['show', '--shard', '1', '--port', port], silent), { name: 'UsageError', message })
+})
+
+t.test('terminal escapes in the name of an owner are shown as text', async t => {
+  const server = await startRedisServer()
+  t.teardown(() => server.stop())
+  const client = new Redis(server.port, '127.0.0.1')
+  t.teardown(() => client.disconnect())
+  await streamsMailbox(client, { clock: systemClock, retentionS: 1, durability: 'trusted' }).registry.takeOver(
+    1,
+    'a\x1b[2J\n',
+  )
+  let out = ''
+  await runMailboxTool(['show', '--shard', '1', '--port', String(server.port)], {
+    ...silent,
+    out: text => (out += text),
+  })
+  t.match(out, 'owner a\\x1b[2J\\n;')
 })

@@ -31,6 +31,7 @@ interface Sent {
   readonly dispatchId: string
   readonly users: readonly string[]
   readonly committedAtMs: number
+  readonly sentAtMs: number
   /** Where it became whole. */
   wholeAt: MailboxSeq | undefined
 }
@@ -77,7 +78,7 @@ class Service {
       const here = [...users].filter(user => this.shardOf(user) === shard)
       if (here.length === 0) continue
       const dispatchId = `d${this.sent.length}`
-      const sent: Sent = { shard, dispatchId, users: here, committedAtMs, wholeAt: undefined }
+      const sent: Sent = { shard, dispatchId, users: here, committedAtMs, sentAtMs: this.w.nowMs(), wholeAt: undefined }
       this.sent.push(sent)
       await this.#append(sent)
       // The producer did not hear the answer and sends again.
@@ -155,7 +156,9 @@ class Service {
     for (const sent of old) {
       // What was for users who have moved since was whole before they did.
       if (sent.users.some(user => this.shardOf(user) !== shard)) continue
-      if (sent.wholeAt === undefined || this.rng.chance(0.2)) await this.#append(sent)
+      // A dispatch id is remembered for a day.
+      const isRemembered = this.w.nowMs() - sent.sentAtMs < DAY_MS
+      if (sent.wholeAt === undefined || (this.rng.chance(0.2) && isRemembered)) await this.#append(sent)
     }
   }
 

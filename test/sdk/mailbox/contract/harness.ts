@@ -1,6 +1,6 @@
 // What the contract runs on: a backend, a clock that can be moved, and what cannot be said through the public face.
 
-import type { Redis } from 'ioredis'
+import type { Cluster, Redis } from 'ioredis'
 import { Redis as RedisClient } from 'ioredis'
 import { FakeClock, systemClock } from '../../../../src/base/clock.js'
 import type { EventGroup, MailboxEvent } from '../../../../src/sdk/mailbox/event-group.js'
@@ -86,7 +86,7 @@ export function memoryBackend(): Backend {
 
 type Layout = 'scripts' | 'streams'
 
-function serverBackend(name: string, client: Redis, layout: Layout): Backend {
+export function serverBackend(name: string, client: Redis, layout: Layout, durability?: 'trusted'): Backend {
   let worlds = 0
   return {
     name,
@@ -100,6 +100,7 @@ function serverBackend(name: string, client: Redis, layout: Layout): Backend {
         clock: systemClock,
         retentionS,
         keyPrefix,
+        durability,
         clockAheadS: () => aheadS,
         betweenReads: () => hook.between?.(),
       })
@@ -120,13 +121,18 @@ function serverBackend(name: string, client: Redis, layout: Layout): Backend {
   }
 }
 
+async function keysOf(client: Redis, pattern: string): Promise<string[]> {
+  const nodes = client.isCluster ? (client as unknown as Cluster).nodes('master') : [client]
+  return (await Promise.all(nodes.map(node => node.keys(pattern)))).flat()
+}
+
 /** Removes what the server itself would have removed had its clock been moved. */
 async function expire(client: Redis, prefix: string, nowS: number, retentionS: number): Promise<void> {
-  for (const key of await client.keys(`${prefix}mbday:*`)) {
+  for (const key of await keysOf(client, `${prefix}mbday:*`)) {
     const day = Number(/\}:\d+:(-?\d+):/.exec(key)![1])
     if (day * DAY_S + retentionS <= nowS) await client.del(key)
   }
-  for (const key of await client.keys(`${prefix}mbseqbucket:*`)) {
+  for (const key of await keysOf(client, `${prefix}mbseqbucket:*`)) {
     const [, score] = String(await client.call('ZRANGE', key, -1, -1, 'WITHSCORES')).split(',')
     if (Number(score) <= nowS) await client.del(key, key.replace('mbseqbucket:', 'mbstream:'))
   }

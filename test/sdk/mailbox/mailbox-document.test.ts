@@ -1,0 +1,26 @@
+// The program that docs/mailbox.md begins with can be run repeatedly, and the page names every export.
+
+import t from 'tap'
+import * as library from '../../../src/sdk/mailbox/index.js'
+import { runProgramOf } from '../../support/document-program.js'
+import { textOf } from '../../support/sources.js'
+import { startServer } from '../../support/start-server.js'
+
+t.test('the program of docs/mailbox.md runs twice', async t => {
+  const server = await startServer()
+  t.teardown(async () => void (await server.stop()))
+  for (let run = 0; run < 2; run++) {
+    t.equal(
+      (await runProgramOf('docs/mailbox.md', [String(server.port)])).stdout,
+      'alice got: your order has shipped\n',
+    )
+  }
+})
+
+t.test('the page names every export', async t => {
+  const page = textOf('docs/mailbox.md')
+  t.same(
+    Object.keys(library).filter(name => !new RegExp(`\\b${name}\\b`).test(page)),
+    [],
+  )
+})
