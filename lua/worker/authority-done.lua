@@ -1,7 +1,14 @@
--- Records completions. KEYS jobs, done. ARGV job id and record of each. The first record of a job stays.
-local fresh = {}
+#!lua flags=allow-oom
+-- Records completions. KEYS those of _unfinished.lua, done. ARGV job id and record of each. The first record of a job
+-- stays. An empty record only unregisters the job.
+-- include ../client/_checks.lua
+-- include _unfinished.lua
+local refusal = cannotUnregister()
+if refusal then return refusal end
+local fresh, ids = {}, {}
 for i = 1, #ARGV, 2 do
-  fresh[#fresh + 1] = redis.call('HSETNX', KEYS[2], ARGV[i], ARGV[i + 1])
-  redis.call('HDEL', KEYS[1], ARGV[i])
+  ids[#ids + 1] = ARGV[i]
+  fresh[#ids] = ARGV[i + 1] == '' and 0 or redis.call('HSETNX', KEYS[3], ARGV[i], ARGV[i + 1])
 end
+unregister(unpack(ids))
 return fresh

@@ -1,3 +1,4 @@
+#!lua flags=allow-oom
 -- Notes that an unfinished job was dispatched anew. KEYS jobs. ARGV job id, entry id it had, entry id it has.
 -- Answers 0 when somebody else was faster, or the job is finished meanwhile.
 local known = redis.call('HGET', KEYS[1], ARGV[1])

@@ -12,6 +12,10 @@ export interface UnfinishedJob {
   readonly entryId: string | undefined
   /** What dispatching it anew takes; undefined: no description exists, and the job can only be reported. */
   readonly fields: JobFields | undefined
+  /** Names and values by turns, in place of `fields` when a value is not text. */
+  readonly words?: readonly Buffer[]
+  /** The stream it belongs to. Without one, any worker that uses the authority may dispatch it to its own. */
+  readonly stream?: string
 }
 
 export interface CompletionAuthority {
@@ -30,6 +34,8 @@ export interface CompletionAuthority {
    * worker takes `to` back. Without it every worker that looks would dispatch the job anew.
    */
   relocate?(jobId: string, from: string | undefined, to: string): Promise<boolean>
+  /** Drops an unfinished job that was finished under the id that a worker's `version` or `jobId` gave it. */
+  unregister?(jobId: string): Promise<void>
 }
 
 /** The identity of a job: reprocessing on purpose takes another version, which is not done yet. */

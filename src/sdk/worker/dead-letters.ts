@@ -3,9 +3,15 @@
 // A dead letter is an entry with the fields dead.stream, dead.id, dead.group, dead.consumer, dead.deliveries,
 // dead.reason, dead.job, and then the fields of the entry it was.
 
-import type { Redis } from 'ioredis'
+import { UsageError } from '../../base/errors.js'
+import { Connection } from '../client/connection.js'
+import type { RedisClient } from '../client/redis-client.js'
+import { pairsOf } from '../client/replies.js'
 import type { JobFields } from './authority.js'
+import { fieldsOfWords } from './job.js'
+import { withoutKeyPrefix } from './key-prefix.js'
 import { VERSION_FIELD } from './redis-authority.js'
+import { isUnscriptable, WORKER_SCRIPTS } from './worker-scripts.js'
 
 export interface DeadLetter {
   readonly id: string
@@ -20,51 +26,74 @@ export interface DeadLetter {
   readonly fields: JobFields
 }
 
+type StoredLetter = [id: Buffer, words: Buffer[]]
+
 const PREFIX = 'dead.'
+/** The seven `dead.` fields. A payload may have fields of such names too. */
+const HEADER_WORDS = 14
 const SLICE = 100
 
 /** From the oldest on; `after` is a dead letter's id. */
 export async function* listDeadLetters(
-  redis: Redis,
+  redis: RedisClient,
   key: string,
   { after = '-', signal }: { after?: string; signal?: AbortSignal } = {},
 ): AsyncGenerator<DeadLetter> {
+  const connection = Connection.borrow(redis)
   for (let from = after === '-' ? '-' : `(${after}`; !signal?.aborted;) {
-    const entries = await redis.xrange(key, from, '+', 'COUNT', SLICE)
-    for (const [id, words] of entries) yield letterOf(id, words)
+    const entries = await connection.send<StoredLetter[]>('XRANGE', key, from, '+', 'COUNT', SLICE)
+    for (const [id, words] of entries) yield letterOf(connection, String(id), words)
     if (entries.length < SLICE) return
     from = `(${entries[entries.length - 1][0]}`
   }
 }
 
 /**
- * Adds the job to its stream again, under a new version, and removes the letter: one transaction, so in a cluster both
- * streams want one slot. @returns the new entry's id
+ * Adds the job to its stream again, under a new version, and removes the letter. That is one step if a script can do
+ * it; otherwise the letter is removed last.
+ * @returns the new entry's id
+ * @throws UsageError when the letter is no longer there
  */
-export async function requeueDeadLetter(redis: Redis, key: string, letter: DeadLetter, version: string) {
-  const words = Object.entries({ ...letter.fields, [VERSION_FIELD]: version }).flat()
-  const replies = (await redis
-    .multi()
-    .xadd(letter.stream, '*', ...words)
-    .xdel(key, letter.id)
-    .exec()) as [Error | null, unknown][]
-  for (const [error] of replies) if (error) throw error
-  return String(replies[0][1])
+export async function requeueDeadLetter(
+  redis: RedisClient,
+  key: string,
+  letter: DeadLetter,
+  version: string,
+): Promise<string> {
+  const connection = Connection.borrow(redis)
+  const gone = (): UsageError => new UsageError(`the dead letter ${letter.id} is no longer in '${key}'`)
+  const [stored] = await connection.send<StoredLetter[]>('XRANGE', key, letter.id, letter.id)
+  if (stored === undefined) throw gone()
+  const words = withEdits(stored[1].slice(HEADER_WORDS), { ...letter.fields, [VERSION_FIELD]: version })
+  try {
+    const id = await WORKER_SCRIPTS.run(connection, 'requeue', [key, letter.stream], [letter.id, ...words])
+    if (id === null) throw gone()
+    return String(id)
+  } catch (error) {
+    if (!isUnscriptable(error)) throw error
+    const id = await connection.text<string>('XADD', letter.stream, '*', words)
+    await connection.send('XDEL', key, letter.id)
+    return id
+  }
 }
 
-function letterOf(id: string, words: readonly string[]): DeadLetter {
-  const own: Record<string, string> = {}
-  const fields: Record<string, string> = {}
-  for (let i = 0; i + 1 < words.length; i += 2) {
-    // The first fields are ours; a payload may have fields of such names too.
-    const mine = words[i].startsWith(PREFIX) && !(words[i] in own)
-    if (mine) own[words[i]] = words[i + 1]
-    else fields[words[i]] = words[i + 1]
-  }
+/** `fields` as words. Those that still read as in `payload` keep its bytes, order and repetitions. */
+function withEdits(payload: readonly Buffer[], fields: JobFields): (string | Buffer)[] {
+  const original = fieldsOfWords(payload)
+  const isUnchanged = (name: string): boolean => fields[name] === original[name]
+  return [
+    ...pairsOf(payload).filter(([name]) => isUnchanged(String(name))),
+    ...Object.entries(fields).filter(([name]) => !isUnchanged(name)),
+  ].flat()
+}
+
+function letterOf(connection: Connection, id: string, words: readonly Buffer[]): DeadLetter {
+  const own = fieldsOfWords(words.slice(0, HEADER_WORDS))
+  const fields = fieldsOfWords(words.slice(HEADER_WORDS))
   const at = (name: string): string => own[PREFIX + name] ?? ''
   return {
     id,
-    stream: at('stream'),
+    stream: withoutKeyPrefix(connection, at('stream')),
     entryId: at('id'),
     group: at('group'),
     consumer: at('consumer'),

@@ -1,6 +1,8 @@
 // What XINFO and XPENDING tell of a consumer group, read in one round trip. Used by: worker (gauges), worker-command.
 
-import type { Redis } from 'ioredis'
+import { Connection } from '../client/connection.js'
+import type { RedisClient } from '../client/redis-client.js'
+import { pairsOf } from '../client/replies.js'
 
 export interface ConsumerFigures {
   readonly name: string
@@ -37,19 +39,22 @@ export interface StreamFigures {
   readonly groups: readonly GroupFigures[]
 }
 
-/** @param redis a client with `protocol: 2` or the default mapping of ioredis. @throws the server's error */
-export async function streamFigures(redis: Redis, stream: string): Promise<StreamFigures> {
-  const [facts, groups, time] = (await executed(
-    redis.pipeline().xinfo('STREAM', stream, 'FULL', 'COUNT', 1).xinfo('GROUPS', stream).time(),
-  )) as [unknown, unknown[], [string, string]]
+/** @throws the server's error */
+export async function streamFigures(redis: RedisClient, stream: string): Promise<StreamFigures> {
+  const connection = Connection.borrow(redis)
+  const [facts, groups, time] = await Promise.all([
+    connection.text('XINFO', 'STREAM', stream, 'FULL', 'COUNT', 1),
+    connection.text<unknown[]>('XINFO', 'GROUPS', stream),
+    connection.textAt<string[]>(stream, 'TIME'),
+  ])
   const nowMs = Number(time[0]) * 1000 + Math.floor(Number(time[1]) / 1000)
-  const pipeline = redis.pipeline()
   const rows = groups.map(fieldsOf)
-  for (const { name } of rows) {
-    pipeline.xinfo('CONSUMERS', stream, String(name))
-    pipeline.xpending(stream, String(name), '-', '+', 1)
-  }
-  const replies = rows.length === 0 ? [] : await executed(pipeline)
+  const replies = await Promise.all(
+    rows.flatMap(({ name }) => [
+      connection.text('XINFO', 'CONSUMERS', stream, String(name)),
+      connection.text('XPENDING', stream, String(name), '-', '+', 1),
+    ]),
+  )
   const about = fieldsOf(facts)
   return {
     stream,
@@ -83,17 +88,8 @@ function consumerOf(reply: unknown): ConsumerFigures {
   return { name: String(name), pending: Number(pending), idleMs: Number(idle) }
 }
 
-async function executed(pipeline: { exec(): Promise<[Error | null, unknown][] | null> }): Promise<unknown[]> {
-  return ((await pipeline.exec()) ?? []).map(([error, reply]) => {
-    if (error) throw error
-    return reply
-  })
-}
-
-/** A map of RESP3 or the flat array of RESP2. */
 function fieldsOf(reply: unknown): Record<string, unknown> {
-  if (!Array.isArray(reply)) return reply as Record<string, unknown>
-  return Object.fromEntries(Array.from({ length: reply.length / 2 }, (_, i) => [reply[2 * i], reply[2 * i + 1]]))
+  return Object.fromEntries(pairsOf(reply as unknown[]))
 }
 
 function numberOf(value: unknown): number | undefined {

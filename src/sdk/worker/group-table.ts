@@ -1,5 +1,6 @@
 // The figures of consumer groups as a table for people, and rates between two looks. Used by: worker-command. Pure.
 
+import { printable } from '../../base/printable.js'
 import type { GroupFigures, StreamFigures } from './group-figures.js'
 
 export interface Rates {
@@ -64,7 +65,7 @@ export function groupTable(streams: readonly StreamFigures[], rates: ReadonlyMap
       }
     }
   }
-  return aligned(rows)
+  return aligned(rows.map(row => row.map(printable)))
 }
 
 function aligned(rows: readonly (readonly string[])[]): string {

@@ -12,6 +12,14 @@ export interface HeldJob {
   /** Its entry was trimmed: the server has forgotten it, and only this process still knows of it. */
   trimmed: boolean
   timer: NodeJS.Timeout | undefined
+  /** Monotonic time at which it began to wait for a handler. */
+  queuedUs?: number
+  /** Handed back while waiting: others may claim it, and it must be delivered again before it runs here. */
+  offered?: boolean
+  /** Another entry of the same job was held when this one came. */
+  duplicate?: boolean
+  /** The handler has succeeded; only the completion record is missing. */
+  outcome?: { readonly result: unknown }
 }
 
 export class HeldJobs {
@@ -31,6 +39,11 @@ export class HeldJobs {
 
   get delayed(): number {
     return this.#delayed
+  }
+
+  /** Whether the next job has waited so long that it was offered to other workers. */
+  get isStalled(): boolean {
+    return this.#waiting[0]?.offered === true
   }
 
   has(entryId: string): boolean {
@@ -57,6 +70,8 @@ export class HeldJobs {
 
   /** Behind those that wait already. */
   queue(held: HeldJob): void {
+    if (this.#byEntry.get(held.job.entryId) !== held) return
+    this.#leaveState(held)
     held.state = 'waiting'
     this.#waiting.push(held)
   }
@@ -71,6 +86,7 @@ export class HeldJobs {
   }
 
   delay(held: HeldJob, ms: number, then: () => void): void {
+    if (this.#byEntry.get(held.job.entryId) !== held) return
     this.#leaveState(held)
     held.state = 'delayed'
     this.#delayed++

@@ -1,7 +1,9 @@
 // millrace/worker: a consumer-group worker over a server that speaks Redis' protocol. See docs/worker.md.
 
+export { HandlerTimeoutError } from '../client/handler-timeout.js'
 export type { Metric } from '../client/metrics.js'
 export { metricsText } from '../client/metrics.js'
+export type { RedisClient, RedisTarget } from '../client/redis-client.js'
 export type { CompletionAuthority, JobFields, UnfinishedJob } from './authority.js'
 export { versionedJobId } from './authority.js'
 export type { DeadLetter } from './dead-letters.js'

@@ -4,16 +4,18 @@
 // Invariants: (1) no entry is acknowledged whose job is neither recorded as done nor a dead letter; (2) an entry whose
 // fate could not be told to the server stays pending, and is claimed by somebody later.
 
-import { asError } from '../client/events.js'
+import { asError, callGuarded } from '../client/events.js'
 import { GroupCommit } from '../client/group-commit.js'
+import { HandlerTimeoutError, withTimeout } from '../client/handler-timeout.js'
 import type { Metrics } from '../client/metrics.js'
-import { doubledMs, pause } from '../client/waiting.js'
+import { doubledMs, pause, TIMER_MAX_MS } from '../client/waiting.js'
 import type { HeldJob } from './held-jobs.js'
 import { HeldJobs } from './held-jobs.js'
-import { Job, PermanentFailure } from './job.js'
+import { Job, PermanentFailure, registeredId } from './job.js'
 import type { Entry, StreamGroup } from './stream-group.js'
 import type { WorkerEvents } from './worker-events.js'
 import type { WORKER_METRICS } from './worker-metrics.js'
+import { defaultBackoffMs } from './worker-options.js'
 import type { WorkerSettings } from './worker-options.js'
 
 export interface RunnerHost {
@@ -53,7 +55,11 @@ export class JobRunner {
   readonly #acknowledgements: GroupCommit<string, void>
   /** Handlers, and what follows them. */
   readonly #work = new Set<Promise<unknown>>()
+  /** Runs under way, by job id. */
+  readonly #runs = new Map<string, Promise<void>>()
   readonly #closing = new AbortController()
+  /** The last offer, which must reach the server before any of its jobs is taken back. */
+  #offering: Promise<unknown> | undefined
   #stopping = false
 
   constructor(private readonly host: RunnerHost) {
@@ -68,8 +74,8 @@ export class JobRunner {
   /** How many more entries it wants; 0 while enough are waiting. */
   get free(): number {
     const { concurrency, prefetch } = this.host.settings
-    const { running, waiting } = this.#held
-    return waiting > prefetch / 2 ? 0 : concurrency + prefetch - waiting - running
+    const { running, waiting, isStalled } = this.#held
+    return isStalled || waiting > prefetch / 2 ? 0 : concurrency + prefetch - waiting - running
   }
 
   holdsJob(jobId: string): boolean {
@@ -78,7 +84,28 @@ export class JobRunner {
 
   /** Entries that were delivered to this consumer. */
   async accept(entries: readonly Entry[]): Promise<void> {
-    await this.#look(entries.filter(({ id }) => !this.#held.has(id)).map(entry => this.#hold(entry)))
+    const fresh: HeldJob[] = []
+    for (const entry of entries) {
+      const known = this.#held.get(entry.id)
+      if (known !== undefined) {
+        known.offered = false
+        continue
+      }
+      try {
+        fresh.push(this.#hold(entry, this.#jobId(entry)))
+      } catch (error) {
+        this.#follow(this.#bury(this.#hold(entry, entry.id), `jobId() failed: ${asError(error).message}`))
+      }
+    }
+    await this.#look(fresh)
+  }
+
+  #jobId(entry: Entry): string {
+    const id: unknown = this.host.settings.jobId(entry)
+    // Entries with a missing id would all count as one job, and all but the first be skipped.
+    if (['string', 'number', 'bigint'].includes(typeof id) || Buffer.isBuffer(id)) return id as string
+    callGuarded(() => id, this.host.failed)
+    throw new TypeError(`it returned ${id === null ? 'null' : typeof id}, not a string`)
   }
 
   async #look(fresh: readonly HeldJob[]): Promise<void> {
@@ -88,16 +115,21 @@ export class JobRunner {
       done = await this.#areDone(fresh.map(({ job }) => job.id))
     } catch (error) {
       this.host.failed(error)
-      for (const held of fresh) this.#tryLater(held, this.host.settings.backoffMs(1))
+      // No new delivery: an outage of the authority must not use up a job's attempts.
+      for (const held of fresh) this.#tryLater(held, this.#backoffMs(1), () => this.#look([held]))
       return
     }
+    const nowUs = this.host.settings.clock.monotonicUs()
     fresh.forEach((held, i) => {
       const { job } = held
       if (done[i]) this.#skip(held)
       else if (held.lost) this.#held.forget(held)
-      else if (job.deliveries > this.host.settings.deliveriesMax) {
+      else if (job.deliveries > this.host.settings.deliveriesMax && held.outcome === undefined) {
         this.#follow(this.#bury(held, `delivered ${job.deliveries - 1} times without being done`))
-      } else this.#held.queue(held)
+      } else {
+        held.queuedUs = nowUs
+        this.#held.queue(held)
+      }
     })
     this.#pump()
   }
@@ -105,21 +137,50 @@ export class JobRunner {
   /** Delivers entries of this consumer to it once more. */
   async redeliver(ids: readonly string[]): Promise<void> {
     const { entries, gone } = await this.host.group.redeliver(ids)
-    if (gone.length > 0) this.host.payloadGone(gone)
+    await this.#dropGone(gone)
     await this.accept(entries)
   }
 
   /** Tells the server that everything held is being worked on, and hears what is not ours any more. */
   async heartbeat(): Promise<void> {
-    const ids = this.#held.all().flatMap(({ job, trimmed, lost }) => (trimmed || lost ? [] : [job.entryId]))
+    const { group, settings } = this.host
+    const ids = this.#entryIds(({ trimmed, lost, offered }) => !trimmed && !lost && !offered)
     for (let from = 0; from < ids.length; from += HEARTBEAT_MAX) {
-      const { lost, gone } = await this.host.group.heartbeat(ids.slice(from, from + HEARTBEAT_MAX))
+      const { lost, gone } = await group.heartbeat(ids.slice(from, from + HEARTBEAT_MAX))
       for (const id of lost) this.#lose(id)
       for (const id of gone) {
         const held = this.#held.get(id)
         if (held !== undefined) held.trimmed = true
       }
     }
+    const trimmed = this.#entryIds(held => held.trimmed)
+    if (trimmed.length > 0) await group.lease(trimmed, settings.idleMs)
+    await this.#offerOverdue()
+  }
+
+  #entryIds(isWanted: (held: HeldJob) => boolean): string[] {
+    return this.#held.all().flatMap(held => (isWanted(held) ? [held.job.entryId] : []))
+  }
+
+  /** Lets other workers claim what has waited for a handler for idleMs. It keeps its turn here in case none does. */
+  async #offerOverdue(): Promise<void> {
+    const { group, settings, metrics } = this.host
+    const dueUs = settings.clock.monotonicUs() - settings.idleMs * 1000
+    const ids = this.#entryIds(
+      held => held.state === 'waiting' && held.queuedUs! <= dueUs && !held.offered && !held.trimmed && !held.outcome,
+    )
+    if (ids.length === 0) return
+    for (const id of ids) this.#held.get(id)!.offered = true
+    const jobs = ids.map(id => ({ id, begun: false }))
+    const handedBack = group.handBack(jobs, settings.idleMs)
+    this.#offering = handedBack.catch(() => undefined)
+    metrics.add('millrace_worker_handed_back_total', await handedBack)
+  }
+
+  async #dropGone(entryIds: readonly string[]): Promise<void> {
+    if (entryIds.length === 0) return
+    await this.host.group.acknowledge(entryIds)
+    this.host.payloadGone(entryIds)
   }
 
   /** Begins no further job. @returns what was not begun, to be handed back */
@@ -127,7 +188,7 @@ export class JobRunner {
     this.#stopping = true
     const left = this.#held.all().filter(({ state }) => state !== 'running')
     for (const held of left) this.#held.forget(held)
-    return left.map(held => leftJob(held, held.state === 'delayed'))
+    return left.filter(held => !held.offered).map(held => leftJob(held, held.state === 'delayed'))
   }
 
   /** Resolves when no handler runs, or after `ms`. @returns those that still run */
@@ -154,11 +215,12 @@ export class JobRunner {
     while (this.#work.size > 0) await Promise.all(this.#work)
   }
 
-  #hold(entry: Entry, trimmed = false): HeldJob {
+  #hold(entry: Entry, jobId: string, trimmed = false): HeldJob {
     const abort = new AbortController()
-    const { stream, group, jobId } = this.host.settings
-    const job = new Job(stream, group, entry, jobId(entry), abort.signal)
-    const held: HeldJob = { job, abort, state: 'checking', lost: false, trimmed, timer: undefined }
+    const { stream, group } = this.host.settings
+    const job = new Job(stream, group, entry, jobId, abort.signal)
+    const duplicate = this.#held.hasJob(jobId)
+    const held: HeldJob = { job, abort, state: 'checking', lost: false, trimmed, duplicate, timer: undefined }
     this.#held.add(held)
     return held
   }
@@ -170,8 +232,8 @@ export class JobRunner {
 
   #skip(held: HeldJob): void {
     const { job } = held
-    this.#held.forget(held)
-    const settled = this.#acknowledgements.add(job.entryId).then(() => {
+    this.#release(held)
+    const settled = this.#finish(job).then(() => {
       this.host.metrics.add('millrace_worker_skipped_total')
       this.host.tell('skipped', { job })
     })
@@ -183,39 +245,89 @@ export class JobRunner {
     while (!this.#stopping && this.#held.running < concurrency) {
       const held = this.#held.begin()
       if (held === undefined) break
-      this.#follow(this.#run(held))
+      const { id } = held.job
+      const previous = this.#runs.get(id)
+      const isClear = previous === undefined && !held.offered && !held.duplicate
+      const run = (isClear ? this.#run(held) : this.#recheckAndRun(held, previous)).finally(() => {
+        if (this.#runs.get(id) === run) this.#runs.delete(id)
+      })
+      this.#runs.set(id, run)
+      this.#follow(run)
     }
   }
 
+  /** For a job that another worker, or another entry with its id, may have dealt with while it waited. */
+  async #recheckAndRun(held: HeldJob, previous: Promise<void> | undefined): Promise<void> {
+    const { job } = held
+    try {
+      await Promise.allSettled([previous, this.#offering])
+      if (held.offered) {
+        const { entries, gone } = await this.host.group.redeliver([job.entryId])
+        await this.#dropGone(gone)
+        if (entries.length === 0) return this.#release(held)
+        held.offered = false
+      }
+      if ((await this.#areDone([job.id]))[0]) return this.#skip(held)
+    } catch (error) {
+      this.host.failed(error)
+      return this.#tryLater(held, this.#backoffMs(1), () => this.#look([held]))
+    }
+    if (held.lost) this.#release(held)
+    else await this.#run(held)
+  }
+
   async #run(held: HeldJob): Promise<void> {
-    const { handler, authority, clock } = this.host.settings
+    const { handler, handlerTimeoutMs, authority, clock } = this.host.settings
     const { job } = held
     const beganUs = clock.monotonicUs()
-    let result: unknown
     try {
-      result = await handler(job)
-      await authority.markDone(job.id, result)
-    } catch (error) {
-      return await this.#handlerFailed(held, asError(error))
+      held.outcome ??= { result: await withTimeout(handler(job), handlerTimeoutMs, false) }
+      await authority.markDone(job.id, held.outcome.result)
+    } catch (thrown) {
+      const error = asError(thrown)
+      if (error instanceof HandlerTimeoutError) held.abort.abort(error)
+      return await this.#handlerFailed(held, error)
     } finally {
       this.host.metrics.add('millrace_worker_handler_seconds_total', (clock.monotonicUs() - beganUs) / 1e6)
     }
     this.#release(held)
-    await this.#acknowledgements.add(job.entryId)
+    await this.#finish(job)
     this.host.metrics.add('millrace_worker_processed_total')
-    this.host.tell('processed', { job, result })
+    this.host.tell('processed', { job, result: held.outcome.result })
+  }
+
+  async #finish(job: Job): Promise<void> {
+    await this.#unregister(job)
+    await this.#acknowledgements.add(job.entryId)
+  }
+
+  #unregister(job: Job): Promise<void> | undefined {
+    const id = registeredId(job)
+    return id === job.id ? undefined : this.host.settings.authority.unregister?.(id)
+  }
+
+  /** The default backoff stands in for a callback that fails. */
+  #backoffMs(deliveries: number): number {
+    try {
+      const ms = Number(this.host.settings.backoffMs(deliveries))
+      if (Number.isNaN(ms)) throw new TypeError('backoffMs() did not return a number')
+      return Math.min(Math.max(ms, 0), TIMER_MAX_MS)
+    } catch (error) {
+      this.host.failed(error)
+      return defaultBackoffMs(deliveries)
+    }
   }
 
   async #handlerFailed(held: HeldJob, error: Error): Promise<void> {
     const { job, abort } = held
-    const { deliveriesMax, backoffMs } = this.host.settings
+    const { deliveriesMax } = this.host.settings
     // Told to end: by the stop, which hands it back, or because it is somebody else's. Either way it is not our
     // failure.
     if (held.lost) return this.#release(held)
     if (this.#stopping && abort.signal.aborted) return this.#tryLater(held, 0)
     this.host.metrics.add('millrace_worker_failed_total')
     const last = error instanceof PermanentFailure || job.deliveries >= deliveriesMax
-    const retryMs = last ? undefined : backoffMs(job.deliveries)
+    const retryMs = last ? undefined : this.#backoffMs(job.deliveries)
     this.host.tell('failed', { job, error, retryMs })
     if (retryMs === undefined) await this.#bury(held, error.message)
     else this.#tryLater(held, retryMs)
@@ -228,6 +340,7 @@ export class JobRunner {
     const reason = why.slice(0, REASON_LENGTH_MAX)
     try {
       await settings.authority.markDead?.(job.id, reason)
+      await this.#unregister(job)
       const letterId = await group.deadLetter(settings.deadLetters, {
         id: job.entryId,
         reason,
@@ -240,31 +353,37 @@ export class JobRunner {
       this.host.tell('deadLettered', { job, reason, letterId })
     } catch (error) {
       this.host.failed(error)
-      this.#tryLater(held, settings.backoffMs(1))
+      // A job that lacks only its completion record gets another chance to be recorded.
+      this.#tryLater(held, this.#backoffMs(1), held.outcome ? undefined : () => this.#bury(held, why))
     }
   }
 
-  #tryLater(held: HeldJob, ms: number): void {
+  #tryLater(held: HeldJob, ms: number, retry = (): Promise<void> => this.#tryAgain(held)): void {
     // Beyond the bound it is left to the idle time, unless the server could not give it to anybody.
-    if (!held.trimmed && this.#held.delayed >= DELAYED_MAX) return this.#release(held)
-    this.#held.delay(held, ms, () => this.#follow(this.#tryAgain(held)))
+    const isOverBound = held.state !== 'delayed' && this.#held.delayed >= DELAYED_MAX
+    if (held.lost || (!held.trimmed && isOverBound)) return this.#release(held)
+    this.#held.delay(held, ms, () => {
+      // It stays held, so that the stop finds it and hands it back.
+      if (!this.#stopping) this.#follow(retry())
+    })
     this.host.freed()
     this.#pump()
   }
 
   async #tryAgain(held: HeldJob): Promise<void> {
-    // It stays held, so that the stop finds it and hands it back.
-    if (this.#stopping) return
     const { entryId: id, words, deliveries } = held.job
-    this.#held.forget(held)
     try {
       const { entries, gone } = held.trimmed ? { entries: [], gone: [id] } : await this.host.group.redeliver([id])
-      // The server has forgotten it, but we have not.
-      if (gone.length > 0) return await this.#look([this.#hold({ id, words, deliveries: deliveries + 1 }, true)])
-      await this.accept(entries)
+      if (this.#held.get(id) !== held) return
+      this.#held.forget(held)
+      if (entries.length + gone.length === 0) return this.#tellLost(held.job)
+      // The server may have forgotten it, but we have not.
+      const next = this.#hold(entries[0] ?? { id, words, deliveries: deliveries + 1 }, held.job.id, gone.length > 0)
+      next.outcome = held.outcome
+      await this.#look([next])
     } catch (error) {
-      // It is not held any more: after its idle time somebody claims it.
       this.host.failed(error)
+      this.#tryLater(held, Math.min(this.host.settings.heartbeatMs, FAILURE_MAX_MS))
     }
   }
 
@@ -274,7 +393,7 @@ export class JobRunner {
     held.lost = true
     this.#tellLost(held.job)
     held.abort.abort()
-    if (held.state === 'waiting' || held.state === 'delayed') this.#held.forget(held)
+    if (held.state === 'waiting' || held.state === 'delayed') this.#release(held)
   }
 
   #tellLost(job: Job): void {

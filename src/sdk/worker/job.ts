@@ -1,5 +1,6 @@
 // A job as its handler sees it, and the failure that a handler throws on purpose. Used by: worker.
 
+import { pairsOf } from '../client/replies.js'
 import type { JobFields } from './authority.js'
 import { versionedJobId } from './authority.js'
 import { JOB_FIELD, VERSION_FIELD } from './redis-authority.js'
@@ -20,7 +21,7 @@ export class Job {
     entry: Entry,
     /** Identity of the work, its version included; what the authority is asked about. */
     readonly id: string,
-    /** Aborted when the entry is another worker's now, or when the time to stop has run out. */
+    /** Aborted when the entry is another worker's now, or when `handlerTimeoutMs` or the time to stop has run out. */
     readonly signal: AbortSignal,
   ) {
     this.#entry = entry
@@ -47,15 +48,24 @@ export class Job {
 }
 
 export function fieldsOfWords(words: readonly Buffer[]): JobFields {
-  const fields: Record<string, string> = {}
-  for (let i = 0; i + 1 < words.length; i += 2) fields[words[i].toString()] = words[i + 1].toString()
-  return fields
+  return Object.fromEntries(pairsOf(words).map(([name, value]) => [name.toString(), value.toString()]))
 }
 
 /**
  * The job's id: the field `job`, else the entry's id, with the version of the field `version`, else of the worker.
  */
-export function jobIdOfEntry(entry: Entry, version: string | undefined): string {
-  const { [JOB_FIELD]: job = entry.id, [VERSION_FIELD]: own = version } = fieldsOfWords(entry.words)
+export function jobIdOfEntry(entry: Pick<Entry, 'id' | 'words'>, version: string | undefined): string {
+  const { words } = entry
+  let [job, own] = [entry.id, version]
+  for (let i = 0; i + 1 < words.length; i += 2) {
+    const name = words[i].toString()
+    if (name === JOB_FIELD) job = words[i + 1].toString()
+    else if (name === VERSION_FIELD) own = words[i + 1].toString()
+  }
   return versionedJobId(job, own)
+}
+
+/** The id under which a producer registers the job. A worker's `version` or `jobId` makes `job.id` differ from it. */
+export function registeredId({ entryId, words }: Job): string {
+  return jobIdOfEntry({ id: entryId, words }, undefined)
 }

@@ -8,8 +8,9 @@ export class MemoryAuthority implements CompletionAuthority {
   readonly #unfinished = new Map<string, UnfinishedJob>()
 
   /** Registers a job, so that it is missed until it is done. */
-  expect(jobId: string, entryId?: string, fields?: JobFields): void {
-    if (!this.results.has(jobId)) this.#unfinished.set(jobId, { jobId, entryId, fields })
+  expect(jobId: string, entryId?: string, fields?: JobFields, stream?: string): void {
+    if (!this.results.has(jobId))
+      this.#unfinished.set(jobId, { jobId, entryId, fields: fields && { ...fields }, ...(stream && { stream }) })
   }
 
   async isDone(jobId: string): Promise<boolean> {
@@ -23,6 +24,10 @@ export class MemoryAuthority implements CompletionAuthority {
 
   async markDead(jobId: string, reason: string): Promise<void> {
     this.dead.set(jobId, reason)
+    this.#unfinished.delete(jobId)
+  }
+
+  async unregister(jobId: string): Promise<void> {
     this.#unfinished.delete(jobId)
   }
 

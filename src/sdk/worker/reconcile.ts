@@ -5,13 +5,16 @@
 // Only jobs without a readable entry are touched: all others are still delivered, pending or claimable.
 
 import type { CompletionAuthority, UnfinishedJob } from './authority.js'
+import type { Entry } from './stream-group.js'
 
 /** What of the stream it takes. */
 export interface Dispatcher {
+  /** Jobs that name another stream are left alone. */
+  readonly stream?: string
   /** Which entries can still be read. */
   exist(ids: readonly string[]): Promise<readonly boolean[]>
   /** @returns the new entry's id */
-  add(words: readonly string[]): Promise<string>
+  add(words: readonly (string | Buffer)[]): Promise<string>
   remove(id: string): Promise<void>
 }
 
@@ -21,7 +24,12 @@ export interface ReconcileReport {
   unrecoverable(job: UnfinishedJob): void
 }
 
-const BATCH = 100
+export interface ReconcileOptions {
+  /** Which of these trimmed entries a living worker holds. */
+  inProgress?(entryIds: readonly string[]): Promise<ReadonlySet<string>>
+  /** The id under which the worker would run an entry. */
+  jobId?(entry: Entry): string
+}
 
 /** @param held jobs this worker is working on: their payload is in its hands, whatever became of the entry */
 export async function reconcile(
@@ -30,34 +38,54 @@ export async function reconcile(
   held: (jobId: string) => boolean,
   report: ReconcileReport,
   signal: AbortSignal,
+  options: ReconcileOptions = {},
 ): Promise<void> {
-  let batch: UnfinishedJob[] = []
-  for await (const job of authority.listUnfinished()) {
-    if (signal.aborted) return
-    batch.push(job)
-    if (batch.length < BATCH) continue
-    await dispatchLost(batch)
-    batch = []
+  // Two passes, so that all entries are looked up in stream order while only their ids are kept in memory.
+  const located: string[] = []
+  let hasUnlocated = false
+  for await (const { entryId } of candidates()) {
+    if (entryId === undefined) hasUnlocated = true
+    else located.push(entryId)
   }
-  await dispatchLost(batch)
+  const found = await dispatcher.exist(located)
+  const lost = new Set(located.filter((_, i) => !found[i]))
+  if (lost.size > 0) for (const entryId of (await options.inProgress?.([...lost])) ?? []) lost.delete(entryId)
+  if (lost.size === 0 && !hasUnlocated) return
+  for await (const job of candidates()) if (job.entryId === undefined || lost.has(job.entryId)) await dispatchAnew(job)
 
-  async function dispatchLost(jobs: readonly UnfinishedJob[]): Promise<void> {
-    const located = jobs.flatMap(({ entryId }) => (entryId === undefined ? [] : [entryId]))
-    const found = await dispatcher.exist(located)
-    const readable = new Set(located.filter((_, i) => found[i]))
-    for (const job of jobs) {
+  async function* candidates(): AsyncGenerator<UnfinishedJob> {
+    for await (const job of authority.listUnfinished()) {
       if (signal.aborted) return
-      if (job.entryId !== undefined && readable.has(job.entryId)) continue
-      if (!held(job.jobId)) await dispatchAnew(job)
+      if ((job.stream ?? dispatcher.stream) === dispatcher.stream && !held(job.jobId)) yield job
+    }
+  }
+
+  function runningId(job: UnfinishedJob, words: readonly Buffer[]): string {
+    try {
+      return options.jobId?.({ id: job.entryId ?? '0-0', words, deliveries: 1 }) ?? job.jobId
+    } catch {
+      // Its delivery will fail in the same way, and make it a dead letter.
+      return job.jobId
     }
   }
 
   async function dispatchAnew(job: UnfinishedJob): Promise<void> {
-    if (job.fields === undefined) return report.unrecoverable(job)
-    const entryId = await dispatcher.add(Object.entries(job.fields).flat())
+    const words =
+      job.words ??
+      Object.entries(job.fields ?? {})
+        .flat()
+        .map(bytesOf)
+    if (words.length === 0) return report.unrecoverable(job)
+    const id = runningId(job, words)
+    if (id !== job.jobId && (await authority.isDone(id))) return authority.unregister?.(job.jobId)
+    const entryId = await dispatcher.add(words)
     const ours = (await authority.relocate?.(job.jobId, job.entryId, entryId)) ?? true
     if (!ours) await dispatcher.remove(entryId)
     // The new entry may have been worked off before the authority heard of it.
     if (ours || (await authority.isDone(job.jobId))) report.redispatched(job, entryId)
   }
+}
+
+function bytesOf(value: unknown): Buffer {
+  return Buffer.from(value instanceof Uint8Array ? value : String(value ?? ''))
 }

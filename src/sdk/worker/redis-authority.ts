@@ -2,21 +2,31 @@
 //
 //   {<name>}:jobs  hash  job id -> `<entry id> <description as JSON>` of unfinished jobs
 //   {<name>}:done  hash  job id -> {"atMs", "result"} as JSON                {<name>}:dead  hash  job id -> reason
+//   {<name>}:jobs:streams  hash  job id -> key of its stream, where known
+//   {<name>}:jobs:progress  hash  job id -> `<count> <digest>` of the applied commands of an effect that failed
 //
 // Completions that come together share a round trip. In a cluster `dispatch` wants the stream in the same slot, and
 // `effect` the keys it touches.
 
-import type { Redis } from 'ioredis'
+import { Command } from 'ioredis'
 import type { Clock } from '../../base/clock.js'
 import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import { GroupCommit } from '../client/group-commit.js'
-import type { CompletionAuthority, JobFields, UnfinishedJob } from './authority.js'
+import { Connection } from '../client/connection.js'
+import type { ScriptArgument } from '../client/lua-scripts.js'
+import type { RedisClient } from '../client/redis-client.js'
+import { pairsOf } from '../client/replies.js'
+import type { CompletionAuthority, UnfinishedJob } from './authority.js'
 import { versionedJobId } from './authority.js'
+import { completionRecord, fieldValue, parseJob } from './job-records.js'
+import { withoutKeyPrefix } from './key-prefix.js'
 import { WORKER_SCRIPTS } from './worker-scripts.js'
 
 const BATCH_MAX = 500
 const SCAN_COUNT = 200
+/** Lua passes fewer than 8,000 arguments to a command. */
+const FIELDS_MAX = 3_990
 
 /** Names of the fields by which a worker knows job and version of an entry. */
 export const JOB_FIELD = 'job'
@@ -27,25 +37,31 @@ export interface DispatchOptions {
   readonly jobId: string
   /** A new one means to do the job again. */
   readonly version?: string
-  readonly fields: JobFields
+  readonly fields: Readonly<Record<string, string | Uint8Array>>
 }
 
-export type EffectCommand = readonly [command: string, ...words: (string | number)[]]
+export type EffectCommand = readonly [command: string, ...words: (string | number | Buffer)[]]
 
 export class RedisAuthority implements CompletionAuthority {
+  readonly #connection: Connection
   readonly #jobs: string
+  readonly #streams: string
+  readonly #progress: string
   readonly #done: string
   readonly #dead: string
   readonly #completions: GroupCommit<readonly [string, string], unknown>
 
   /** @param redis a client of the caller's, which stays open */
   constructor(
-    private readonly redis: Redis,
+    redis: RedisClient,
     name: string,
     private readonly clock: Clock = systemClock,
   ) {
     if (name === '' || /[{}]/.test(name)) throw new UsageError(`an authority is named without braces, not '${name}'`)
+    this.#connection = Connection.borrow(redis)
     this.#jobs = `{${name}}:jobs`
+    this.#streams = `{${name}}:jobs:streams`
+    this.#progress = `{${name}}:jobs:progress`
     this.#done = `{${name}}:done`
     this.#dead = `{${name}}:dead`
     this.#completions = new GroupCommit(records => this.#markDone(records), { itemsMax: BATCH_MAX })
@@ -54,34 +70,47 @@ export class RedisAuthority implements CompletionAuthority {
   /**
    * Registers the job and adds its entry, in one step: no crash leaves one without the other.
    * @returns the entry's id; undefined when the job is done or dead. A job registered before answers the entry it has.
+   * @throws UsageError when the id is that of an unfinished job of another stream, or a field is not text or bytes
    */
   async dispatch({ stream, jobId, version, fields }: DispatchOptions): Promise<string | undefined> {
-    const all: JobFields = {
-      ...fields,
-      [JOB_FIELD]: jobId,
-      ...(version === undefined ? {} : { [VERSION_FIELD]: version }),
-    }
-    const args = [versionedJobId(jobId, version), JSON.stringify(all), ...Object.entries(all).flat()]
-    const keys = [this.#jobs, this.#done, this.#dead, stream]
-    const [, id] = (await WORKER_SCRIPTS.run(this.redis, 'authority-dispatch', keys, args)) as [number, Buffer]
+    const given = { ...fields, [JOB_FIELD]: jobId, ...(version === undefined ? {} : { [VERSION_FIELD]: version }) }
+    const pairs = Object.entries(given).map(([name, value]) => [name, fieldValue(name, value)] as const)
+    if (pairs.length > FIELDS_MAX) throw new UsageError(`a job has at most ${FIELDS_MAX} fields, not ${pairs.length}`)
+    const all = Object.fromEntries(pairs)
+    const args = [versionedJobId(jobId, all[VERSION_FIELD]?.toString()), JSON.stringify(all), ...pairs.flat()]
+    const keys = [this.#jobs, this.#done, this.#dead, stream, this.#streams]
+    const [status, id] = (await WORKER_SCRIPTS.run(this.#connection, 'authority-dispatch', keys, args)) as [
+      number,
+      Buffer,
+    ]
+    if (status < 0) throw new UsageError(`the job id '${jobId}' is in use in the stream '${id}' of this authority`)
     return id.length === 0 ? undefined : id.toString()
   }
 
   async isDone(jobId: string): Promise<boolean> {
-    return (await this.redis.hexists(this.#done, jobId)) === 1
+    return (await this.#connection.send('HEXISTS', this.#done, jobId)) === 1
   }
 
   async areDone(jobIds: readonly string[]): Promise<boolean[]> {
     if (jobIds.length === 0) return []
-    return (await this.redis.hmget(this.#done, ...jobIds)).map(record => record !== null)
+    return (await this.#connection.send<unknown[]>('HMGET', this.#done, jobIds)).map(record => record !== null)
   }
 
   async markDone(jobId: string, result: unknown): Promise<void> {
     await this.#completions.add([jobId, this.#record(result)])
   }
 
+  async unregister(jobId: string): Promise<void> {
+    await this.#completions.add([jobId, ''])
+  }
+
   async markDead(jobId: string, reason: string): Promise<void> {
-    await WORKER_SCRIPTS.run(this.redis, 'authority-dead', [this.#jobs, this.#done, this.#dead], [jobId, reason])
+    await WORKER_SCRIPTS.run(
+      this.#connection,
+      'authority-dead',
+      [this.#jobs, this.#streams, this.#done, this.#dead],
+      [jobId, reason],
+    )
   }
 
   /**
@@ -89,24 +118,40 @@ export class RedisAuthority implements CompletionAuthority {
    * crash repeats or loses. @param keys those the commands touch. @returns whether it was done now
    */
   async effect(jobId: string, result: unknown, keys: readonly string[], commands: readonly EffectCommand[]) {
-    const words = commands.flatMap(command => [command.length, ...command])
+    const words = commands.flatMap(command => {
+      const sent = this.#prefixed(command, keys)
+      return [sent.length, ...sent]
+    })
+    const all = [this.#jobs, this.#streams, this.#progress, this.#done, ...keys]
     const args = [jobId, this.#record(result), ...words]
-    return (await WORKER_SCRIPTS.run(this.redis, 'authority-effect', [this.#jobs, this.#done, ...keys], args)) === 1
+    return (await WORKER_SCRIPTS.run(this.#connection, 'authority-effect', all, args)) === 1
   }
 
   /** What markDone was given; undefined when the job is not done. */
   async resultOf(jobId: string): Promise<unknown> {
-    const record = await this.redis.hget(this.#done, jobId)
+    const record = await this.#connection.text<string | null>('HGET', this.#done, jobId)
     return record === null ? undefined : (JSON.parse(record) as { result: unknown }).result
   }
 
   async *listUnfinished(): AsyncGenerator<UnfinishedJob> {
     for (let cursor = '0'; ;) {
-      const [next, pairs] = await this.redis.hscan(this.#jobs, cursor, 'COUNT', SCAN_COUNT)
-      for (let i = 0; i < pairs.length; i += 2) {
-        const space = pairs[i + 1].indexOf(' ')
-        const fields = JSON.parse(pairs[i + 1].slice(space + 1)) as JobFields
-        yield { jobId: pairs[i], entryId: pairs[i + 1].slice(0, space), fields }
+      const [next, pairs] = await this.#connection.text<[string, string[]]>(
+        'HSCAN',
+        this.#jobs,
+        cursor,
+        'COUNT',
+        SCAN_COUNT,
+      )
+      const jobs = pairsOf(pairs).map(([jobId, record]) => parseJob(jobId, record))
+      const ids = jobs.map(({ jobId }) => jobId)
+      const streams =
+        ids.length === 0 ? [] : await this.#connection.text<(string | null)[]>('HMGET', this.#streams, ids)
+      // A job that finished between the two reads has lost its stream, and must not pass for one that never had any.
+      const remaining = streams.includes(null) ? await this.#connection.send<unknown[]>('HMGET', this.#jobs, ids) : []
+      for (const [i, job] of jobs.entries()) {
+        const stream = streams[i]
+        if (stream !== null) yield { ...job, stream: withoutKeyPrefix(this.#connection, stream) }
+        else if (remaining[i] !== null) yield job
       }
       if (next === '0') return
       cursor = next
@@ -114,7 +159,9 @@ export class RedisAuthority implements CompletionAuthority {
   }
 
   async relocate(jobId: string, from: string | undefined, to: string): Promise<boolean> {
-    return (await WORKER_SCRIPTS.run(this.redis, 'authority-relocate', [this.#jobs], [jobId, from ?? '', to])) === 1
+    return (
+      (await WORKER_SCRIPTS.run(this.#connection, 'authority-relocate', [this.#jobs], [jobId, from ?? '', to])) === 1
+    )
   }
 
   /** Forgets completions older than `ageMs`, in slices: then their jobs would run again. @returns how many */
@@ -122,24 +169,39 @@ export class RedisAuthority implements CompletionAuthority {
     const beforeMs = this.clock.nowMs() - ageMs
     let pruned = 0
     for (let cursor = '0'; !signal?.aborted;) {
-      const [next, pairs] = await this.redis.hscan(this.#done, cursor, 'COUNT', SCAN_COUNT)
+      const [next, pairs] = await this.#connection.text<[string, string[]]>(
+        'HSCAN',
+        this.#done,
+        cursor,
+        'COUNT',
+        SCAN_COUNT,
+      )
       const old = pairs.filter((_, i) => i % 2 === 0 && (JSON.parse(pairs[i + 1]) as { atMs: number }).atMs < beforeMs)
-      if (old.length > 0) pruned += await this.redis.hdel(this.#done, ...old)
+      if (old.length > 0) pruned += await this.#connection.send<number>('HDEL', this.#done, old)
       if (next === '0') break
       cursor = next
     }
     return pruned
   }
 
+  /** The commands travel as ARGV, which the client does not prefix. ioredis knows which arguments are keys. */
+  #prefixed([name, ...given]: EffectCommand, keys: readonly string[]): ScriptArgument[] {
+    const { keyPrefix } = this.#connection
+    const words = given.flat().map(word => fieldValue(name, word))
+    if (keyPrefix === '') return [name, ...words]
+    const { args } = new Command(name.toLowerCase(), words, { keyPrefix })
+    return [name, ...words.map((word, i) => (keys.includes(String(word)) ? (args[i] as ScriptArgument) : word))]
+  }
+
   #record(result: unknown): string {
-    return JSON.stringify({ atMs: this.clock.nowMs(), result: result ?? null })
+    return completionRecord(this.clock.nowMs(), result)
   }
 
   async #markDone(records: readonly (readonly [string, string])[]): Promise<unknown[]> {
     return (await WORKER_SCRIPTS.run(
-      this.redis,
+      this.#connection,
       'authority-done',
-      [this.#jobs, this.#done],
+      [this.#jobs, this.#streams, this.#done],
       records.flat(),
     )) as unknown[]
   }

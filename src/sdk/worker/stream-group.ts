@@ -5,10 +5,11 @@
 // when a connection broke fails at once: a read that was lost is made good by the claim, an acknowledgement is
 // repeated.
 
-import type { Redis, RedisOptions } from 'ioredis'
-import { openConnection } from '../client/connection.js'
+import { Connection } from '../client/connection.js'
 import type { ScriptArgument } from '../client/lua-scripts.js'
-import { WORKER_SCRIPTS } from './worker-scripts.js'
+import type { RedisTarget } from '../client/redis-client.js'
+import { findIds } from './find-ids.js'
+import { isUnscriptable, WORKER_SCRIPTS } from './worker-scripts.js'
 import type { WorkerScript } from './worker-scripts.js'
 
 export interface Entry {
@@ -34,30 +35,28 @@ export interface Letter {
   readonly words: readonly ScriptArgument[]
 }
 
-/** Replies are read here as RESP2 arrays. */
-const CONNECTION: RedisOptions = { protocol: 2 }
-const EXISTS_BATCH = 100
-
 export class StreamGroup {
-  readonly redis: Redis
-  readonly #reader: Redis
+  readonly redis: Connection
+  readonly #reader: Connection
   /** Whether XREADGROUP takes CLAIM; undefined until it was tried. */
   #readClaims: boolean | undefined
   /** The reader's connection as the server numbers it; another one after each reconnect. */
   #readerId: number | undefined
 
   constructor(
-    where: Redis | RedisOptions,
+    where: RedisTarget,
     readonly stream: string,
     readonly group: string,
     readonly consumer: string,
     /** Whether reads try to claim as well. */
-    readClaims = true,
+    readClaims: boolean,
+    /** The longest that a read will wait. */
+    blockMs: number,
   ) {
     if (!readClaims) this.#readClaims = false
-    this.redis = openConnection(where, CONNECTION)
-    this.#reader = openConnection(where, CONNECTION)
-    this.#reader.on('close', () => (this.#readerId = undefined))
+    this.redis = Connection.open(where)
+    this.#reader = Connection.open(where, { blockMs })
+    this.#reader.onDisconnect(() => (this.#readerId = undefined))
   }
 
   /** Whether reads claim idle entries as well; undefined until the first read. */
@@ -68,7 +67,7 @@ export class StreamGroup {
   /** @returns whether the group was made now */
   async create(position: string): Promise<boolean> {
     try {
-      await this.redis.xgroup('CREATE', this.stream, this.group, position, 'MKSTREAM')
+      await this.redis.text('XGROUP', 'CREATE', this.stream, this.group, position, 'MKSTREAM')
       return true
     } catch (error) {
       if ((error as Error).message.startsWith('BUSYGROUP')) return false
@@ -78,7 +77,7 @@ export class StreamGroup {
 
   /** Delivers from `position` on again. What is pending stays pending. */
   async rewind(position: string): Promise<void> {
-    await this.redis.xgroup('SETID', this.stream, this.group, position)
+    await this.redis.text('XGROUP', 'SETID', this.stream, this.group, position)
   }
 
   /**
@@ -86,12 +85,15 @@ export class StreamGroup {
    * come before them.
    */
   async read(count: number, blockMs: number, idleMs: number): Promise<Entry[]> {
-    this.#readerId ??= await this.#reader.client('ID')
+    // In a cluster the stream may have moved to a node where the old number is somebody else's.
+    if (this.#readerId === undefined || this.#reader.isCluster) {
+      this.#readerId = await this.#reader.textAt<number>(this.stream, 'CLIENT', 'ID')
+    }
     const words: (string | number)[] = ['GROUP', this.group, this.consumer, 'COUNT', count, 'BLOCK', blockMs]
     const tail = ['STREAMS', this.stream, '>']
     if (this.#readClaims !== false) {
       try {
-        const reply = await this.#reader.callBuffer('XREADGROUP', [...words, 'CLAIM', idleMs, ...tail])
+        const reply = await this.#reader.send('XREADGROUP', [...words, 'CLAIM', idleMs, ...tail])
         this.#readClaims = true
         return await this.#withDeliveries(reply)
       } catch (error) {
@@ -100,7 +102,7 @@ export class StreamGroup {
         this.#readClaims = false
       }
     }
-    return entriesOf(await this.#reader.callBuffer('XREADGROUP', [...words, ...tail])).map(({ id, words }) => ({
+    return entriesOf(await this.#reader.send('XREADGROUP', [...words, ...tail])).map(({ id, words }) => ({
       id,
       words,
       deliveries: 1,
@@ -109,11 +111,11 @@ export class StreamGroup {
 
   /** Makes a read that waits answer at once; nothing when none waits. */
   async wakeReader(): Promise<void> {
-    if (this.#readerId !== undefined) await this.redis.client('UNBLOCK', this.#readerId)
+    if (this.#readerId !== undefined) await this.redis.textAt(this.stream, 'CLIENT', 'UNBLOCK', this.#readerId)
   }
 
   async acknowledge(ids: readonly string[]): Promise<void> {
-    await this.redis.xack(this.stream, this.group, ...ids)
+    await this.redis.text('XACK', this.stream, this.group, ids)
   }
 
   async claim(idleMs: number, cursor: string, count: number): Promise<Claimed> {
@@ -124,7 +126,7 @@ export class StreamGroup {
 
   /** Ids of this consumer's own pending entries, from the start; a consumer that came back finds its old ones. */
   async ownPending(count: number): Promise<string[]> {
-    const rows = await this.redis.xpending(this.stream, this.group, '-', '+', count, this.consumer)
+    const rows = await this.redis.text('XPENDING', this.stream, this.group, '-', '+', count, this.consumer)
     return (rows as [string][]).map(([id]) => id)
   }
 
@@ -150,9 +152,20 @@ export class StreamGroup {
   /** @returns the dead letter's id; undefined when the entry is not ours any more */
   async deadLetter(key: string, letter: Letter): Promise<string | undefined> {
     const { id, reason, deliveries, words } = letter
-    const args = [this.group, this.consumer, id, reason, deliveries, ...words]
-    const reply = await this.#run('dead-letter', [this.stream, key], args)
-    return reply === null ? undefined : String(reply)
+    const { stream, group, consumer, redis } = this
+    const header = { stream: redis.keyPrefix + stream, id, group, consumer, deliveries, reason }
+    const fields = [...Object.entries(header).flatMap(([name, value]) => [`dead.${name}`, value]), ...words]
+    try {
+      const reply = await this.#run('dead-letter', [stream, key], [group, consumer, id, ...fields])
+      return reply === null ? undefined : String(reply)
+    } catch (error) {
+      if (!isUnscriptable(error)) throw error
+      if ((await this.heartbeat([id])).lost.length > 0) return undefined
+      // In this order a crash can repeat the letter, but not lose it.
+      const letterId = await redis.text<string>('XADD', key, '*', fields)
+      await this.acknowledge([id])
+      return letterId
+    }
   }
 
   async retire(afterMs: number, idleMs: number, limit: number): Promise<{ retired: string[]; handedBack: number }> {
@@ -168,38 +181,65 @@ export class StreamGroup {
 
   /** Which of the entries can still be read. */
   async exist(ids: readonly string[]): Promise<boolean[]> {
-    const found: boolean[] = []
-    for (let from = 0; from < ids.length; from += EXISTS_BATCH) {
-      const pipeline = this.redis.pipeline()
-      for (const id of ids.slice(from, from + EXISTS_BATCH)) pipeline.xrange(this.stream, id, id, 'COUNT', 1)
-      for (const [error, entries] of (await pipeline.exec()) ?? []) {
-        if (error) throw error
-        found.push((entries as unknown[]).length > 0)
-      }
-    }
-    return found
+    const found = await findIds(ids, async (from, to, count) => {
+      const entries = await this.redis.send<Buffer[][]>('XRANGE', this.stream, from, to, 'COUNT', count)
+      return entries.map(([id]) => String(id))
+    })
+    return ids.map(id => found.has(id))
+  }
+
+  /** The heartbeat for trimmed entries, whose idle time the server cannot reset. It replaces their pending records. */
+  async lease(ids: readonly string[], ms: number): Promise<void> {
+    await this.#run('lease', [this.#leases], [ms, ...ids])
+    await this.acknowledge(ids)
+  }
+
+  /** Which of these trimmed entries a worker has shown to be holding within `idleMs`. */
+  async inProgress(ids: readonly string[], idleMs: number): Promise<Set<string>> {
+    const active = new Set<string>()
+    await findIds(ids, async (from, to, count) => {
+      const rows = await this.redis.text<[string, string, number][]>(
+        'XPENDING',
+        this.stream,
+        this.group,
+        from,
+        to,
+        count,
+      )
+      for (const [id, , idle] of rows) if (idle < idleMs) active.add(id)
+      return rows.map(([id]) => id)
+    })
+    // Read last: a lease is written before the pending record goes.
+    for (const id of (await this.#run('lease', [this.#leases], [0])) as Buffer[]) active.add(String(id))
+    return new Set(ids.filter(id => active.has(id)))
+  }
+
+  get #leases(): string {
+    return `${this.stream}:${this.group}:leases`
   }
 
   async add(words: readonly (string | Buffer)[]): Promise<string> {
-    return (await this.redis.xadd(this.stream, '*', ...words))!
+    return this.redis.text<string>('XADD', this.stream, '*', words)
   }
 
   async remove(id: string): Promise<void> {
-    await this.redis.xdel(this.stream, id)
+    await this.redis.text('XDEL', this.stream, id)
   }
 
   /** Takes a short-lived key; false when somebody else has it. */
   async lock(name: string, ms: number): Promise<boolean> {
-    return (await this.redis.set(`${this.stream}:${this.group}:${name}`, this.consumer, 'PX', ms, 'NX')) === 'OK'
+    return (
+      (await this.redis.text('SET', `${this.stream}:${this.group}:${name}`, this.consumer, 'PX', ms, 'NX')) === 'OK'
+    )
   }
 
   async unlock(name: string): Promise<void> {
-    await this.redis.del(`${this.stream}:${this.group}:${name}`)
+    await this.redis.text('DEL', `${this.stream}:${this.group}:${name}`)
   }
 
   close(): void {
-    this.#reader.disconnect()
-    this.redis.disconnect()
+    this.#reader.close()
+    this.redis.close()
   }
 
   async #withDeliveries(reply: unknown): Promise<Entry[]> {

@@ -6,6 +6,7 @@ import { Redis } from 'ioredis'
 import { systemClock } from '../../base/clock.js'
 import type { Clock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
+import { printable, printableJson } from '../../base/printable.js'
 import { pause } from '../client/waiting.js'
 import type { StreamFigures } from './group-figures.js'
 import { streamFigures } from './group-figures.js'
@@ -62,7 +63,9 @@ export async function runWorkerCommand(
     }
     return 0
   } catch (error) {
-    throw new UsageError(`the server at ${options.host}:${options.port} did not answer: ${(error as Error).message}`)
+    throw new UsageError(
+      `the server at ${options.host}:${options.port} did not answer: ${printable((error as Error).message)}`,
+    )
   } finally {
     redis.disconnect()
   }
@@ -77,7 +80,7 @@ function shown(before: Shown | undefined, now: Shown, json: boolean, live: boole
   const seconds = before === undefined ? 0 : (now.atUs - before.atUs) / 1e6
   const rates = groupRates(before?.streams ?? [], now.streams, seconds)
   if (!json) return `${live ? HOME_AND_CLEAR : ''}${groupTable(now.streams, rates)}`
-  return `${JSON.stringify({ streams: now.streams, rates: Object.fromEntries(rates) })}\n`
+  return `${printableJson(JSON.stringify({ streams: now.streams, rates: Object.fromEntries(rates) }))}\n`
 }
 
 function parse(argv: readonly string[], output: Output): { streams: string[]; options: Options } | undefined {

@@ -2,10 +2,10 @@
 
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
-import type { Redis, RedisOptions } from 'ioredis'
 import type { Clock } from '../../base/clock.js'
 import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
+import type { RedisTarget } from '../client/redis-client.js'
 import { doubledMs } from '../client/waiting.js'
 import type { CompletionAuthority } from './authority.js'
 import type { Job } from './job.js'
@@ -14,11 +14,13 @@ import type { Entry } from './stream-group.js'
 
 export interface WorkerOptions {
   /** A client to take the address and the rights from (it stays the caller's), or options of ioredis. */
-  readonly redis: Redis | RedisOptions
+  readonly redis: RedisTarget
   readonly stream: string
   readonly group: string
   /** Does the job; what it resolves with goes to the authority. Throws to have it done again later. */
   readonly handler: (job: Job) => Promise<unknown>
+  /** After so long a delivery fails with HandlerTimeoutError, its signal is aborted and its slot freed (no limit). */
+  readonly handlerTimeoutMs?: number
   /** Who records what is done. */
   readonly authority: CompletionAuthority
   /** Unique among the group's living consumers; made of host, process and chance when left out. */
@@ -80,6 +82,7 @@ export function workerSettings(options: WorkerOptions): WorkerSettings {
     ...options,
     consumer: options.consumer ?? `${hostname()}-${process.pid}-${randomUUID().slice(0, 8)}`,
     concurrency,
+    handlerTimeoutMs: options.handlerTimeoutMs ?? Infinity,
     prefetch: options.prefetch ?? concurrency,
     blockMs,
     idleMs,
@@ -87,7 +90,7 @@ export function workerSettings(options: WorkerOptions): WorkerSettings {
     claimMs: options.claimMs ?? Math.max(Math.floor(idleMs / 2), 1),
     deliveriesMax: options.deliveriesMax ?? DELIVERIES_MAX,
     deadLetters: options.deadLetters ?? `${stream}:dead`,
-    backoffMs: options.backoffMs ?? (deliveries => doubledMs(deliveries, BACKOFF_FIRST_MS, BACKOFF_MAX_MS)),
+    backoffMs: options.backoffMs ?? defaultBackoffMs,
     startAt,
     recoverAt: async () => (typeof recoverAt === 'function' ? recoverAt() : recoverAt),
     retireMs: options.retireMs ?? RETIRE_IDLES * idleMs,
@@ -100,6 +103,10 @@ export function workerSettings(options: WorkerOptions): WorkerSettings {
     whole(name, settings[name], 1)
   }
   whole('prefetch', settings.prefetch, 0)
+  if (settings.handlerTimeoutMs !== Infinity) whole('handlerTimeoutMs', settings.handlerTimeoutMs, 1)
+  for (const name of ['handler', 'backoffMs', 'jobId'] as const) {
+    if (typeof settings[name] !== 'function') throw new UsageError(`${name} must be a function`)
+  }
   if (stream === '' || group === '') throw new UsageError('a worker wants the names of a stream and of a group')
   if (settings.deadLetters === stream) throw new UsageError('dead letters go to a stream of their own')
   if (settings.heartbeatMs >= idleMs) {
@@ -114,6 +121,10 @@ export function workerSettings(options: WorkerOptions): WorkerSettings {
     )
   }
   return settings
+}
+
+export function defaultBackoffMs(deliveries: number): number {
+  return doubledMs(deliveries, BACKOFF_FIRST_MS, BACKOFF_MAX_MS)
 }
 
 function whole(name: string, value: number, least: number): void {

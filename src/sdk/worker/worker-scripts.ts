@@ -13,8 +13,15 @@ export type WorkerScript =
   | 'deliveries'
   | 'hand-back'
   | 'heartbeat'
+  | 'lease'
   | 'leave'
   | 'redeliver'
+  | 'requeue'
   | 'retire'
 
 export const WORKER_SCRIPTS = LuaScripts.from<WorkerScript>(new URL('../../../lua/worker/', import.meta.url))
+
+/** The script wrote nothing and cannot succeed: its keys span cluster slots, or Lua cannot pass so many fields. */
+export function isUnscriptable(error: unknown): boolean {
+  return error instanceof Error && /^CROSSSLOT|too many results to unpack/.test(error.message)
+}

@@ -11,6 +11,7 @@ import { Metrics } from '../client/metrics.js'
 import { Bell, doubledMs, pause } from '../client/waiting.js'
 import type { GroupFigures } from './group-figures.js'
 import { streamFigures } from './group-figures.js'
+import { registeredId } from './job.js'
 import type { Job } from './job.js'
 import type { LeftJob } from './job-runner.js'
 import { JobRunner } from './job-runner.js'
@@ -47,6 +48,8 @@ export class Worker extends Events<WorkerEvents> {
   #loops: Promise<unknown> = Promise.resolve()
   #stopped: Promise<void> | undefined
   #reconcileDueMs = -Infinity
+  /** A claim found no room. It goes before the next read, or a backlog would keep abandoned jobs waiting. */
+  #isClaimDue = false
   #resolveEnded!: () => void
 
   /** Resolves when the worker has stopped. */
@@ -55,8 +58,8 @@ export class Worker extends Events<WorkerEvents> {
   private constructor(options: WorkerOptions) {
     super()
     const settings = (this.#settings = workerSettings(options))
-    const { redis, stream, group, consumer, readClaims } = settings
-    this.#group = new StreamGroup(redis, stream, group, consumer, readClaims)
+    const { redis, stream, group, consumer, readClaims, blockMs } = settings
+    this.#group = new StreamGroup(redis, stream, group, consumer, readClaims, blockMs)
     this.#metrics = new Metrics(WORKER_METRICS, { stream, group, consumer })
     this.#runner = new JobRunner({
       settings,
@@ -77,8 +80,8 @@ export class Worker extends Events<WorkerEvents> {
    */
   static async start(options: WorkerOptions, listen?: (worker: Worker) => void): Promise<Worker> {
     const worker = new Worker(options)
-    listen?.(worker)
     try {
+      listen?.(worker)
       await worker.#begin()
     } catch (error) {
       worker.#group.close()
@@ -117,7 +120,7 @@ export class Worker extends Events<WorkerEvents> {
   /** The group as the server sees it now; undefined when it is lost. */
   async figures(): Promise<GroupFigures | undefined> {
     const { stream, group } = this.#settings
-    const { groups } = await streamFigures(this.#group.redis, stream)
+    const { groups } = await streamFigures(this.#group.redis.client, stream)
     const found = groups.find(({ name }) => name === group)
     this.#metrics.set('millrace_worker_lag', found?.lag ?? -1)
     this.#metrics.set('millrace_worker_pending', found?.pending ?? 0)
@@ -135,6 +138,7 @@ export class Worker extends Events<WorkerEvents> {
       this.#reading,
       this.#every(heartbeatMs, this.#closing.signal, () => this.#runner.heartbeat()),
       this.#every(claimMs, this.#stopping.signal, () => this.#upkeep()),
+      this.#every(claimMs, this.#stopping.signal, () => this.#reconcile()),
     ])
   }
 
@@ -149,6 +153,10 @@ export class Worker extends Events<WorkerEvents> {
         continue
       }
       try {
+        if (this.#isClaimDue) {
+          await this.#claimIdle()
+          continue
+        }
         const entries = await this.#group.read(free, blockMs, idleMs)
         this.#claimed(entries.filter(({ deliveries }) => deliveries > 1).map(({ id }) => id))
         failures = 0
@@ -184,14 +192,14 @@ export class Worker extends Events<WorkerEvents> {
       this.emit('consumersRetired', { names: retired, handedBack })
     }
     await this.figures()
-    if (this.#nowMs() >= this.#reconcileDueMs) await this.#reconcile()
   }
 
   async #claimIdle(): Promise<void> {
     const { idleMs } = this.#settings
     for (let cursor = '0-0'; !this.#stopping.signal.aborted;) {
       const { free } = this.#runner
-      if (free <= 0) return
+      this.#isClaimDue = free <= 0
+      if (this.#isClaimDue) return
       const found = await this.#group.claim(idleMs, cursor, Math.min(free, CLAIM_COUNT_MAX))
       if (found.gone.length > 0) this.#payloadGone(found.gone)
       this.#claimed(found.entries.map(({ id }) => id))
@@ -202,7 +210,8 @@ export class Worker extends Events<WorkerEvents> {
   }
 
   async #reconcile(): Promise<void> {
-    const { authority, reconcileMs } = this.#settings
+    const { authority, reconcileMs, idleMs, jobId } = this.#settings
+    if (this.#nowMs() < this.#reconcileDueMs) return
     // One of the group's workers at a time; relocate keeps two apart should the lock pass meanwhile.
     if (!(await this.#group.lock(RECONCILE_LOCK, RECONCILE_LOCK_MS))) return
     this.#reconcileDueMs = this.#nowMs() + reconcileMs
@@ -210,7 +219,7 @@ export class Worker extends Events<WorkerEvents> {
       await reconcile(
         authority,
         this.#group,
-        jobId => this.#runner.holdsJob(jobId),
+        id => this.#runner.holdsJob(id),
         {
           redispatched: (job, entryId) => {
             this.#metrics.add('millrace_worker_redispatched_total')
@@ -222,6 +231,15 @@ export class Worker extends Events<WorkerEvents> {
           },
         },
         this.#stopping.signal,
+        {
+          jobId,
+          inProgress: async entryIds => {
+            const held = await this.#group.inProgress(entryIds, idleMs)
+            // Nothing announces the end of a lease, so it is looked at again when it could have run out.
+            if (held.size > 0) this.#reconcileDueMs = Math.min(this.#reconcileDueMs, this.#nowMs() + idleMs)
+            return held
+          },
+        },
       )
     } finally {
       await this.#group.unlock(RECONCILE_LOCK)
@@ -304,7 +322,8 @@ export class Worker extends Events<WorkerEvents> {
   /** Its payload is in our hands only. */
   async #dispatchAnew(job: Job): Promise<void> {
     const entryId = await this.#group.add(job.words)
-    await this.#settings.authority.relocate?.(job.id, job.entryId, entryId)
+    for (const id of new Set([job.id, registeredId(job)]))
+      await this.#settings.authority.relocate?.(id, job.entryId, entryId)
     this.#metrics.add('millrace_worker_redispatched_total')
     this.emit('redispatched', { job: { jobId: job.id, entryId: job.entryId, fields: job.fields }, entryId })
   }

@@ -10,7 +10,7 @@ async function consumers({ redis, stream }: Case): Promise<string[]> {
 }
 
 /** A handler that stays until it is let go, or told to end. */
-function gate() {
+export function gate() {
   const begun: string[] = []
   let open: () => void = () => undefined
   const opened = new Promise<void>(resolve => (open = resolve))

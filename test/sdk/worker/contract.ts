@@ -1,17 +1,21 @@
 // The contract of the worker: the three stories and each feature, on redis-server and on Millrace, with the completion
 // record in memory and in a Redis hash. A case gets a stream of its own.
 
-import { Redis } from 'ioredis'
+import type { Redis } from 'ioredis'
 import type { Test } from 'tap'
 import { MemoryAuthority, RedisAuthority, Worker } from '../../../src/sdk/worker/index.js'
 import type { CompletionAuthority, WorkerEvents, WorkerOptions } from '../../../src/sdk/worker/index.js'
+import type { Deployment } from '../../support/deployments.js'
 import { eventually } from '../queue/contract.js'
 import { careCases } from './contract-care.js'
+import { clientCases } from './contract-clients.js'
 import { failureCases } from './contract-failures.js'
+import { isolationCases } from './contract-isolation.js'
+import { onceCases } from './contract-once.js'
 import { storyCases } from './contract-stories.js'
 
 export interface Case {
-  readonly port: number
+  readonly deployment: Deployment
   /** For looking at the server. */
   readonly redis: Redis
   readonly stream: string
@@ -57,20 +61,20 @@ class RecordedMemory extends MemoryAuthority {
   }
 }
 
-export async function workerContract(t: Test, port: number, record: 'memory' | 'redis'): Promise<void> {
-  const redis = new Redis(port, '127.0.0.1')
-  t.teardown(() => redis.disconnect())
+export async function workerContract(t: Test, deployment: Deployment, record: 'memory' | 'redis'): Promise<void> {
+  const redis = await deployment.connect()
+  const cases = { ...storyCases, ...failureCases, ...careCases, ...onceCases, ...isolationCases, ...clientCases }
   let number = 0
-  for (const [title, run] of Object.entries({ ...storyCases, ...failureCases, ...careCases })) {
-    const stream = `stream-${++number}`
+  for (const [title, run] of Object.entries(cases)) {
+    const stream = `{own}:stream-${++number}`
     await t.test(title, async t => {
-      await redis.flushall()
-      const authority = record === 'memory' ? new RecordedMemory() : new RedisAuthority(redis, 'record')
+      await deployment.onEveryNode('FLUSHALL')
+      const authority = record === 'memory' ? new RecordedMemory() : new RedisAuthority(redis, 'own')
       const start = async (options: Partial<WorkerOptions>): Promise<Started> => {
         const heard = Object.fromEntries(EVENTS.map(name => [name, []])) as unknown as Started['heard']
         const worker = await Worker.start(
           {
-            redis: { port, host: '127.0.0.1' },
+            redis,
             stream,
             group: GROUP,
             authority,
@@ -96,7 +100,7 @@ export async function workerContract(t: Test, port: number, record: 'memory' | '
         return ids
       }
       const pending = async (): Promise<number> => Number((await redis.xpending(stream, GROUP))[0])
-      await run(t, { port, redis, stream, authority, start, add, pending })
+      await run(t, { deployment, redis, stream, authority, start, add, pending })
     })
   }
 }
@@ -107,6 +111,12 @@ export async function dieHolding({ redis, stream }: Case, consumer: string, coun
   const reply = (await redis.xreadgroup('GROUP', GROUP, consumer, 'COUNT', count, 'STREAMS', stream, '>')) as unknown
   const flat = (reply as unknown[]).flat(1) as [string, [string, string[]][]]
   return flat[1].map(([id]) => id)
+}
+
+export async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const found: T[] = []
+  for await (const item of items) found.push(item)
+  return found
 }
 
 export { eventually }

@@ -1,6 +1,7 @@
 import { Redis } from 'ioredis'
 import t from 'tap'
 import { runWorkerCommand } from '../../../src/sdk/worker/worker-command.js'
+import { closingPort } from '../../support/closing-port.js'
 import { startRedisServer } from '../../support/redis-server.js'
 import { startServer } from '../../support/start-server.js'
 
@@ -37,12 +38,22 @@ for (const name of ['redis-server', 'Millrace'] as const) {
     t.match(looks[1].streams[0], { stream: 'jobs', length: 5, groups: [{ name: 'workers', pending: 3, lag: 2 }] })
     t.equal(looks[1].streams[0].capacity !== undefined, name === 'Millrace', 'bytes where the server tells them')
     t.match(looks[1].rates, { 'jobs workers': { deliveredPerS: 0, acknowledgedPerS: 0 } })
+
+    const hostile = 'a\x1b[2J\x9b\r\u202e'
+    await redis.xgroup('CREATE', hostile, hostile, '0', 'MKSTREAM')
+    await redis.xgroup('CREATECONSUMER', hostile, hostile, hostile)
+    const [asTable, asJson] = [await run('-p', port, '-n', '1'), await run('-p', port, '-n', '1', '--json')]
+    t.match(asTable.out + asJson.out, /^[ -~\n]+$/, 'terminal escapes in names are shown as text')
+    t.equal(JSON.parse(asJson.out).streams[0].stream, hostile)
   })
 }
 
 t.test('wrong arguments and silent servers are told in words', async t => {
   await t.rejects(run('--nonsense'), { name: 'UsageError', message: /unknown option '--nonsense'/ })
   await t.rejects(run('--interval', 'soon'), { name: 'UsageError', message: /--interval is a number/ })
-  await t.rejects(run('--port', '1', '-n', '1'), { name: 'UsageError', message: /did not answer/ })
+  await t.rejects(run('--port', String(await closingPort(t)), '-n', '1'), {
+    name: 'UsageError',
+    message: /did not answer/,
+  })
   t.match((await run('--help')).out, /Usage: millrace worker/)
 })

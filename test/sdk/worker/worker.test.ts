@@ -1,21 +1,23 @@
-// The worker's contract on redis-server and on Millrace, with both completion records, and options that make no sense.
+// The worker's contract on each server, with both completion records, and options that make no sense.
 
 import t from 'tap'
 import { MemoryAuthority, Worker } from '../../../src/sdk/worker/index.js'
-import { startRedisServer } from '../../support/redis-server.js'
-import { startServer } from '../../support/start-server.js'
+import { StreamGroup } from '../../../src/sdk/worker/stream-group.js'
+import { onEachDeployment, startDeployment } from '../../support/deployments.js'
 import { workerContract } from './contract.js'
 
-t.test('the contract on Millrace, recorded in memory', async t => {
-  const server = await startServer()
-  t.teardown(async () => void (await server.stop()))
-  await workerContract(t, server.port, 'memory')
-})
+await onEachDeployment(t, 'the contract', (t, deployment) =>
+  workerContract(t, deployment, deployment.name === 'millrace' ? 'memory' : 'redis'),
+)
 
-t.test('the contract on redis-server, recorded in a Redis hash', async t => {
-  const server = await startRedisServer()
-  t.teardown(() => server.stop())
-  await workerContract(t, server.port, 'redis')
+t.test('a read may block for longer than the commandTimeout of the client', async t => {
+  const deployment = await startDeployment('millrace')
+  t.teardown(() => deployment.stop())
+  await deployment.onEveryNode('XGROUP', 'CREATE', 's', 'g', '0', 'MKSTREAM')
+  const target = { host: '127.0.0.1', port: deployment.ports[0], commandTimeout: 50 }
+  const group = new StreamGroup(target, 's', 'g', 'c', true, 60_000)
+  t.teardown(() => group.close())
+  t.same(await group.read(1, 200, 60_000), [])
 })
 
 t.test('options that make no sense are refused in words', async t => {
@@ -23,6 +25,7 @@ t.test('options that make no sense are refused in words', async t => {
   const handler = async (): Promise<void> => undefined
   const wrong = [
     [{ concurrency: 0 }, /concurrency is a whole number of at least 1/],
+    [{ handlerTimeoutMs: 0 }, /handlerTimeoutMs/],
     [{ prefetch: -1 }, /prefetch/],
     [{ idleMs: 100, heartbeatMs: 100 }, /slow jobs look dead/],
     [{ retireMs: 10 }, /living consumers are retired/],
