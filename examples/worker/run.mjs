@@ -12,6 +12,7 @@ const jobs = Number(process.argv[3] ?? 100_000)
 const WORKERS = ['ann', 'bob', 'cat', 'dan']
 const BATCH = Math.min(1_000, Math.ceil(jobs / 20))
 const redis = new Redis(port, '127.0.0.1')
+redis.on('error', error => console.error(`reconnecting: ${error.message}`))
 
 await redis.del('jobs')
 await redis.xgroup('CREATE', 'jobs', 'workers', '0', 'MKSTREAM')
@@ -19,7 +20,7 @@ const script = fileURLToPath(new URL('worker.mjs', import.meta.url))
 const workers = WORKERS.map(name => spawn(process.execPath, [script, port, name], { stdio: 'inherit' }))
 process.on('exit', () => workers.forEach(worker => worker.kill('SIGKILL'))) // should anything fail
 
-while ((await pendingOf('ann')) === undefined) await sleep(10) // until it reads
+while ((await consumerInfo('ann')) === undefined) await sleep(10) // until it reads
 let annLives = true
 for (let first = 0; first < jobs; first += BATCH) {
   const added = Math.min(jobs, first + BATCH)
@@ -27,6 +28,8 @@ for (let first = 0; first < jobs; first += BATCH) {
   for (let job = first; job < added; job++) pipeline.xadd('jobs', '*', 'job', job)
   // Stopped first: what ann holds while jobs are added, or is given now, stays unacknowledged.
   const inTheMiddle = annLives && added >= jobs / 2
+  // After a server restart ann may still be reconnecting.
+  while (inTheMiddle && (await consumerInfo('ann')).idle > 100) await sleep(10)
   if (inTheMiddle) workers[0].kill('SIGSTOP')
   await pipeline.exec()
   if (inTheMiddle) annLives = !(await killIfItHolds(added))
@@ -53,7 +56,7 @@ process.exitCode = missing === 0 ? 0 : 1
 
 /** Kills ann, who is stopped, when there are jobs to be recovered then. Otherwise ann goes on. */
 async function killIfItHolds(added) {
-  const pending = await pendingOf('ann')
+  const { pending } = await consumerInfo('ann')
   workers[0].kill(pending > 0 ? 'SIGKILL' : 'SIGCONT')
   if (pending === 0) return false
   await new Promise(resolve => workers[0].once('exit', resolve))
@@ -61,9 +64,9 @@ async function killIfItHolds(added) {
   return true
 }
 
-async function pendingOf(name) {
+async function consumerInfo(name) {
   const consumers = (await redis.xinfo('CONSUMERS', 'jobs', 'workers')).map(fieldsOf)
-  return consumers.find(consumer => consumer.name === name)?.pending
+  return consumers.find(consumer => consumer.name === name)
 }
 
 function fieldsOf(reply) {

@@ -6,7 +6,8 @@ import { Redis } from 'ioredis'
 
 const [port, name] = [Number(process.argv[2]), process.argv[3]]
 const IDLE_MS = 1_000 // a colleague that has not acknowledged for so long is taken for dead
-const redis = new Redis(port, '127.0.0.1')
+const redis = new Redis(port, '127.0.0.1', { maxRetriesPerRequest: null, retryStrategy: () => 100 })
+redis.on('error', error => console.error(`reconnecting: ${error.message}`))
 
 let stopping = false
 process.on('SIGTERM', () => (stopping = true))
