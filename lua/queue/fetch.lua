@@ -21,15 +21,15 @@ if #uids == 0 then
   return answer
 end
 local records = redis.call('HMGET', KEYS[3], unpack(uids))
-local counts = redis.call('HMGET', KEYS[6], unpack(uids))
+local counts = redis.call('HLEN', KEYS[6]) > 0 and redis.call('HMGET', KEYS[6], unpack(uids)) or {}
 local times = {}
 for i, uid in ipairs(uids) do
   times[2 * i - 1], times[2 * i] = at, uid
-  answer[3 * i + 2], answer[3 * i + 3], answer[3 * i + 4] = uid, records[i], counts[i]
+  answer[3 * i + 2], answer[3 * i + 3], answer[3 * i + 4] = uid, records[i], counts[i] or 0
 end
-mustAllow('ZPOPMIN', KEYS[4])
+mustAllow('ZREM', KEYS[4])
 mustAllow('ZADD', KEYS[5])
 writeClock(KEYS[1], now)
-redis.call('ZPOPMIN', KEYS[4], #uids)
+callInChunks('ZREM', KEYS[4], uids)
 callInChunks('ZADD', KEYS[5], times)
 return answer

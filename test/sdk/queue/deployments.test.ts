@@ -126,7 +126,7 @@ const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> 
     const admin = deployment.client()
     const at = await open(t, await user(deployment, 'limited', ['~*', '&*', '+@all']), 'whole')
     const grant = (rule: string): Promise<unknown> => deployment.onEveryNode('ACL', 'SETUSER', 'limited', rule)
-    for (const command of 'hset hdel hget hmget hvals zadd zrem zpopmin incrby unlink'.split(' ')) {
+    for (const command of 'hset hdel hget hmget hvals zadd zrem incrby unlink'.split(' ')) {
       t.same(await runDamaged(at, admin, () => grant(`-${command}`)), { codes: ['denied'], halfway: [] }, command)
       await grant('+@all')
     }
