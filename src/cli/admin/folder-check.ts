@@ -48,7 +48,7 @@ export async function checkFolder(folder: string, output: ToolOutput, clock: Clo
     const position = () => {
       environment.refresh()
       const row = environment.read(Table.Meta, POSITION_KEY)
-      return row === undefined ? EMPTY_POSITION.sequence : decodePosition(row).sequence
+      return row === undefined ? EMPTY_POSITION : decodePosition(row)
     }
     const lost = store.findings.some(({ what }) => what.includes('of table meta'))
     const journal = lost
