@@ -5,7 +5,7 @@
 // Upper-case names bypass the application's reply transformers and a cluster's `scaleReads`.
 
 import { Command } from 'ioredis'
-import type { Cluster, Redis, RedisOptions } from 'ioredis'
+import type { Cluster, Redis } from 'ioredis'
 import { UsageError } from '../../base/errors.js'
 import { ClusterOrder } from './cluster-order.js'
 import { closeClient, CLOSED, openClient } from './open-client.js'
@@ -121,8 +121,4 @@ export class Connection {
     const isMapped = this.#options.stringNumbers || this.#options.replyMapping === 'resp3'
     return withResp2Nesting(command.name, isMapped ? withPlainTypes(reply) : reply)
   }
-}
-
-export function openConnection(where: Redis | RedisOptions, own: RedisOptions): Redis {
-  return openClient(where, own) as Redis
 }
