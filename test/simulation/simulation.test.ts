@@ -55,12 +55,11 @@ t.test('a server that crashes again and again stays equal to one that never does
   for (const event of [...overlaps, 'checkpoint failure', 'eviction', 'cold read']) t.ok(counts[event] > 0, event)
 })
 
-// The seeds only shorten the search: it goes on with the following ones.
-for (const { fix, seed, row, finding } of [
-  { fix: 'tree-id', seed: 1, row: 'Consumer(Group)?', finding: /in use before it was given out/ },
-  { fix: 'producer-release', seed: 1, row: 'Producer', finding: /has lost its idempotent IDs/ },
+for (const { fix, row, finding } of [
+  { fix: 'tree-id', row: 'Consumer(Group)?', finding: /in use before it was given out/ },
+  { fix: 'producer-release', row: 'Producer', finding: /has lost its idempotent IDs/ },
 ]) {
-  const args = ['--crashes', '5000', '--seed', String(seed)]
+  const args = ['--crashes', '5000']
   t.test(`with the ${fix} fix reverted, the verifying mode fails`, async t => {
     t.match(simulate(args, fix).stderr, new RegExp(`${row} \\w+ changed after the checkpoint's snapshot point`))
   })

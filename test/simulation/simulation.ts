@@ -45,7 +45,7 @@ export class Simulation {
   /** Blocked, or stalled in a long reply. */
   readonly #waiting: Exchange[] = []
   /** Chances per command, drawn anew at each start. */
-  #rates = { checkpoint: 0, step: 0, evict: 0 }
+  #rates = { checkpoint: 0, step: 0, evict: 0, snapshot: 0 }
 
   constructor(options: SimulationOptions) {
     this.#options = options
@@ -90,6 +90,7 @@ export class Simulation {
       checkpoint: rng.pick([0.03, 0.2, 1]),
       step: rng.pick([0.1, 0.4, 0.8]),
       evict: rng.pick([0, 0.2, 1]),
+      snapshot: rng.pick([0, 0, 0.1, 0.8]),
     }
     const values = { ...randomConfig(rng), dir: this.#dir }
     this.#subject = await this.#loop.settle(Instance.start(values, this.#loop.clock(rng.pick([5, 200, 2000]))))
@@ -104,12 +105,9 @@ export class Simulation {
   /** Background work between two commands. */
   async #disturb(): Promise<void> {
     const [rng, rates] = [this.#rng, this.#rates]
-    const { server, storage } = this.#subject
-    if (storage.phase === 'idle' && rng.chance(rates.checkpoint)) {
-      this.#options.note('checkpoint request')
-      server.durability.checkpoint().catch(() => undefined)
-      await this.#loop.turn()
-    }
+    const { storage } = this.#subject
+    if (rng.chance(rates.snapshot)) return this.#freshSnapshot()
+    if (storage.phase === 'idle' && rng.chance(rates.checkpoint)) await this.#requestCheckpoint()
     while (storage.phase !== 'idle' && rng.chance(rates.step)) {
       const fails = rng.chance(0.02)
       this.#options.note(fails ? 'checkpoint failure' : `step while ${storage.phase}`)
@@ -118,6 +116,26 @@ export class Simulation {
       await this.#loop.turn()
     }
     if (rng.chance(rates.evict)) this.#evict()
+  }
+
+  /**
+   * Puts a snapshot point right before the next command, where a change that precedes touch() does harm. Failing the
+   * running checkpoint leaves its rows dirty, so that the new snapshot holds many.
+   */
+  async #freshSnapshot(): Promise<void> {
+    const { storage } = this.#subject
+    const step = (): void => storage.step(2000)
+    await this.#loop.until(() => storage.phase !== 'encoding', step)
+    if (this.#rng.chance(0.7)) storage.fail()
+    await this.#loop.until(() => storage.phase === 'idle', step)
+    await this.#loop.turn()
+    await this.#requestCheckpoint()
+  }
+
+  async #requestCheckpoint(): Promise<void> {
+    this.#options.note('checkpoint request')
+    this.#subject.server.durability.checkpoint().catch(() => undefined)
+    await this.#loop.turn()
   }
 
   #evict(): void {
