@@ -32,7 +32,6 @@
         "src/net/reactor_door.cc",
         "src/net/socket_now.cc",
         "src/net/socket_send.cc",
-        "src/runtime/heap_layout.cc",
         "src/runtime/heap_trim.cc",
         "src/runtime/heap_trim_door.cc",
         "src/runtime/stopwatch.cc",

@@ -9,6 +9,7 @@ import { Config } from './config/config.js'
 import type { ConfigValues } from './config/config.js'
 import { silentLog } from './base/log.js'
 import type { Log } from './base/log.js'
+import { disableTuning } from './runtime/tuning-switch.js'
 import { MillraceServer } from './server/server.js'
 
 export type { ConfigValues } from './config/config.js'
@@ -37,6 +38,7 @@ export interface EmbeddedServer {
  */
 export async function startServer(options: EmbeddedOptions = {}): Promise<EmbeddedServer> {
   const { log = silentLog(), onStopped, ...values } = options
+  if (values.runtimeTuning === false) disableTuning()
   return embedded(await MillraceServer.start({ config: new Config(values), log, onStopped }))
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env -S node --v8-pool-size=1
 // The built program: runs main and all that it imports, which scripts/build.mjs has joined and compiled to bytecode
-// (docs/decisions/0018). Bytecode of another Node, or for other flags, is refused by V8, which then reads the source.
-// With more helper threads than one, V8's collections wait for those that have no core (docs/decisions/0033).
+// (docs/design/runtime.md). V8 refuses bytecode of another Node, or for other flags, and then reads the source.
+// With more helper threads than one, V8's collections wait for those that have no core.
 
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'

@@ -15,7 +15,6 @@
 #include "storage/crc32c.h"
 #include "door.h"
 #include "storage/file_lock.h"
-#include "runtime/heap_layout.h"
 #include "runtime/heap_trim_door.h"
 #include "storage/journal_index.h"
 #include "storage/journal_write.h"
@@ -189,12 +188,6 @@ napi_value StandBack(napi_env env, napi_callback_info info) {
   return Number(env, left < 0 ? left : millrace::WaitForTurn(static_cast<int>(id)));
 }
 
-// closeScatteredRange(): 1 when it is so
-napi_value CloseScattered(napi_env env, napi_callback_info) { return Number(env, millrace::CloseScatteredRange()); }
-
-// startGatheringHugePages(): 1 when it is so
-napi_value StartGathering(napi_env env, napi_callback_info) { return Number(env, millrace::StartGatheringHugePages()); }
-
 // boundLmdbErrors(): see storage/lmdb_error_bound.h
 napi_value BoundLmdbErrors(napi_env env, napi_callback_info) { return Number(env, millrace::BoundLmdbErrors()); }
 
@@ -285,16 +278,6 @@ napi_value PlaceEntries(napi_env env, napi_callback_info info) {
                       Places(args, 4, count, &words, millrace::kEntryWords * sizeof(uint32_t)) &&
                       millrace::PlaceEntries(bytes, from, to, words, count);
   return Number(env, placed ? 0 : -EINVAL);
-}
-
-// adjustExternalMemory(bytes): what V8 counts from then on
-napi_value AdjustExternalMemory(napi_env env, napi_callback_info info) {
-  const Arguments args(env, info);
-  int64_t bytes = 0;
-  int64_t counted = 0;
-  if (!args.Integer(0, &bytes)) return Number(env, -EINVAL);
-  napi_adjust_external_memory(env, bytes, &counted);
-  return Number(env, counted);
 }
 
 // canMap(bytes): whether the system gives so much now
@@ -425,7 +408,6 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "acceptNow", AcceptNow) &&
                         Export(env, exports, "tuneSocket", TuneSocket) &&
                         Export(env, exports, "socketAddress", SocketAddress) &&
-                        Export(env, exports, "adjustExternalMemory", AdjustExternalMemory) &&
                         Export(env, exports, "boundLmdbErrors", BoundLmdbErrors) &&
                         Export(env, exports, "canMap", CanMap) &&
                         Export(env, exports, "gatherItems", GatherItems) &&
@@ -439,8 +421,6 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "restorePages", RestorePages) &&
                         Export(env, exports, "makeThreadMortal", MakeThreadMortal) &&
                         Export(env, exports, "standBack", StandBack) &&
-                        Export(env, exports, "closeScatteredRange", CloseScattered) &&
-                        Export(env, exports, "startGatheringHugePages", StartGathering) &&
                         Export(env, exports, "lockFile", LockFile) && millrace::ExportLua(env, exports) &&
                         millrace::ExportHeapTrim(env, exports) && millrace::ExportReactor(env, exports) &&
                         millrace::ExportTurnMeter(env, exports);

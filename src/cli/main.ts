@@ -8,17 +8,12 @@ import { systemClock } from '../base/clock.js'
 import { askedFor, USAGE } from '../config/command-line.js'
 import { Config } from '../config/config.js'
 import { CorruptionError, UsageError } from '../base/errors.js'
-import { HeapGrowth } from '../runtime/heap-growth.js'
-import { inlineWidely } from '../runtime/inlining.js'
 import { createLog } from '../base/log.js'
 import type { Log } from '../base/log.js'
 import { printableJson, printableLines } from '../base/printable.js'
 import { MILLRACE_VERSION } from '../base/version.js'
-import { YoungHeap } from '../runtime/young-heap.js'
 import { sayAtBusError } from '../native/bus-error.js'
-import { gatherHugePages, keepHeapTogether } from '../runtime/heap-layout.js'
-import { trimHeapEnds } from '../runtime/heap-trim.js'
-import { lowerV8Threads } from '../runtime/thread-priority.js'
+import { withRuntimeTuning } from '../runtime/tuning.js'
 import { MillraceServer } from '../server/server.js'
 import { mapStackTraces } from '../runtime/stack-traces.js'
 import { ignoreInspectorSignal } from './inspector-signal.js'
@@ -30,9 +25,6 @@ const UNREADABLE =
 
 /** These open no data directory, and run without the native addon. */
 const CLIENT_TOOLS: ReadonlySet<string> = new Set(['worker', 'mailbox'])
-
-/** Half again what a key takes that has an entry from the start: V8 begins to mark before the limit. */
-const HEAP_BYTES_PER_KEY = 300
 
 const startedUs = systemClock.monotonicUs()
 
@@ -68,26 +60,19 @@ async function main(): Promise<void> {
     log.warning(`Uncaught exception: ${error.stack ?? error.message}`)
     process.exit(1)
   })
-  if (values.heapSideBySide) keepHeapTogether()
-  const heapGrowth = new HeapGrowth()
-  heapGrowth.start()
-  new YoungHeap().start()
-  const server = await MillraceServer.start({
-    config,
-    log,
-    onListening: (listening, storedKeys) => {
-      heapGrowth.expect(storedKeys * HEAP_BYTES_PER_KEY)
-      if (values.pidfile !== '') writePidFile(values.pidfile, log)
-      log.notice(`Listening on ${listening.place}; loading the data`)
-      endAtSignals(listening, log)
-    },
-    onStopped: code => leave(code, values.pidfile),
-  })
-  heapGrowth.expect(0)
-  lowerV8Threads()
-  inlineWidely()
-  trimHeapEnds()
-  if (values.hugePages) gatherHugePages()
+  const server = await withRuntimeTuning(values.runtimeTuning, expectKeys =>
+    MillraceServer.start({
+      config,
+      log,
+      onListening: (listening, storedKeys) => {
+        expectKeys(storedKeys)
+        if (values.pidfile !== '') writePidFile(values.pidfile, log)
+        log.notice(`Listening on ${listening.place}; loading the data`)
+        endAtSignals(listening, log)
+      },
+      onStopped: code => leave(code, values.pidfile),
+    }),
+  )
   const keys = server.keyspace.databases.reduce((sum, db) => sum + db.size, 0)
   const tookMs = Math.round((systemClock.monotonicUs() - startedUs) / 1000)
   log.notice(`Ready to accept connections on ${server.place}`)

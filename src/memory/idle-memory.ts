@@ -9,6 +9,7 @@
 import { readFileSync } from 'node:fs'
 import { collectGarbage } from '../runtime/collector.js'
 import { trimHeap, trimHeapSome } from '../runtime/heap-trim.js'
+import { isTuningEnabled } from '../runtime/tuning-switch.js'
 
 const LOOK_MS = 1000
 /** Commands in a second that a server may have and be quiet: INFO and PING of whoever watches it. */
@@ -102,6 +103,7 @@ export class IdleMemory {
   }
 
   start(): void {
+    if (!isTuningEnabled()) return
     this.#lowBytes = this.#host.unusedBytes()
     this.#busyLowBytes = this.#lowBytes
     this.#timer = setInterval(() => this.look(), LOOK_MS).unref()

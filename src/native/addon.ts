@@ -29,9 +29,6 @@ export interface Addon
   tuneSocket(fd: number, keepAliveS: number): void
   socketAddress(fd: number, ofPeer: 0 | 1): string
   standBack(threadId: number): number
-  adjustExternalMemory(bytes: number): number
-  closeScatteredRange(): number
-  startGatheringHugePages(): number
   trimHeap(): number
   trimHeapSome(bytesMax: number, usMax: number): number
   trimHeapEnds(freeBytesMax: number, mappedBytesMin: number): number

@@ -1,6 +1,6 @@
 // How much garbage may gather before V8 looks for it. V8 goes by the size of its own heap, which is small here since
 // pages and buffers lie outside of it, yet it counts those as garbage to be: under load it would mark the whole heap
-// several times a second (a tenth of the server's CPU, measured). Used by: main.
+// several times a second (a tenth of the server's CPU, measured).
 //
 // And at what pace it marks. V8's marking task wants any heap marked within 500 ms, and what the other threads do not
 // manage by then is made up for on the main thread, in steps of 10 ms and more. Without the task marking keeps pace

@@ -3,6 +3,7 @@
 // With another allocator nothing happens.
 
 import { addon } from '../native/addon.js'
+import { isTuningEnabled } from './tuning-switch.js'
 
 const END_BYTES_MAX = 1 << 20
 /** From here on a piece is a mapping of its own. With the other bound fixed, glibc no longer raises this by itself. */
@@ -28,5 +29,5 @@ export function trimHeap(): boolean {
  * @returns true while the pass is not over: what it has met is not free until then
  */
 export function trimHeapSome(bytesMax: number, usMax: number): boolean {
-  return addon.trimHeapSome(bytesMax, usMax) === 1
+  return isTuningEnabled() && addon.trimHeapSome(bytesMax, usMax) === 1
 }

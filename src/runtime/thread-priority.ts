@@ -1,10 +1,11 @@
 // The thread that serves clients goes first. V8 wakes other threads to compile and to collect whatever the number
-// of cores, and where those are few they took the main thread's for tens of milliseconds (docs/decisions/0017).
+// of cores, and where those are few they took the main thread's for tens of milliseconds (docs/design/runtime.md).
 // Used by: main, store/checkpoint-writer. Only on Linux has each thread a priority of its own.
 
 import { readdirSync } from 'node:fs'
 import { availableParallelism, constants, getPriority, setPriority } from 'node:os'
 import { addon } from '../native/addon.js'
+import { isTuningEnabled } from './tuning-switch.js'
 
 const POOL_THREADS_DEFAULT = 4
 const POOL_OPTION = /--v8[-_]pool[-_]size[= ](\d+)/g
@@ -48,7 +49,7 @@ function laterThreads(): number[] {
 }
 
 function wherePossible(change: () => void): void {
-  if (process.platform !== 'linux') return
+  if (process.platform !== 'linux' || !isTuningEnabled()) return
   try {
     change()
   } catch {

@@ -1,7 +1,6 @@
 // How large V8's space for new objects may grow, and how full it gets. Each time it is full, what is still used of it
 // is copied while clients wait; V8 lets its halves grow to 16 MiB, and where most new objects stay (keys that are made)
 // a copy of one takes tens of milliseconds. A smaller space is copied more often, in as much shorter pauses.
-// Used by: main.
 //
 // V8 takes a limit only when its process starts, but reads the factor by which the space grows each time that it grows:
 // by a factor of one it stays as it is. While the program is loaded it grows beyond (to 4 or 8 MiB; holding it down

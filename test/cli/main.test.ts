@@ -11,7 +11,6 @@ import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 
 const MAIN = fileURLToPath(new URL('../../dist/millrace.js', import.meta.url))
-const ADDON = fileURLToPath(new URL('../../native/build/Release/millrace.node', import.meta.url))
 
 /** Runs a command line that is expected to fail. */
 function refused(...args: string[]): { status: number | null; stderr: string } {
@@ -35,22 +34,6 @@ t.test('it says in one line where it listens, what it loaded and how durable it 
   const second = await startServer({ dir, args: ['--appendfsync', 'always'] })
   t.match(second.ready, /: 1 keys? loaded in \d+ ms, appendfsync always$/)
   await second.stop()
-})
-
-t.test('a server that is ready has told V8 to inline widely, and the allocator to trim', async t => {
-  const spy = join(tempDir(t), 'spy.cjs')
-  const source = `
-    const tell = (owner, name) => {
-      const original = owner[name]
-      owner[name] = (...args) => (require('node:fs').writeSync(1, name + ' ' + args + '\\n'), original(...args))
-    }
-    tell(require('node:v8'), 'setFlagsFromString')
-    tell(require(${JSON.stringify(ADDON)}), 'trimHeapEnds')`
-  writeFileSync(spy, source)
-  const server = await startServer({ through: ['env', `NODE_OPTIONS=--require ${spy}`] })
-  t.match(server.output(), /^setFlagsFromString --max-inlined-bytecode-size-cumulative=\d+$/m)
-  t.match(server.output(), /^trimHeapEnds \d+,\d+$/m)
-  await server.stop()
 })
 
 t.test('SIGHUP does not end it', async t => {

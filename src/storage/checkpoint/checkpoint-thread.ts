@@ -4,13 +4,12 @@
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
 import { assert } from '../../base/assert.js'
+import { workerHeapLimits } from '../../runtime/tuning.js'
 import type { PackMessage, WriterCommand, WriterData, WriterReply } from './checkpoint-writer.js'
 import type { Pack } from './row-pack.js'
 
 /** Packs on their way before the sender is asked to wait. */
 const PACKS_IN_FLIGHT_MAX = 2
-/** Nothing that the writer makes stays, and V8 would let its space for new objects grow to 32 MiB. */
-const HEAP_LIMITS = { maxYoungGenerationSizeMb: 3 }
 
 export class CheckpointThread {
   readonly #folder: string
@@ -118,7 +117,7 @@ export class CheckpointThread {
 }
 
 function startWorker(data: WriterData): Worker {
-  const options = { workerData: data, transferList: [data.packs], resourceLimits: HEAP_LIMITS }
+  const options = { workerData: data, transferList: [data.packs], resourceLimits: workerHeapLimits() }
   if (!import.meta.url.endsWith('.ts')) return new Worker(new URL('./checkpoint-writer.js', import.meta.url), options)
   // From source a thread cannot read TypeScript, whatever loader the main thread runs under: it brings its own.
   const loader = import.meta.resolve('tsx/esm/api')
