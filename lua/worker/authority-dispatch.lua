@@ -2,7 +2,9 @@
 -- (JSON without the entry's id), then the fields. Answers {1, entry id}; {0, ''} when the job is done or dead,
 -- {0, entry id} when it is registered already; {-1, stream} when it is registered for another stream.
 -- include ../client/_checks.lua
-if redis.call('HEXISTS', KEYS[2], ARGV[1]) == 1 or redis.call('HEXISTS', KEYS[3], ARGV[1]) == 1 then return { 0, '' } end
+if redis.call('HEXISTS', KEYS[2], ARGV[1]) == 1 or redis.call('HEXISTS', KEYS[3], ARGV[1]) == 1 then
+  return { 0, '' }
+end
 local known, stream = redis.call('HGET', KEYS[1], ARGV[1]), redis.call('HGET', KEYS[5], ARGV[1])
 if known then
   if stream and stream ~= KEYS[4] then return { -1, stream } end
