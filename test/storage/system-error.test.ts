@@ -8,7 +8,7 @@ t.test('a number of the system becomes words and its name', async t => {
 })
 
 t.test('the reason of LMDB is passed on; its complaint of a device that has room is believed', async t => {
-  t.equal(storeFailureText(new Error('No space left on device: 7'), tmpdir()), 'No space left on device: 7')
+  t.equal(storeFailureText(new Error('No space left on device: 7'), tmpdir()), 'No space left on device')
   t.equal(storeFailureText(new Error('Input/output error'), tmpdir()), 'Input/output error')
   t.equal(storeFailureText('given up', tmpdir()), 'given up')
 })

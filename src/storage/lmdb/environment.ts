@@ -87,7 +87,7 @@ export class Environment {
     if (use !== 'write') {
       addon.boundLmdbErrors()
       prepareStoreFiles(folder, use === 'both')
-      mapBytes ??= mapSizeFor(folder)
+      mapBytes ??= mapSizeFor(folder, use === 'both')
     }
     const untyped = { permissionsMode: FILE_MODE }
     // No overlapping sync: a checkpoint is committed when it is on the device, and not before.

@@ -22,8 +22,8 @@ const NEW_STORE_BYTES = 64 * 1024
 /** Address space only: the file grows as needed, and so does the map, should that be full. */
 const MAP_BYTES = 2 ** 40
 /** Under an address space limit: left for the checkpoint thread's isolate and allocator. */
-const THREAD_BYTES = 768 * MIB
-const MAP_GROWTH_BYTES_MIN = 64 * MIB
+const THREAD_BYTES = 256 * MIB
+const MAP_GROWTH_BYTES_MIN = 16 * MIB
 
 /** @throws UsageError, CorruptionError, or the system's error */
 export function prepareStoreFiles(folder: string, writable: boolean): void {
@@ -76,17 +76,18 @@ function noSpace(path: string): UsageError {
  * The size of the memory map. Under `ulimit -v` the store gets half of the spare address space and cannot outgrow it.
  * @throws UsageError when the file does not fit
  */
-export function mapSizeFor(folder: string): number {
+export function mapSizeFor(folder: string, writable: boolean): number {
   const limit = addressSpaceLimit()
   if (limit === undefined) return MAP_BYTES
   const path = join(folder, DATA_FILE)
   const stored = fileBytes(path)
   const spare = limit - (procNumber('status', /^VmSize:\s+(\d+)/m) ?? 0) * 1024 - stored
-  if (spare < 2 * MAP_GROWTH_BYTES_MIN) {
-    const missing = Math.ceil((THREAD_BYTES - spare) / MIB)
+  const kept = writable ? THREAD_BYTES : 0
+  if (spare < kept + 2 * MAP_GROWTH_BYTES_MIN) {
+    const missing = Math.ceil((2 * THREAD_BYTES - spare) / MIB)
     throw new UsageError(`The address space limit (ulimit -v) is too low to map ${path}: raise it by ${missing} MiB.`)
   }
-  const growth = Math.min(Math.max((spare - THREAD_BYTES) / 2, MAP_GROWTH_BYTES_MIN), MAP_BYTES)
+  const growth = Math.min((spare - kept) / 2, MAP_BYTES)
   return Math.ceil((stored + growth) / MIB) * MIB
 }
 
