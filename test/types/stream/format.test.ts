@@ -46,7 +46,7 @@ for (const [heading, { offsets, version, bytes }] of Object.entries(LAYOUTS)) {
   t.test(`the drawing of "${heading}" is what the code does`, async t => {
     const rows = tableOf(heading)
     const named = Object.fromEntries(rows.filter(({ name }) => name !== '').map(({ name, offset }) => [name, offset]))
-    const total = bytes === undefined ? {} : { [heading === 'Closed macro node' ? 'PAYLOAD_BYTES' : 'BYTES']: bytes }
+    const total = bytes === undefined ? {} : { [heading === 'Closed logical node' ? 'PAYLOAD_BYTES' : 'BYTES']: bytes }
     t.same({ ...named, ...total }, offsets)
     let at = 0
     for (const { offset, size } of rows) {
