@@ -33,7 +33,8 @@ const LONG = {
   POWER_CUTS: 'all',
   STEADY_CYCLES: '100',
   STORMS: '5',
-  SDK_DEPLOYMENTS: 'millrace,redis,redis8,valkey,cluster,sentinel',
+  HUGE_EFFECTS: '1',
+  SDK_DEPLOYMENTS: 'all',
   DISK_FAULTS: '40', // per durability mode
   SOAK_ROUNDS: '20',
   SOAK_S: '60',

@@ -21,7 +21,7 @@ export interface MountNamespace {
  * @param script for sh, with `folder` as $1; it prints 'mounted' when all is ready, and stays
  */
 export async function mountNamespace(
-  t: Teardown & { comment(text: string): void },
+  t: Teardown & { skip(reason: string): unknown },
   what: string,
   options: readonly string[],
   script: string,
