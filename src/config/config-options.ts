@@ -159,12 +159,7 @@ const memoryOptions = {
     FIXED,
   ),
   'heap-side-by-side': option(yesNo(), true, 'Accepted for compatibility; has no effect.', FIXED),
-  'huge-pages': option(
-    yesNo(),
-    true,
-    'Whether memory that is all in use is turned into huge pages in the background, where the system allows them.',
-    FIXED,
-  ),
+  'huge-pages': option(yesNo(), true, 'Accepted for compatibility; has no effect.', FIXED),
 }
 
 const durability = {
