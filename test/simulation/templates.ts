@@ -163,7 +163,8 @@ const MEMBER = `'m' .. i .. (i % 2 == 0 and '' or ARGV[2])`
 
 export const SCRIPTS: Readonly<Record<string, string>> = {
   call: 'return redis.call(unpack(ARGV))',
-  xaddMany: `${repeated(`redis.call('XADD', k, '*', 'f', ARGV[2])`)} return redis.call('XRANGE', k, '-', '+', 'COUNT', 9)`,
+  xaddMany: `${repeated(`redis.call('XADD', k, '*', 'f', ARGV[2])`)}
+    return redis.call('XRANGE', k, '-', '+', 'COUNT', 9)`,
   hsetMany: repeated(`redis.call('HSET', k, 'm' .. i, ARGV[2])`),
   rpushMany: repeated(`redis.call('RPUSH', k, ${MEMBER})`),
   saddMany: repeated(`redis.call('SADD', k, ${MEMBER})`),
