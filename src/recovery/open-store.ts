@@ -1,8 +1,13 @@
 // Opens the store as the configuration says. Used by: server.ts, at a start and for a reload.
 
+import { getHeapStatistics } from 'node:v8'
+import { UsageError } from '../base/errors.js'
 import type { Config } from '../config/config.js'
 import { Store } from '../storage/store.js'
 import type { StoreOptions } from '../storage/store.js'
+
+/** An empty database takes about 2,500 bytes of heap; the rest is room for the server to run. */
+const DATABASE_HEAP_BYTES = 3072
 
 /**
  * @param parts what the configuration does not say
@@ -14,6 +19,10 @@ export function openStore(
   parts: Pick<StoreOptions, 'log' | 'clock' | 'onCut' | 'onRelieved' | 'took' | 'journalFiles'>,
   dirtyBytesMax: number,
 ): Store {
+  const databasesMax = Math.floor(getHeapStatistics().heap_size_limit / DATABASE_HEAP_BYTES)
+  if (values.databases > databasesMax) {
+    throw new UsageError(`"databases ${values.databases}" does not fit in the heap; the limit is ${databasesMax}.`)
+  }
   const store = Store.open({
     ...parts,
     folder: values.dir,

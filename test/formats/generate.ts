@@ -1,5 +1,5 @@
 // Writes a format fixture with a built release, and records what that release answered about the data:
-//   MILLRACE_MAIN=<checkout>/dist/millrace.js node --import tsx test/formats/generate.ts test/formats/version-<n>.tar.br
+//   MILLRACE_MAIN=<checkout>/dist/millrace.js node --import tsx test/formats/generate.ts <archive>.tar.br
 
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'

@@ -31,6 +31,10 @@ t.test('database numbers beyond one and two bytes', async t => {
   t.same(after.values, ['zero', ':0', 'high'])
 })
 
+t.test('more databases than the heap holds are refused', async t => {
+  await t.rejects(restarts(t)({ databases: 2 ** 31 - 1 }), { message: /does not fit in the heap/ })
+})
+
 t.test('postponed appends stay in their database', async t => {
   const start = restarts(t)
   const adds = (count: number) => Array<string>(count).fill('XADD s * f v')

@@ -9,7 +9,7 @@ import { Request } from '../../src/resp/request.js'
 import { recover } from '../storage/wal/journal-fixture.js'
 import { startInProcess } from '../support/in-process.js'
 import { findRedisServer, startRedisServer } from '../support/redis-server.js'
-import { RespClient } from '../support/resp-client.js'
+import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'
 
@@ -88,4 +88,20 @@ t.test('Redis applies the translated outcomes', { skip: !findRedisServer() && 'n
     [],
   )
   t.same(await portableState(follower), portable)
+})
+
+t.test('more arguments than fit on the call stack are journaled and replayed', async t => {
+  const dir = tempDir(t)
+  const { server, connect } = await startInProcess(t, dir)
+  const client = await connect()
+  const many = (word: string) => ` ${word}`.repeat(150_000)
+  const send = (line: string) => {
+    client.send(encodeCommand(line.split(' ')))
+    return client.reply().then(String)
+  }
+  await send('XGROUP CREATE s g 0 MKSTREAM')
+  t.equal(await send(`XREADGROUP GROUP g c BLOCK 1 CLAIM 5 STREAMS${many('s')}${many('>')}`), '*-1\r\n')
+  t.equal(await send(`XADD s${many('NOMKSTREAM')} MAXLEN ~ 5 1${many('f')}`), '$3\r\n1-0\r\n')
+  await server.close({ save: false })
+  t.equal(await (await (await startInProcess(t, dir)).connect()).text('XLEN', 's'), ':1\r\n')
 })

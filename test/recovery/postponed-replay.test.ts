@@ -1,6 +1,7 @@
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { recoverJournal } from '../../src/storage/wal/recovery.js'
 import type { Test } from 'tap'
 import { listSegments } from '../../src/storage/wal/journal-segment.js'
 import type { Stream } from '../../src/types/stream/stream-api.js'
@@ -99,7 +100,8 @@ t.test('whatever happens to keys, databases and limits around them, all is as wi
 t.test('one that cannot be run stops the server by name, and the journal stays', async t => {
   const { dir } = await crashed(t, adds('s', 1))
   const folder = join(dir, 'journal')
-  const journal = openJournal(folder, { nextSequence: 2 })
+  const { history } = recoverJournal(folder, 1, { warning: message => t.fail(message) }, () => undefined)
+  const journal = openJournal(folder, { history, nextSequence: 2 })
   for (const command of [...adds('s', 2000, 2), ...adds('s', 1)]) {
     journal.begin(1000)
     journal.addArguments(0, command.split(' '))

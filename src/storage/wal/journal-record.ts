@@ -27,7 +27,7 @@ const BUFFER_BYTES_KEPT_MAX = 16 << 20
 const RECORD_BYTES_MAX = 2032 << 20
 /** Writes are refused beyond this. The rest of a record is for effects that cannot be refused, such as expiry. */
 export const EFFECTS_BYTES_MAX = 2000 << 20
-export const EFFECTS_TOO_LARGE = `ERR the writes of one command, transaction or script may not exceed ${EFFECTS_BYTES_MAX >> 20} MiB`
+export const EFFECTS_TOO_LARGE = 'ERR the writes of one command, transaction or script may not exceed 2000 MiB'
 /** Allocated beyond a reservation, for headers, settings and rewritten arguments. */
 const RESERVE_SLACK_BYTES = 4096
 const TWO_32 = 4294967296
