@@ -1,6 +1,6 @@
 // An argument of a command as a RESP bulk string. Used by: the journal's records and what is spliced into them.
 
-import { copyBytes, putLatin1 } from './copy-bytes.js'
+import { putLatin1 } from './copy-bytes.js'
 import { digitsOf, putDecimal, putHeader, putLineEnd } from './decimal.js'
 
 /** Strings are latin1. */
@@ -20,7 +20,10 @@ export function bulkBytesMax(value: BulkValue): number {
 /** Writes '$<length>', the value and their line ends at `at`; returns the offset behind them. */
 export function putBulk(target: Buffer, at: number, value: BulkValue): number {
   if (typeof value === 'object') {
-    return putLineEnd(target, copyBytes(value, 0, value.length, target, putHeader(target, at, DOLLAR, value.length)))
+    const from = putHeader(target, at, DOLLAR, value.length)
+    // A whole buffer needs no view, and so displaces none of those that copyBytes() keeps.
+    target.set(value, from)
+    return putLineEnd(target, from + value.length)
   }
   if (typeof value === 'number' && value >= 0 && Number.isSafeInteger(value)) {
     const digits = digitsOf(value)
