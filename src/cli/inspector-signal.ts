@@ -15,6 +15,7 @@ export function ignoreInspectorSignal(): void {
     if (inspector.url() !== undefined) inspector.close()
   }
   close()
-  // It does so through another thread, which may be late.
+  // The request may still be pending: in the next poll of the event loop, or in the thread that relays the signal.
+  setImmediate(() => setImmediate(close))
   setTimeout(close, 1000).unref()
 }
