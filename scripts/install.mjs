@@ -73,7 +73,7 @@ function buildAddon() {
 
 /**
  * lmdb's own binary comes with its C sources compiled without optimisation: a page takes three times as long to
- * compress and write (docs/decisions/0011). Built here it is loaded instead; where that fails, its own serves.
+ * compress and write (docs/design/durability.md). Built here it is loaded instead; where that fails, its own serves.
  */
 function buildStore() {
   const folder = join(dirname(require.resolve('lmdb')), '..')

@@ -1,5 +1,6 @@
 // Keys that a start has read and nobody has asked for since, as bytes: making an entry and a string for each, which the
-// collector then moves twice, was most of a start (docs/decisions/0023). Only keys that need nothing but their place in
+// collector then moves twice, was most of a start (docs/design/collections.md). Only keys that need nothing but their
+// place in
 // the table: no expiry, no quarantine. Used by: keyspace (packs), key-table (unpacks each once).
 //
 // In memory only:  offset  size  field

@@ -33,7 +33,7 @@ export type { WireSlice } from './entry-run.js'
 
 /**
  * With more streams than the cache holds last pages of, one of so many bytes stays as a checkpoint has taken it. Else
- * it would be read or kept, and written again, for every few entries (docs/decisions/0031).
+ * it would be read or kept, and written again, for every few entries (docs/design/streams.md).
  */
 const SEALED_BYTES_MIN = 1024
 /** What a whole tree takes in memory beyond a young one, as measured. */
