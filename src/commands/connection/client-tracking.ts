@@ -147,7 +147,7 @@ export const clientTrackingRows: readonly CommandSpec<never>[] = [
   clientRow('tracking', {
     arity: -3,
     since: '6.0.0',
-    summary: 'Whether this connection is told of changes of keys that it read, or of keys with a prefix.',
+    summary: 'Whether this connection is notified of changes to keys that it read, or of keys with a prefix.',
     complexity: 'O(1); O(N) in the number of prefixes',
     parse: parseTracking,
     run: track,
@@ -172,7 +172,7 @@ export const clientTrackingRows: readonly CommandSpec<never>[] = [
   clientRow('getredir', {
     arity: 2,
     since: '6.0.0',
-    summary: 'The connection that is told in place of this one: 0 for none, -1 when this one does not track.',
+    summary: 'The connection that receives the invalidations: 0 for none, -1 when this one does not track.',
     parse: () => undefined,
     run: ({ session, reply }) => reply.integer(redirectionOf(session)),
   }),

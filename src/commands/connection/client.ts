@@ -107,7 +107,7 @@ const rows: readonly CommandSpec<never>[] = [
   clientRow('id', {
     arity: 2,
     since: '5.0.0',
-    summary: 'The number of the connection.',
+    summary: 'The ID of the connection.',
     parse: nothing,
     run: ({ reply, session }) => reply.integer(session.id),
   }),
@@ -123,7 +123,7 @@ const rows: readonly CommandSpec<never>[] = [
     arity: -2,
     since: '2.4.0',
     flags: ADMIN,
-    summary: 'Describes all connections, or those of a type or with certain numbers, one per line.',
+    summary: 'Describes all connections, or those of a type or with given IDs, one per line.',
     complexity: 'O(N) in the number of connections',
     tips: ['nondeterministic_output'],
     parse: parseList,
@@ -133,7 +133,7 @@ const rows: readonly CommandSpec<never>[] = [
     arity: -3,
     since: '2.4.0',
     flags: ADMIN,
-    summary: 'Closes connections by address, number, type or user.',
+    summary: 'Closes connections by address, ID, type or user.',
     complexity: 'O(N) in the number of connections',
     parse: parseKill,
     run: kill,
@@ -148,7 +148,7 @@ const rows: readonly CommandSpec<never>[] = [
   clientRow('setname', {
     arity: 3,
     since: '2.6.9',
-    summary: 'Names the connection; an empty name takes it back.',
+    summary: 'Names the connection; an empty name clears it.',
     parse(args) {
       const name = args.text()
       checkName(name)
@@ -202,7 +202,7 @@ const rows: readonly CommandSpec<never>[] = [
     arity: -3,
     since: '3.0.0',
     flags: ADMIN,
-    summary: 'Keeps back the commands of all clients, or their writes, for some milliseconds.',
+    summary: 'Suspends the commands of all clients, or their writes, for some milliseconds.',
     parse: parsePause,
     run({ reply, server }, { timeoutMs, mode }) {
       server.pause(server.clock.nowMs() + timeoutMs, mode)

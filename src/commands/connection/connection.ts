@@ -15,7 +15,7 @@ const ping = defineCommand({
   keys: [],
   group: 'connection',
   since: '1.0.0',
-  summary: 'Answers PONG, or the given text.',
+  summary: 'Returns PONG, or the given text.',
   complexity: 'O(1)',
   tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
   parse(args) {
@@ -45,7 +45,7 @@ const echo = defineCommand({
   keys: [],
   group: 'connection',
   since: '1.0.0',
-  summary: 'Answers the given text.',
+  summary: 'Returns the given text.',
   complexity: 'O(1)',
   parse: args => args.bytes(),
   run: ({ reply }, text) => reply.bulk(text),

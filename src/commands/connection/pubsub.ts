@@ -193,19 +193,19 @@ export const pubsubCommands: readonly CommandSpec<never>[] = [
   leaving('unsubscribe', {
     kind: 'channel',
     since: '2.0.0',
-    summary: 'Leaves channels, or all of them.',
+    summary: 'Unsubscribes from channels, or all of them.',
     complexity: 'O(1) for every channel',
   }),
   subscribing('psubscribe', {
     kind: 'pattern',
     since: '2.0.0',
-    summary: 'Subscribes to all channels that fit glob-like patterns.',
+    summary: 'Subscribes to all channels that match glob-like patterns.',
     complexity: 'O(1) for every pattern',
   }),
   leaving('punsubscribe', {
     kind: 'pattern',
     since: '2.0.0',
-    summary: 'Leaves patterns, or all of them.',
+    summary: 'Unsubscribes from patterns, or all of them.',
     complexity: 'O(1) for every pattern',
   }),
   subscribing('ssubscribe', {
@@ -217,7 +217,7 @@ export const pubsubCommands: readonly CommandSpec<never>[] = [
   leaving('sunsubscribe', {
     kind: 'shard',
     since: '7.0.0',
-    summary: 'Leaves shard channels, or all of them.',
+    summary: 'Unsubscribes from shard channels, or all of them.',
     complexity: 'O(1) for every channel',
   }),
   publishing('publish', {

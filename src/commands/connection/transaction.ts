@@ -45,7 +45,7 @@ export const transactionCommands: readonly CommandSpec<never>[] = [
     keys: [],
     group: 'transactions',
     since: '2.0.0',
-    summary: 'Forgets all queued commands and watched keys.',
+    summary: 'Clears all queued commands and watched keys.',
     complexity: 'O(N) in the number of queued commands',
     parse: nothing,
     run(ctx) {
@@ -79,7 +79,7 @@ export const transactionCommands: readonly CommandSpec<never>[] = [
     keys: [],
     group: 'transactions',
     since: '2.2.0',
-    summary: 'Forgets all watched keys.',
+    summary: 'Clears all watched keys.',
     complexity: 'O(1)',
     parse: nothing,
     run(ctx) {

@@ -53,7 +53,7 @@ const hset = defineCommand({
   keys: keysAt(['RW', 'update'], 1),
   group: 'hash',
   since: '2.0.0',
-  summary: 'Sets fields of a hash, which is created if need be, and answers how many were new.',
+  summary: 'Sets fields of a hash, which is created if needed, and returns how many were new.',
   complexity: 'O(log N) for each field',
   parse: (args: Args) => parseSet(args, 'hset'),
   run: (ctx, options) => ctx.reply.integer(setFields(ctx, options)),
@@ -107,7 +107,7 @@ const hdel = defineCommand({
   keys: keysAt(['RW', 'delete'], 1),
   group: 'hash',
   since: '2.0.0',
-  summary: 'Removes fields from a hash and answers how many there were.',
+  summary: 'Removes fields from a hash and returns how many there were.',
   complexity: 'O(log N) for each field',
   parse(args: Args) {
     const key = args.key()
@@ -163,7 +163,7 @@ const hincrbyfloat = defineCommand({
   keys: keysAt(['RW', 'access', 'update'], 1),
   group: 'hash',
   since: '2.6.0',
-  summary: 'Adds a decimal number to the one that a field of a hash spells.',
+  summary: 'Adds a decimal number to the one that a field of a hash holds.',
   complexity: 'O(log N)',
   parse(args: Args) {
     const key = args.key()

@@ -184,7 +184,7 @@ const hpersist = defineCommand({
   keys: keysAt(['RW', 'update'], 1),
   group: 'hash',
   since: '7.4.0',
-  summary: 'Takes the expiry from fields of a hash.',
+  summary: 'Removes the expiry from fields of a hash.',
   complexity: 'O(log N) for each field',
   parse: (args: Args): FieldsOf<string[]> => ({
     key: args.key(),

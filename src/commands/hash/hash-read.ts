@@ -115,7 +115,7 @@ const hscan = defineCommand({
   keys: keysAt(['RO', 'access'], 1),
   group: 'hash',
   since: '2.8.0',
-  summary: 'Goes through the fields of a hash, and with them their values, a few at a time.',
+  summary: 'Iterates over the fields of a hash, and with them their values, a few at a time.',
   complexity: 'O(log N) for each call, O(N) for a whole pass',
   tips: ['nondeterministic_output'],
   parse: parseHashScan,
@@ -146,7 +146,7 @@ export const hashReaders: readonly CommandSpec<never>[] = [
     replyFields(ctx, hash, (reply, _field, value) => replyContent(reply, value))
   }),
   hlen,
-  ofField('hexists', ['RO'], '2.0.0', 'Says whether a hash has a field.', (ctx, { key, field }) =>
+  ofField('hexists', ['RO'], '2.0.0', 'Checks whether a hash has a field.', (ctx, { key, field }) =>
     ctx.reply.integer(hashAt(ctx, key)?.has(field) === true ? 1 : 0),
   ),
   ofField('hstrlen', ['RO'], '3.2.0', 'Length of the value of a field of a hash.', (ctx, { key, field }) =>

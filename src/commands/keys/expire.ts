@@ -127,7 +127,7 @@ const persist = defineCommand({
   keys: keysAt(['RW', 'update'], 1),
   group: 'generic',
   since: '2.2.0',
-  summary: 'Takes the expiry from a key.',
+  summary: 'Removes the expiry from a key.',
   complexity: 'O(1); O(log N) in the number of keys with an expiry',
   parse: (args: Args) => args.key(),
   run(ctx, key) {

@@ -175,7 +175,7 @@ const migrate = defineCommand({
   ],
   group: 'generic',
   since: '2.6.0',
-  summary: 'Moves keys to another server, in one step for everybody who looks.',
+  summary: 'Moves keys to another server atomically.',
   complexity: 'O(N) in the bytes of the values, which are dumped, sent, restored and removed',
   tips: ['nondeterministic_output'],
   secrets: secretPositions,

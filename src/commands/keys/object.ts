@@ -104,7 +104,7 @@ export const objectCommand = defineCommand({
     about('encoding', '2.2.3', 'Names the encoding of the value of a key.', (ctx, entry) =>
       ctx.reply.latin1(entry.value.encoding),
     ),
-    about('freq', '4.0.0', 'How often a key was used of late, under an LFU policy.', (ctx, entry) => {
+    about('freq', '4.0.0', 'How often a key was used recently, under an LFU policy.', (ctx, entry) => {
       const { frequencies } = ctx.keyspace
       if (frequencies === undefined) throw new ReplyError(NO_LFU)
       ctx.reply.integer(frequencies.of(entry, ctx.nowMs))
@@ -114,7 +114,7 @@ export const objectCommand = defineCommand({
       if (ctx.keyspace.frequencies !== undefined) throw new ReplyError(NO_LRU)
       ctx.reply.integer(Math.max(0, Math.floor((ctx.nowMs - entry.accessMs) / 1000)))
     }),
-    about('refcount', '2.2.3', 'How many names the value of a key has.', (ctx, entry) =>
+    about('refcount', '2.2.3', 'Reference count of a value.', (ctx, entry) =>
       ctx.reply.integer(refcountOf(ctx, entry)),
     ),
   ],

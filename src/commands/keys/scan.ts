@@ -70,7 +70,7 @@ const scan = defineCommand({
   keys: [],
   group: 'generic',
   since: '2.8.0',
-  summary: 'Goes through the keys of the selected database a few at a time.',
+  summary: 'Iterates over the keys of the selected database a few at a time.',
   complexity: 'O(1) for each call, O(N) for a whole pass',
   tips: ['nondeterministic_output', 'request_policy:special'],
   parse(args: Args) {

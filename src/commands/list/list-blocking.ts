@@ -133,7 +133,7 @@ const blmpop = defineCommand({
   ],
   group: 'list',
   since: '7.0.0',
-  summary: 'Takes elements from the first of several lists that has any, or waits for one.',
+  summary: 'Pops elements from the first of several lists that has any, or waits for one.',
   complexity: 'O(K + N) for K keys and N elements taken',
   parse(args: Args) {
     // Redis complains about the time last.
@@ -212,8 +212,8 @@ const brpoplpush = defineCommand<WaitingMove>({
 })
 
 export const listWaiters: readonly CommandSpec<never>[] = [
-  waitingPopCommand('blpop', 'Takes the head of the first of several lists that has one, or waits for it.', 'left'),
-  waitingPopCommand('brpop', 'Takes the tail of the first of several lists that has one, or waits for it.', 'right'),
+  waitingPopCommand('blpop', 'Pops the head of the first of several lists that has one, or waits for it.', 'left'),
+  waitingPopCommand('brpop', 'Pops the tail of the first of several lists that has one, or waits for it.', 'right'),
   blmpop,
   blmove,
   brpoplpush,

@@ -138,7 +138,7 @@ const lmpop = defineCommand<ManyPopOptions>({
   ],
   group: 'list',
   since: '7.0.0',
-  summary: 'Takes elements from the first of several lists that exists.',
+  summary: 'Pops elements from the first of several lists that exists.',
   complexity: 'O(K + N) for K keys and N elements taken',
   parse: takeManyPop,
   run(ctx, options) {
@@ -147,7 +147,7 @@ const lmpop = defineCommand<ManyPopOptions>({
 })
 
 export const listPoppers: readonly CommandSpec<never>[] = [
-  popCommand('lpop', 'Takes elements from the head of a list and answers them.', 'left'),
-  popCommand('rpop', 'Takes elements from the tail of a list and answers them.', 'right'),
+  popCommand('lpop', 'Pops elements from the head of a list and returns them.', 'left'),
+  popCommand('rpop', 'Pops elements from the tail of a list and returns them.', 'right'),
   lmpop,
 ]

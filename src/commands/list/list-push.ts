@@ -46,8 +46,8 @@ function pushCommand(name: string, since: string, summary: string, end: End, cre
 }
 
 export const listPushers: readonly CommandSpec<never>[] = [
-  pushCommand('lpush', '1.0.0', 'Puts elements at the head of a list, which is created if need be.', 'left', true),
-  pushCommand('rpush', '1.0.0', 'Puts elements at the tail of a list, which is created if need be.', 'right', true),
+  pushCommand('lpush', '1.0.0', 'Puts elements at the head of a list, which is created if needed.', 'left', true),
+  pushCommand('rpush', '1.0.0', 'Puts elements at the tail of a list, which is created if needed.', 'right', true),
   pushCommand('lpushx', '2.2.0', 'Puts elements at the head of a list if there is one.', 'left', false),
   pushCommand('rpushx', '2.2.0', 'Puts elements at the tail of a list if there is one.', 'right', false),
 ]

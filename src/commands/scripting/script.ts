@@ -100,7 +100,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'script|debug',
     arity: 3,
-    summary: 'Accepts the modes of the script debugger, which is not there: scripts run as ever.',
+    summary: 'Has no effect: there is no script debugger.',
     complexity: 'O(1)',
     parse(args) {
       if (!args.take('NO') && !args.take('YES') && !args.take('SYNC')) throw new ReplyError(DEBUG_MODES)
@@ -110,7 +110,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'script|exists',
     arity: -3,
-    summary: 'Tells for each digest whether its script is kept.',
+    summary: 'Tells for each digest whether its script is cached.',
     complexity: 'O(N) in the number of digests',
     tips: ['request_policy:all_shards', 'response_policy:agg_logical_and'],
     parse(args) {
@@ -124,7 +124,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   subRow({
     name: 'script|flush',
     arity: -2,
-    summary: 'Forgets all scripts that are kept.',
+    summary: 'Empties the script cache.',
     complexity: 'O(N) in the number of scripts',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
     parse: parseFlush,
@@ -150,7 +150,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     name: 'script|load',
     arity: 3,
     flags: Flag.Stale,
-    summary: 'Keeps a script without running it and returns its digest.',
+    summary: 'Caches a script without running it and returns its digest.',
     complexity: 'O(N) in the bytes of the script',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
     parse: args => args.bytes(),
@@ -190,7 +190,7 @@ export const scriptCommands: readonly CommandSpec<never>[] = [
   runRow({
     name: 'evalsha',
     since: '2.6.0',
-    summary: 'Runs a kept Lua script by its digest.',
+    summary: 'Runs a cached Lua script by its digest.',
     readOnly: false,
     byDigest: true,
     run: evaluateSha,
@@ -198,7 +198,7 @@ export const scriptCommands: readonly CommandSpec<never>[] = [
   runRow({
     name: 'evalsha_ro',
     since: '7.0.0',
-    summary: 'Runs a kept Lua script by its digest; it may not write.',
+    summary: 'Runs a cached Lua script by its digest; it may not write.',
     readOnly: true,
     byDigest: true,
     run: evaluateSha,

@@ -55,7 +55,7 @@ function replicaOf(name: string, since: string): CommandSpec<never> {
     arity: 3,
     flags: Flag.Admin | Flag.NoScript | Flag.Stale | Flag.NoAsyncLoading,
     since,
-    summary: 'NO ONE is what this server always is; a master to follow is refused.',
+    summary: 'Accepts only NO ONE: replication is not supported.',
     complexity: 'O(1)',
     parse: parseMaster,
     run({ reply }, master) {

@@ -82,7 +82,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     name: 'command|list',
     arity: -2,
     since: '7.0.0',
-    summary: 'Names of all commands and subcommands, or of those in a category or fitting a pattern.',
+    summary: 'Names of all commands and subcommands, or of those in a category or matching a pattern.',
     complexity: 'O(N) in the number of commands',
     tips: TIPS,
     parse: parseFilter,

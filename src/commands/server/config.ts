@@ -70,7 +70,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     name: 'config|get',
     arity: -3,
     since: '2.0.0',
-    summary: 'Directives whose names fit one of the patterns, with their values.',
+    summary: 'Directives whose names match one of the patterns, with their values.',
     complexity: 'O(N) in the number of directives times the number of patterns',
     parse(args) {
       return args.texts()

@@ -96,7 +96,7 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     arity: 1,
     flags: ADMIN | Flag.NoMulti,
     since: '1.0.0',
-    summary: 'Brings everything into LMDB and answers when it is there. Others go on meanwhile.',
+    summary: 'Writes a checkpoint and waits for it, without blocking other clients.',
     complexity: 'O(N) in the number of changed pages',
     parse: nothing,
     run: ctx => answerWhenDone(ctx, checkpointOfNow(ctx.server)),
@@ -107,7 +107,7 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     arity: -1,
     flags: ADMIN,
     since: '1.0.0',
-    summary: 'Starts a checkpoint and answers at once.',
+    summary: 'Starts a checkpoint and returns at once.',
     complexity: 'O(1)',
     parse(args) {
       if (args.remaining === 0) return { schedule: false }

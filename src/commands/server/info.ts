@@ -97,7 +97,7 @@ export const infoCommand = defineCommand({
   keys: [],
   group: 'server',
   since: '1.0.0',
-  summary: 'Figures of the server in sections.',
+  summary: 'Server information and statistics, by section.',
   complexity: 'O(1)',
   tips: ['nondeterministic_output', 'request_policy:all_shards', 'response_policy:special'],
   parse(args: Args) {

@@ -123,7 +123,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     ...COMMON,
     name: 'memory|purge',
     arity: 2,
-    summary: 'Looks for garbage now, and gives what is free back to the system within a second or so.',
+    summary: 'Collects garbage and returns free memory to the system within a second or so.',
     complexity: 'O(N) in the number of keys and cached pages',
     tips: ['request_policy:all_shards', 'response_policy:all_succeeded'],
     parse: nothing,
@@ -152,7 +152,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     [
       ['DOCTOR', 'What stands out about memory and disk, and what would help.'],
       ['MALLOC-STATS', "The JavaScript engine's own figures."],
-      ['PURGE', 'Looks for garbage now, and gives what is free back to the system within a second or so.'],
+      ['PURGE', 'Collects garbage and returns free memory to the system within a second or so.'],
       ['STATS', 'Where the memory of the server goes.'],
       ['USAGE <key> [SAMPLES <count>]', 'Bytes of a key and its value; nothing is sampled, descriptors know the sum.'],
     ],

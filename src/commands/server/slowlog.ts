@@ -56,7 +56,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     name: 'slowlog|reset',
     arity: 2,
     since: '2.2.12',
-    summary: 'Forgets all entries.',
+    summary: 'Clears all entries.',
     complexity: 'O(N) in the number of entries',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
     parse: () => undefined,
@@ -76,7 +76,7 @@ const subcommands: readonly CommandSpec<never>[] = [
         'number, Unix time, microseconds, arguments, address and name of the client.',
       ],
       ['LEN', 'The number of entries.'],
-      ['RESET', 'Forgets all entries.'],
+      ['RESET', 'Clears all entries.'],
     ],
   ),
 ]

@@ -33,7 +33,7 @@ const sadd = defineCommand({
   keys: keysAt(['RW', 'insert'], 1),
   group: 'set',
   since: '1.0.0',
-  summary: 'Adds members to a set, which is created if need be, and answers how many were new.',
+  summary: 'Adds members to a set, which is created if needed, and returns how many were new.',
   complexity: 'O(log N) for each member',
   parse: parseKeyAndMembers,
   run(ctx, { key, members }) {
@@ -57,7 +57,7 @@ const srem = defineCommand({
   keys: keysAt(['RW', 'delete'], 1),
   group: 'set',
   since: '1.0.0',
-  summary: 'Removes members from a set and answers how many there were.',
+  summary: 'Removes members from a set and returns how many there were.',
   complexity: 'O(log N) for each member',
   parse: parseKeyAndMembers,
   run(ctx, { key, members }) {
@@ -160,7 +160,7 @@ const spop = defineCommand({
   keys: keysAt(['RW', 'access', 'delete'], 1),
   group: 'set',
   since: '1.0.0',
-  summary: 'Takes random members out of a set and answers them.',
+  summary: 'Takes random members out of a set and returns them.',
   complexity: 'O(log N) for each member taken',
   tips: ['nondeterministic_output'],
   parse(args: Args) {

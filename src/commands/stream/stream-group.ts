@@ -181,7 +181,7 @@ const createConsumer = defineCommand<ConsumerOptions>({
   keys: keysAt(['RW', 'insert'], 2),
   group: 'stream',
   since: '6.2.0',
-  summary: 'Creates a consumer in a group; answers 0 when there is one of that name.',
+  summary: 'Creates a consumer in a group; returns 0 when there is one of that name.',
   complexity: 'O(log C) in the consumers',
   parse: parseConsumer,
   run(ctx, { key, group, consumer }) {
@@ -201,7 +201,7 @@ const deleteConsumer = defineCommand<ConsumerOptions>({
   keys: keysAt(['RW', 'delete'], 2),
   group: 'stream',
   since: '5.0.0',
-  summary: 'Deletes a consumer and its pending entries; answers how many those were.',
+  summary: 'Deletes a consumer and its pending entries; returns how many those were.',
   complexity: 'O(N) in its pending entries',
   parse: parseConsumer,
   run(ctx, { key, group, consumer }) {

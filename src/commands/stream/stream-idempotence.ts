@@ -101,7 +101,7 @@ export const xcfgset = defineCommand<ConfigureOptions>({
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',
   since: '8.6.0',
-  summary: 'Sets how long and how many idempotent IDs a stream knows; a new value makes it forget those it knew.',
+  summary: 'Sets how long and how many idempotent IDs a stream remembers; a change clears the remembered IDs.',
   complexity: 'O(1); O(P) in the producers that are forgotten',
   parse: a => ({ key: a.key(), limits: attempt(a, parseLimits) }),
   run(ctx, { key, limits }) {
@@ -153,7 +153,7 @@ export const xidmprecord = defineCommand<RecordOptions>({
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',
   since: '8.6.2',
-  summary: 'Notes the idempotent ID of an entry that is there, for tools that rebuild streams.',
+  summary: 'Records the idempotent ID of an existing entry, for tools that rebuild streams.',
   complexity: 'O(1)',
   parse: parseRecord,
   run: runRecord,

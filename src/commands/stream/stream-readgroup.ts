@@ -331,7 +331,7 @@ export const xack = defineCommand<AckOptions>({
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',
   since: '5.0.0',
-  summary: 'Takes entries out of the pending entries of a group and answers how many were there.',
+  summary: 'Acknowledges pending entries and returns how many were acknowledged.',
   complexity: 'O(log N) per ID',
   parse: a => ({ key: a.key(), group: a.text(), ids: attempt(a, listIds) }),
   run(ctx, options) {

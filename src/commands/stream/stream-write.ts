@@ -218,7 +218,7 @@ export const xadd = defineCommand<AddOptions>({
   keys: keysAt(['RW', 'update'], 1),
   group: 'stream',
   since: '5.0.0',
-  summary: 'Adds an entry at the end of a stream, which is created if need be, and trims it if asked.',
+  summary: 'Adds an entry at the end of a stream, which is created if needed, and trims it if asked.',
   complexity: 'O(1) to add; to trim, O(N) in the entries removed',
   tips: ['nondeterministic_output'],
   parse: parseAdd,
@@ -238,7 +238,7 @@ export const xdel = defineCommand<DeleteOptions>({
   keys: keysAt(['RW', 'delete'], 1),
   group: 'stream',
   since: '5.0.0',
-  summary: 'Deletes entries by ID and answers how many there were; the key stays even when the stream becomes empty.',
+  summary: 'Deletes entries by ID and returns how many there were; the key stays even when the stream becomes empty.',
   complexity: 'O(log N) per ID',
   parse: a => ({ key: a.key(), ids: attempt(a, takeIds) }),
   run(ctx, options) {
@@ -267,7 +267,7 @@ export const xtrim = defineCommand<TrimOptions>({
   keys: keysAt(['RW', 'delete'], 1),
   group: 'stream',
   since: '5.0.0',
-  summary: 'Removes the oldest entries until a length or a lowest ID is reached; answers how many went.',
+  summary: 'Removes the oldest entries until a length or a lowest ID is reached; returns how many were removed.',
   complexity: 'O(N) in the entries removed; with ~ in the nodes removed',
   tips: ['nondeterministic_output'],
   parse(a) {

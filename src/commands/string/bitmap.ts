@@ -41,7 +41,7 @@ const setbit = defineCommand({
   keys: keysAt(['RW', 'access', 'update'], 1),
   group: 'bitmap',
   since: '2.2.0',
-  summary: 'Sets or clears a bit of the string value of a key and gives the one that was there.',
+  summary: 'Sets or clears a bit of the string value of a key and returns the old bit.',
   complexity: 'O(1)',
   parse(args: Args) {
     const key = args.key()

@@ -154,7 +154,7 @@ const incrbyfloat = defineCommand({
   keys: keysAt(['RW', 'access', 'update'], 1),
   group: 'string',
   since: '2.6.0',
-  summary: 'Adds a decimal number to the one that the string value of a key spells.',
+  summary: 'Adds a decimal number to the one that the string value of a key holds.',
   complexity: 'O(1)',
   // Both numbers are read when it runs: Redis looks at the type of the key, then its number, then the argument.
   parse: (args: Args) => ({ key: args.key(), delta: args.text() }),
@@ -180,12 +180,12 @@ export const stringChangers: readonly CommandSpec<never>[] = [
   incrementCommand('incr', 2, '1.0.0', 'Adds one to the integer that a key holds.', args => {
     return { key: args.key(), delta: 1 }
   }),
-  incrementCommand('decr', 2, '1.0.0', 'Takes one from the integer that a key holds.', args => {
+  incrementCommand('decr', 2, '1.0.0', 'Subtracts one from the integer that a key holds.', args => {
     return { key: args.key(), delta: -1 }
   }),
   incrementCommand('incrby', 3, '1.0.0', 'Adds to the integer that a key holds.', args => {
     return { key: args.key(), delta: args.int64() }
   }),
-  incrementCommand('decrby', 3, '1.0.0', 'Takes from the integer that a key holds.', parseDecrement),
+  incrementCommand('decrby', 3, '1.0.0', 'Subtracts from the integer that a key holds.', parseDecrement),
   incrbyfloat,
 ]

@@ -52,7 +52,7 @@ export const geoadd = defineCommand({
   keys: keysAt(['RW', 'update'], 1),
   group: 'geo',
   since: '3.2.0',
-  summary: 'Adds members to a sorted set, each with the number of its place as score.',
+  summary: 'Adds members to a sorted set, each with its geohash as score.',
   complexity: 'O(log N) for each member',
   parse: parseGeoadd,
   run: runAdd,

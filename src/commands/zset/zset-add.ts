@@ -154,7 +154,7 @@ const zadd = defineCommand({
   keys: keysAt(['RW', 'update'], 1),
   group: 'sorted-set',
   since: '1.2.0',
-  summary: 'Adds members with scores to a sorted set, or gives those that are there other scores.',
+  summary: 'Adds members with scores to a sorted set, or updates their scores.',
   complexity: 'O(log N) for each member',
   parse: (args: Args) => parseAdd(args, false),
   run: runAdd,

@@ -253,7 +253,7 @@ const zmpop = defineCommand({
   keys: keysFrom(1),
   group: 'sorted-set',
   since: '7.0.0',
-  summary: 'Takes the lowest or highest members of the first sorted set that has any.',
+  summary: 'Pops the lowest or highest members of the first sorted set that has any.',
   complexity: 'O(K + M log N) for K keys and M members taken',
   parse: parseMany,
   run(ctx, pop) {
@@ -276,10 +276,10 @@ const bzmpop = defineCommand({
 })
 
 export const zsetPops: readonly CommandSpec<never>[] = [
-  popping('min', 'Takes the members with the lowest scores.'),
-  popping('max', 'Takes the members with the highest scores.'),
+  popping('min', 'Pops the members with the lowest scores.'),
+  popping('max', 'Pops the members with the highest scores.'),
   zmpop,
-  blocking('min', 'Takes the member with the lowest score of the first key that has one; waits for it if need be.'),
-  blocking('max', 'Takes the member with the highest score of the first key that has one; waits for it if need be.'),
+  blocking('min', 'Pops the member with the lowest score of the first key that has one; waits for it if needed.'),
+  blocking('max', 'Pops the member with the highest score of the first key that has one; waits for it if needed.'),
   bzmpop,
 ]

@@ -178,9 +178,9 @@ export const zsetRanges: readonly CommandSpec<never>[] = [
   ranging('zrevrange', '1.2.0', 'Members in a range of ranks, the highest first.', { kind: 'rank', ...down }),
   ranging('zrangebyscore', '1.0.5', 'Members in a range of scores.', { kind: 'score', ...up }),
   ranging('zrevrangebyscore', '2.2.0', 'Members in a range of scores, the highest first.', { kind: 'score', ...down }),
-  ranging('zrangebylex', '2.8.9', 'Members in a range of names, all scores being equal.', { kind: 'name', ...up }),
-  ranging('zrevrangebylex', '2.8.9', 'Members in a range of names, the highest first.', { kind: 'name', ...down }),
+  ranging('zrangebylex', '2.8.9', 'Members in a lexicographic range, all scores being equal.', { kind: 'name', ...up }),
+  ranging('zrevrangebylex', '2.8.9', 'Members in a lexicographic range, the highest first.', { kind: 'name', ...down }),
   zrangestore,
   counting('zcount', '2.0.0', 'Number of members in a range of scores.', 'score'),
-  counting('zlexcount', '2.8.9', 'Number of members in a range of names, all scores being equal.', 'name'),
+  counting('zlexcount', '2.8.9', 'Number of members in a lexicographic range, all scores being equal.', 'name'),
 ]

@@ -110,7 +110,7 @@ const zscan = defineCommand({
   keys: keysAt(['RO', 'access'], 1),
   group: 'sorted-set',
   since: '2.8.0',
-  summary: 'Goes through the members of a sorted set a few at a time.',
+  summary: 'Iterates over the members of a sorted set a few at a time.',
   complexity: 'O(log N) for each call, O(N) for a whole pass',
   tips: ['nondeterministic_output'],
   parse: parseFieldsScan,

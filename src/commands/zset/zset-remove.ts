@@ -39,7 +39,7 @@ const zrem = defineCommand({
   keys: keysAt(['RW', 'delete'], 1),
   group: 'sorted-set',
   since: '1.2.0',
-  summary: 'Removes members from a sorted set and answers how many there were.',
+  summary: 'Removes members from a sorted set and returns how many there were.',
   complexity: 'O(log N) for each member',
   parse: parseKeyAndMembers,
   run(ctx, { key, members }) {
@@ -85,7 +85,7 @@ export const zsetRemovers: readonly CommandSpec<never>[] = [
   removing(
     'zremrangebylex',
     '2.8.9',
-    'Removes the members in a range of names, all scores being equal.',
+    'Removes the members in a lexicographic range, all scores being equal.',
     parseNameRange,
   ),
 ]

@@ -88,7 +88,7 @@ t.test('DOCS has summary, since, group, complexity and subcommands', async t => 
   server.me.protocol = 3
   t.equal(
     server.ask('COMMAND', 'DOCS', 'ECHO'),
-    '%1\r\n$4\r\necho\r\n%4\r\n$7\r\nsummary\r\n$23\r\nAnswers the given text.\r\n$5\r\nsince\r\n$5\r\n1.0.0\r\n' +
+    '%1\r\n$4\r\necho\r\n%4\r\n$7\r\nsummary\r\n$23\r\nReturns the given text.\r\n$5\r\nsince\r\n$5\r\n1.0.0\r\n' +
       '$5\r\ngroup\r\n$10\r\nconnection\r\n$10\r\ncomplexity\r\n$4\r\nO(1)\r\n',
   )
   t.match(server.ask('COMMAND', 'DOCS', 'config'), /\r\n\$11\r\nsubcommands\r\n%5\r\n\$10\r\nconfig\|get\r\n/)
