@@ -33,5 +33,7 @@ export async function withRuntimeTuning<T>(enabled: boolean, start: Start<T>): P
 
 /** For a worker thread whose objects are all short-lived, and which gains nothing from a large young generation. */
 export function workerHeapLimits(): ResourceLimits {
-  return isTuningEnabled() ? { maxYoungGenerationSizeMb: 3 } : {}
+  // Needed even without tuning: the default code range of 512 MiB may not fit under `ulimit -v`.
+  const limits = { codeRangeSizeMb: 16 }
+  return isTuningEnabled() ? { ...limits, maxYoungGenerationSizeMb: 3 } : limits
 }
