@@ -33,6 +33,7 @@ const LONG = {
   POWER_CUTS: 'all',
   STEADY_CYCLES: '100',
   STORMS: '5',
+  SIMULATION_CRASHES: '10000',
   HUGE_EFFECTS: '1',
   SDK_DEPLOYMENTS: 'all',
   DISK_FAULTS: '40', // per durability mode

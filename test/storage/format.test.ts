@@ -71,10 +71,10 @@ t.test('the tables of the store are those the code uses', async t => {
     tableUnder('store.md', 'Tables').map(([number, name]) => [Number(number), name]),
     [...TABLE_NAMES.entries()],
   )
-  t.same(offsets('store.md', 'The row `store` of meta'), POSITION)
+  t.same(offsets('store.md', 'The record `store` of meta'), POSITION)
   t.same(offsets('store.md', 'Epoch'), STORED_EPOCH)
   t.same(
-    tableUnder('store.md', 'Retired rows').map(([value, name]) => [Number(value), name]),
+    tableUnder('store.md', 'Retired records').map(([value, name]) => [Number(value), name]),
     [
       [RetiredKind.Object, 'Object'],
       [RetiredKind.Tree, 'Tree'],
@@ -83,7 +83,7 @@ t.test('the tables of the store are those the code uses', async t => {
 })
 
 t.test('the example of the row store is one', async t => {
-  const bytes = exampleUnder('store.md', 'The row `store` of meta')
+  const bytes = exampleUnder('store.md', 'The record `store` of meta')
   const history = [{ historyId: 'ab'.repeat(20), number: 1, id: 'cd'.repeat(8), first: 1 }]
   const position = { sequence: 1001, nextId: 42, checkpoints: 3, history }
   t.same(decodePosition(bytes), position)
