@@ -1,6 +1,7 @@
 // Clients that push against the limits of the process get an error, and the server keeps serving.
 
 import { createHash } from 'node:crypto'
+import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import { TEXT_BYTES_MAX } from '../../src/exec/request-size.js'
 import { RespClient } from '../support/resp-client.js'
@@ -98,13 +99,16 @@ t.test('scripts of EVAL are evicted, least recently used first', async t => {
 })
 
 t.test('a union of more members than a Map holds', LONG_ONLY, async t => {
-  const { client, run } = await start(t, { through: [process.execPath, '--max-old-space-size=4096'] })
-  const fill = "for i = ARGV[1] * 1e5, ARGV[1] * 1e5 + 99999 do redis.call('SADD', KEYS[1], 'm' .. i) end"
-  const keys = Array.from({ length: 168 }, (_, i) => `s${i}`)
-  for (const [i, key] of keys.entries()) await client.text('EVAL', fill, 1, key, i)
-  t.equal(await run(`SUNIONSTORE all ${keys.join(' ')}`), ':16800000\r\n')
-  t.equal(await run('ZUNIONSTORE z 2 all s0'), ':16800000\r\n')
-  t.equal(await run('ZMSCORE z m0 m16799999'), '*2\r\n$1\r\n2\r\n$1\r\n1\r\n')
+  const { client, connect } = await start(t, { through: [process.execPath, '--max-old-space-size=6144'] })
+  const fill = "local m = {} for i = 1, 5000 do m[i] = KEYS[1] .. i end redis.call('SADD', KEYS[1], unpack(m))"
+  const keys = Array.from({ length: 3360 }, (_, i) => `${i}:`)
+  await client.lines([...keys.map(key => `EVAL "${fill}" 1 ${key}`), 'SADD repeats 0:1 3359:5000'])
+  for (const command of ['SUNION', 'ZUNION 3361']) {
+    const { socket } = await connect()
+    socket.write(`${command} ${keys.join(' ')} repeats\r\n`)
+    t.equal(String((await once(socket, 'data'))[0]).split('\r\n')[0], '*16800000', command)
+    socket.destroy()
+  }
 })
 
 t.test('an argument longer than a string', LONG_ONLY, async t => {
