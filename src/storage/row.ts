@@ -7,6 +7,8 @@
 // (3) a row that was removed sets `removed` (after touch) and stays in the dirty list, so that its key is deleted;
 // (4) rows of a dropped object need no touch: dropping the object (store.drop) makes the next cuts skip them.
 
+import { assert } from '../base/assert.js'
+
 export const enum Table {
   /** Format version, checkpoint position, counters, database map. */
   Meta = 0,
@@ -30,14 +32,69 @@ export const LMDB_PAGE_BYTES = 4096
 /** In place of an epoch: the row was made in this process and has not been encoded yet. */
 export const NEVER_STORED = -1
 
+const UNLOADED = -1
+
 /** Identity of a dropped-as-a-whole thing: a collection with all its trees and parts. */
 export class StoreObject {
   /** Epoch in which the object was dropped; 0 while it lives. */
   droppedEpoch = 0
+  /** Its rows and those of its children that no committed checkpoint holds yet. */
+  #dirtyRows = 0
+  /** UNLOADED once it has left memory. */
+  #pins = 0
+  #parent: StoreObject | undefined
+
+  /** @param parent the object that it is loaded and unloaded with, such as a group's stream */
   constructor(
     /** Unique for ever within a data folder, below 2^48. Trees of the object take ids from the same counter. */
     readonly id: number,
-  ) {}
+    parent?: StoreObject,
+  ) {
+    this.#parent = parent
+  }
+
+  /** The store holds all of it, and nothing relies on this copy. */
+  get unloadable(): boolean {
+    return this.#dirtyRows === 0 && this.#pins === 0 && this.droppedEpoch === 0
+  }
+
+  get unloaded(): boolean {
+    return this.#pins === UNLOADED
+  }
+
+  get pinned(): boolean {
+    return this.#pins > 0 || this.#parent?.pinned === true
+  }
+
+  /** Keeps a value and all its parts loaded until unpin(), for whoever refers to them between commands. */
+  pin(): void {
+    assert(!this.unloaded, 'an unloaded value is not pinned')
+    this.#pins++
+  }
+
+  unpin(): void {
+    assert(this.#pins > 0, 'a pin is released once')
+    this.#pins--
+  }
+
+  /** Marks it unloaded if it is unloadable. The caller then releases its memory. */
+  tryUnload(): boolean {
+    if (!this.unloadable) return false
+    this.#pins = UNLOADED
+    return true
+  }
+
+  countDirty(delta: number): void {
+    assert(this.#pins !== UNLOADED, 'an unloaded value is not changed')
+    this.#dirtyRows += delta
+    this.#parent?.countDirty(delta)
+  }
+
+  moveTo(parent: StoreObject): void {
+    this.#parent?.countDirty(-this.#dirtyRows)
+    this.#parent = parent
+    parent.countDirty(this.#dirtyRows)
+  }
 }
 
 /**
@@ -94,6 +151,28 @@ export abstract class Row {
   abstract rowBytes(): number
   /** Called when the row's state has become durable and it was not touched since: it may be evicted now. */
   onClean(): void {}
+}
+
+export function markDirty(row: Row, epoch: number): void {
+  assert(row.dirtyEpoch !== UNLOADED, 'an unloaded row is not changed')
+  if (row.dirtyEpoch === 0) row.owner?.countDirty(1)
+  row.dirtyEpoch = epoch
+}
+
+/** Of a dirty row. */
+export function markClean(row: Row): void {
+  row.dirtyEpoch = 0
+  row.owner?.countDirty(-1)
+}
+
+/** Of a clean row that leaves memory while its owner stays: touching it afterwards fails an assertion. */
+export function markUnloaded(row: Row): void {
+  assert(row.dirtyEpoch === 0, 'only a clean row is unloaded')
+  row.dirtyEpoch = UNLOADED
+}
+
+export function isUnloaded(row: Row): boolean {
+  return row.dirtyEpoch === UNLOADED
 }
 
 /** Whether its object was dropped. */

@@ -83,7 +83,20 @@ export interface BorrowedRow {
   readonly valueTo: number
 }
 
+/** Holds many parts of one value, such as groups, that can be unloaded one by one. */
+export interface PartHolder {
+  /** Looks at a few of its parts and unloads the clean ones. False when that ended a pass over all of them. */
+  unloadSome(): boolean
+}
+
 export interface PageCache {
+  /** Holders add and remove themselves. */
+  readonly partHolders: Set<PartHolder>
+  /**
+   * Unloads clean parts of values that stay open, and returns the bytes freed. Between commands only. The work is
+   * bounded unless `bytes` is Infinity.
+   */
+  unloadParts(bytes: number): number
   /** Adds something that was just read or has just become resident. */
   admit(item: Evictable): void
   /** As admit(), of a page that was read, perhaps never to be used again. Its `usedTick` is that of its last use. */

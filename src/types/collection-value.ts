@@ -5,6 +5,7 @@
 // cache is told of every change of `cachedBytes`; (4) no value is empty between commands: its key goes with its last
 // item.
 
+import { assert } from '../base/assert.js'
 import { CorruptionError, unlessDamaged } from '../base/errors.js'
 import type { Inspection } from '../storage/btree/inspection.js'
 import { idKey, Row, StoreObject, Table } from '../storage/row.js'
@@ -120,6 +121,7 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
   }
 
   #read(): C {
+    assert(!this.object.unloaded, 'an unloaded value is not read')
     const what = `head of ${this.type} ${this.object.id}`
     const row = this.rows.read(Table.Heads, this.rowKey())
     if (row === undefined) throw new CorruptionError(`${what} is missing`)
@@ -151,6 +153,15 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
   #hold(bytes: number): void {
     this.rows.cache.heldBytes += bytes - this.#heldBytes
     this.#heldBytes = bytes
+  }
+
+  unload(): boolean {
+    if (!this.object.tryUnload()) return false
+    this.#leaveCache()
+    this.#hold(0)
+    this.#contents?.trees?.release()
+    this.#contents = undefined
+    return true
   }
 
   drop(): void {

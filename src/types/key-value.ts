@@ -17,6 +17,13 @@ export interface KeyValue {
   readonly spec?: TypeSpec
   /** Drops everything the value owns in the store, as far as it is not damaged. O(trees). */
   drop(): void
+  /**
+   * Releases all its memory; the object must not be used again. False, and nothing happens, while any of it is dirty,
+   * in a running checkpoint or pinned. Between commands only.
+   */
+  unload(): boolean
+  /** State from 0 to 3 that replies show but the store lacks. Whoever unloads the value keeps it for TypeSpec.load. */
+  readonly reloadHint?: number
   /** About how many objects drop() has to see to, the value's own included; undefined is one. Quickly told. */
   readonly dropPieces?: number
   /**
@@ -56,7 +63,7 @@ export interface TypeSpec {
   /** Code in directory rows. Frozen. */
   readonly code: number
   /** @param objectId key of its row in Heads */
-  load(rows: Rows, objectId: number): KeyValue
+  load(rows: Rows, objectId: number, reloadHint?: number): KeyValue
   /** Drops a value that was never loaded. Given by types whose objects own nothing but their row in Heads. */
   dropUnloaded?(rows: Rows, objectId: number): void
 }

@@ -6,7 +6,17 @@ import { assert } from '../../src/base/assert.js'
 import { PageArena } from '../../src/storage/cache/page-arena.js'
 import { ClockCache } from '../../src/storage/cache/page-cache.js'
 import { PageMisses } from '../../src/storage/cache/page-misses.js'
-import { getU48, idKey, isDropped, LentImage, NEVER_STORED, Table, TABLE_COUNT } from '../../src/storage/row.js'
+import {
+  getU48,
+  idKey,
+  isDropped,
+  LentImage,
+  markClean,
+  markDirty,
+  NEVER_STORED,
+  Table,
+  TABLE_COUNT,
+} from '../../src/storage/row.js'
 import type { Row, StoreObject } from '../../src/storage/row.js'
 import type { BorrowedRow, Rows, RowsView } from '../../src/storage/rows.js'
 import { rowName } from '../../src/storage/lmdb/table-name.js'
@@ -47,7 +57,7 @@ export class MemoryRows implements Rows {
   touch(row: Row): void {
     this.misses.disarm()
     if (row.dirtyEpoch === this.epoch) return
-    row.dirtyEpoch = this.epoch
+    markDirty(row, this.epoch)
     this.#dirty.push(row)
   }
 
@@ -59,7 +69,7 @@ export class MemoryRows implements Rows {
   withdraw(row: Row): boolean {
     if (row.capturedEpoch !== NEVER_STORED || row.dirtyEpoch !== this.epoch) return false
     this.#dirty.splice(this.#dirty.indexOf(row), 1)
-    row.dirtyEpoch = 0
+    markClean(row)
     return true
   }
 
@@ -141,7 +151,7 @@ export class MemoryRows implements Rows {
     for (const { objectId, treeIds } of this.#droppedIds.splice(0)) this.#deleteRowsOf(objectId, treeIds)
     this.cache.advance()
     for (const row of list) {
-      row.dirtyEpoch = 0
+      markClean(row)
       if (!row.removed && !isDropped(row)) row.onClean()
     }
   }

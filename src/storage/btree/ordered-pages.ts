@@ -142,10 +142,10 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     // An emptied tree may still have pages in the store, whose deletion would be skipped if its owner were dropped.
     if (this.nextPageNo === FIRST_NO) return
     this.#onRootChange()
-    this.release()
+    this.#releasePages()
     const { tree } = this
     // The rows already dirty follow their tree into an object of its own, whose death the store can record.
-    tree.owner = new StoreObject(tree.id)
+    tree.owner = new StoreObject(tree.id, this.#owner)
     this.rows.drop(tree.owner, [tree.id])
     this.tree = { id: this.rows.newId(), codec: this.codec, owner: this.#owner }
     this.list.clear()
@@ -158,10 +158,15 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   }
 
   /**
-   * Takes all pages out of the page cache; for an owner that was or will be dropped whole (rows.drop with treeId). The
-   * tree is not used afterwards.
+   * Releases its memory, for an owner that is unloaded or dropped whole (rows.drop with treeId). The tree is not used
+   * afterwards.
    */
   release(): void {
+    this.released = true
+    this.#releasePages()
+  }
+
+  #releasePages(): void {
     const { cache } = this.rows
     for (const block of this.list.blocks) {
       const { body } = block

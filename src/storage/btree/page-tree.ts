@@ -28,6 +28,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   protected itemCount = 0
   protected itemBytes = 0
   protected nodeCount = 0
+  protected released = false
   /** A number belongs to one node for ever, so that a removed page's row is never taken for another's. */
   protected nextPageNo: number = FIRST_NO
   protected nextBlockNo: number = FIRST_NO
@@ -329,6 +330,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   }
 
   #loadPage(node: PageNode<K, P>, items: number): P {
+    assert(!this.tree.owner.unloaded, 'an unloaded value is not read')
     const { block } = this.homeOf(node)
     // A resident page keeps its block resident: without this a later look-up would make a second node for the page.
     this.bodyOf(block)
@@ -342,7 +344,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   /** Loads the page of a node that was in the tree a while ago. */
   #loadAhead(node: PageNode<K, P>): void {
     const { body } = node
-    if (node.resident !== undefined || node.removed || node.owner.droppedEpoch !== 0) return
+    if (this.released || node.resident !== undefined || node.removed || node.owner.droppedEpoch !== 0) return
     // Whoever looks it up would read the block anew, and find another node there.
     if (body === undefined || body.block.body !== body) return
     this.#loadPage(node, 0)

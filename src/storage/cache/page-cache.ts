@@ -13,7 +13,7 @@
 
 import { assert } from '../../base/assert.js'
 import { LongList } from '../../base/long-list.js'
-import type { Evictable, PageCache } from '../rows.js'
+import type { Evictable, PageCache, PartHolder } from '../rows.js'
 
 /** Within one tick at least so many items may be admitted before the first of them can go. */
 const ITEMS_PER_TICK_MIN = 64
@@ -27,11 +27,13 @@ const STEPS_AT_REST = 4
 const PROBATION_BYTES_MAX = 4 << 20
 const PROBATION_SHARE_MAX = 1 / 4
 const RESERVED_SHARE_MAX = 1 / 3
+const PART_BATCHES_MAX = 32
 
 export class ClockCache implements PageCache {
   tick = 1
   bytesUsed = 0
   heldBytes = 0
+  readonly partHolders = new Set<PartHolder>()
   #bytesMax: number
   #reservedBytes = 0
   #roomBytes: number
@@ -176,6 +178,25 @@ export class ClockCache implements PageCache {
     this.#evict(2 * this.#items.length + 2, () => before - this.bytesUsed - this.heldBytes < bytes)
     const freed = before - this.bytesUsed - this.heldBytes
     this.#maySomeGo = freed >= bytes
+    return freed
+  }
+
+  unloadParts(bytes: number): number {
+    const holders = this.partHolders
+    const before = this.bytesUsed + this.heldBytes
+    let freed = 0
+    let batches = bytes === Infinity ? Infinity : PART_BATCHES_MAX
+    // A holder's first pass may resume in the middle.
+    let passes = 2 * holders.size
+    for (const holder of holders) {
+      for (let more = true; more;) {
+        if (freed >= bytes || batches-- === 0) return freed
+        more = holder.unloadSome()
+        freed = before - this.bytesUsed - this.heldBytes
+      }
+      if (holders.delete(holder)) holders.add(holder)
+      if (--passes === 0) break
+    }
     return freed
   }
 

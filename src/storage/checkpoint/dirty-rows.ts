@@ -7,7 +7,7 @@
 
 import { assert } from '../../base/assert.js'
 import { LongList } from '../../base/long-list.js'
-import { isDropped, LentImage, NEVER_STORED } from '../row.js'
+import { isDropped, LentImage, markClean, markDirty, NEVER_STORED } from '../row.js'
 import type { Row, RowImage } from '../row.js'
 import { SnapshotVerifier, verifiesCheckpoints } from './snapshot-verifier.js'
 
@@ -35,6 +35,10 @@ export class DirtyRows {
     return this.#list.length
   }
 
+  at(index: number): Row | undefined {
+    return this.#list.at(index)
+  }
+
   /** As Rows.snapshotPending. */
   get snapshotPending(): boolean {
     return this.#encoding !== undefined
@@ -43,7 +47,7 @@ export class DirtyRows {
   touch(row: Row): void {
     if (row.dirtyEpoch === this.epoch) return
     if (row.dirtyEpoch !== 0 && this.#encoding !== undefined) this.#encoding.capture(row)
-    row.dirtyEpoch = this.epoch
+    markDirty(row, this.epoch)
     this.bytes += row.rowBytes()
     this.#list.push(row)
   }
@@ -62,7 +66,7 @@ export class DirtyRows {
     for (let i = list.length - 1; i >= end; i--) {
       if (list.at(i) !== row) continue
       list.remove(i)
-      row.dirtyEpoch = 0
+      markClean(row)
       this.bytes = Math.max(this.bytes - row.rowBytes(), 0)
       return true
     }
@@ -90,7 +94,11 @@ export class DirtyRows {
     const list = new LongList<Row>()
     for (const row of cut.rows) {
       if (row.capturedEpoch <= FIRST_IMAGE) row.capturedEpoch = cut.epoch
-      if (row.dirtyEpoch !== cut.epoch || cut.isMoot(row)) continue
+      if (row.dirtyEpoch !== cut.epoch) continue
+      if (cut.isMoot(row)) {
+        markClean(row)
+        continue
+      }
       row.dirtyEpoch = this.epoch
       list.push(row)
     }
@@ -173,7 +181,7 @@ export class Cut {
     for (; this.#nextClean < end; this.#nextClean++) {
       const row = this.rows.at(this.#nextClean)
       if (row?.dirtyEpoch !== this.epoch) continue
-      row.dirtyEpoch = 0
+      markClean(row)
       if (!row.removed && !isDropped(row)) row.onClean()
     }
     return this.#nextClean < this.rows.length

@@ -126,14 +126,18 @@ export abstract class StreamRecord extends Row implements HeadRow {
 
   /** Drops the record and its trees. It stays encodable, for a checkpoint that is running. */
   protected dropRecord(): void {
-    this.rows.cache.heldBytes -= STREAM_BYTES
     const treeIds = [this.entries.treeId]
     if (this.nodes.closed?.treeId !== undefined) treeIds.push(this.nodes.closed.treeId)
+    this.releaseRecord()
+    this.rows.withdraw(this)
+    this.rows.drop(this.object, treeIds)
+  }
+
+  protected releaseRecord(): void {
+    this.rows.cache.heldBytes -= STREAM_BYTES
     this.entries.release()
     this.nodes.closed?.release()
     this.#idempotence?.release()
-    this.rows.withdraw(this)
-    this.rows.drop(this.object, treeIds)
   }
 
   /** Fills this new record with a deep copy of `source`, except for `dropped`. */

@@ -254,6 +254,7 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
   }
 
   get #groups(): Groups {
+    assert(!this.object.unloaded, 'an unloaded value is not read')
     return (this.#usedGroups ??= new Groups(this, 0))
   }
 
@@ -313,6 +314,13 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
     }
     this.drop()
     return false
+  }
+
+  unload(): boolean {
+    if (!this.object.tryUnload()) return false
+    this.#usedGroups?.unload()
+    this.releaseRecord()
+    return true
   }
 
   drop(): void {

@@ -6,6 +6,7 @@
 // Invariants: (1) it never becomes shorter in place; (2) pieces that are not in memory are clean; (3) what a change
 // needs is read before anything is touched.
 
+import { assert } from '../../base/assert.js'
 import { allocate, PIECE_BYTES } from '../../base/allocation.js'
 import { ReplyError, replyErrors, unlessDamaged } from '../../base/errors.js'
 import { hasRoomFor } from '../../native/memory-room.js'
@@ -35,12 +36,16 @@ interface Contents {
   readonly pieces: (StringPiece | undefined)[]
 }
 
+let instances = 0
+
 export class PiecedString extends Row implements KeyValue, PieceOwner {
   readonly object: StoreObject
   readonly rows: Rows
   #contents: Contents | undefined
   /** How often pieces were changed, by their number. */
   #changes: Map<number, number> | undefined
+  /** Tells it from an earlier load of the same string, whose changes were counted from zero too. */
+  readonly #instance = ++instances
 
   private constructor(rows: Rows, id: number, contents: Contents | undefined) {
     super()
@@ -146,7 +151,7 @@ export class PiecedString extends Row implements KeyValue, PieceOwner {
     for (let number = Math.floor(from / pieceBytes); number * pieceBytes < to; number++) {
       changes += this.#changes?.get(number) ?? 0
     }
-    return `${this.object.id} ${Math.min(to, length)} ${changes}`
+    return `${this.#instance} ${Math.min(to, length)} ${changes}`
   }
 
   #each(from: number, to: number, visit: (piece: StringPiece, begin: number) => boolean): void {
@@ -322,8 +327,9 @@ export class PiecedString extends Row implements KeyValue, PieceOwner {
     return refs
   }
 
-  /** Meanwhile the string may have been dropped, or the piece been read. */
+  /** Meanwhile the string may have been dropped or unloaded, or the piece been read. */
   #loadIfWanted(number: number): void {
+    if (this.object.unloaded) return
     if (this.object.droppedEpoch === 0 && this.#loaded.pieces[number] === undefined) this.#load(number)
   }
 
@@ -337,6 +343,7 @@ export class PiecedString extends Row implements KeyValue, PieceOwner {
   }
 
   #readHead(): Contents {
+    assert(!this.object.unloaded, 'an unloaded value is not read')
     const shape = decodeStringHead(this.rows.read(Table.Heads, this.rowKey()), this.object.id)
     const count = Math.ceil(shape.length / shape.pieceBytes)
     this.#contents = { ...shape, pieces: Array.from({ length: count }, () => undefined) }
@@ -346,6 +353,14 @@ export class PiecedString extends Row implements KeyValue, PieceOwner {
   evicted(piece: StringPiece): void {
     const { pieces } = this.#loaded
     if (pieces[piece.number] === piece) pieces[piece.number] = undefined
+  }
+
+  unload(): boolean {
+    if (!this.object.tryUnload()) return false
+    this.rows.cache.heldBytes -= VALUE_BYTES
+    for (const piece of this.#contents?.pieces ?? []) piece?.release()
+    this.#contents = undefined
+    return true
   }
 
   drop(): void {

@@ -30,6 +30,7 @@ const VALUE_BYTES = 215
  * place (always 'raw'). Not durable, as in Redis.
  */
 export type StringForm = 'auto' | 'text' | 'raw'
+const FORMS: readonly StringForm[] = ['auto', 'text', 'raw']
 
 export class StringValue extends Row implements KeyValue, Evictable {
   usedTick = 0
@@ -61,9 +62,15 @@ export class StringValue extends Row implements KeyValue, Evictable {
   }
 
   /** The value whose row is `objectId`; read when it is used. */
-  static stored(rows: Rows, objectId: number): StringValue {
+  static stored(rows: Rows, objectId: number, reloadHint = 0): StringValue {
     rows.cache.heldBytes += VALUE_BYTES
-    return new StringValue(rows, objectId, undefined)
+    const value = new StringValue(rows, objectId, undefined)
+    value.#form = FORMS[reloadHint]
+    return value
+  }
+
+  get reloadHint(): number {
+    return FORMS.indexOf(this.#form)
   }
 
   get type(): TypeName {
@@ -199,6 +206,7 @@ export class StringValue extends Row implements KeyValue, Evictable {
   }
 
   #read(): string | Buffer {
+    assert(!this.object.unloaded, 'an unloaded value is not read')
     assert(this.dirtyEpoch === 0, 'a dirty value is resident')
     const bytes = this.#rows.read(Table.Heads, idKey(this.object.id))
     if (bytes === undefined) throw new CorruptionError(`string object ${this.object.id} has no row in heads`)
@@ -219,10 +227,21 @@ export class StringValue extends Row implements KeyValue, Evictable {
     this.#rows.cache.admit(this)
   }
 
-  drop(): void {
+  unload(): boolean {
+    if (!this.object.tryUnload()) return false
+    this.#release()
+    this.#content = undefined
+    return true
+  }
+
+  #release(): void {
     if (this.#admitted) this.#rows.cache.forget(this)
     else this.#rows.cache.heldBytes -= this.cachedBytes
     this.#admitted = false
+  }
+
+  drop(): void {
+    this.#release()
     this.#rows.withdraw(this)
     this.#rows.drop(this.object, [])
     // The list of changed rows keeps the value until the next checkpoint; the bytes need not wait for it, unless a
@@ -254,7 +273,7 @@ export class StringValue extends Row implements KeyValue, Evictable {
   }
 
   memoryUsage(): number {
-    return this.cachedBytes
+    return VALUE_BYTES + this.length
   }
 
   get cachedBytes(): number {
@@ -303,6 +322,6 @@ function settle(content: string | Buffer): string | Buffer {
 export const stringType: TypeSpec = {
   name: 'string',
   code: 1,
-  load: (rows, objectId) => StringValue.stored(rows, objectId),
+  load: (rows, objectId, reloadHint) => StringValue.stored(rows, objectId, reloadHint),
   dropUnloaded: (rows, objectId) => rows.drop(new StoreObject(objectId), []),
 }

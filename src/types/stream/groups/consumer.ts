@@ -16,7 +16,7 @@ import { OrderedPages } from '../../../storage/btree/ordered-pages.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
 import { treeIdOfRoot } from '../../../storage/btree/tree-root.js'
-import { Row, StoreObject, Table } from '../../../storage/row.js'
+import { markUnloaded, Row, StoreObject, Table } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import { getCount, putCount } from '../count.js'
 import { ownedCodec } from '../pel/pel-record.js'
@@ -65,6 +65,15 @@ export class Consumer extends Row {
   release(): void {
     const ownedBytes = this.#owned === undefined ? 0 : OWNED_TREE_BYTES
     this.home.rows.cache.heldBytes -= CONSUMER_BYTES + this.name.length + ownedBytes
+  }
+
+  /** False while it is dirty, which it is whenever its tree is. */
+  unload(): boolean {
+    if (this.dirtyEpoch !== 0) return false
+    markUnloaded(this)
+    this.#owned?.release()
+    this.release()
+    return true
   }
 
   /** @throws CorruptionError */

@@ -156,6 +156,13 @@ export class GroupContents implements ConsumerHome {
     if (source.pendingCount > 0) this.pel().copyFrom(source.pel())
   }
 
+  unload(): void {
+    this.#stopReading()
+    for (const consumer of this.#consumers?.values() ?? []) consumer.unload()
+    this.#pel?.release()
+    if (this.#pel !== undefined) this.rows.cache.heldBytes -= PEL_BYTES
+  }
+
   /** Drops the object with all of it. */
   drop(): void {
     // Only a PEL that was stored empty and never opened proves that no tree has a page: without any PEL, dropSome()

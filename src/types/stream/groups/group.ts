@@ -6,14 +6,14 @@ import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
-import { getU48, Row, StoreObject, Table } from '../../../storage/row.js'
+import { getU48, markUnloaded, Row, StoreObject, Table } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import type { LongRead } from '../../long-read.js'
 import type { Consumer } from './consumer.js'
 import type { Count } from '../count.js'
 import type { WireSlice } from '../entries/entry-run.js'
 import { GroupContents } from './group-contents.js'
-import { decodeGroupRow, encodeGroupRow } from './group-row.js'
+import { decodeGroupRow, encodeGroupRow, GROUP } from './group-row.js'
 import { referencesMayCome } from './group-search.js'
 import type { GroupStream } from './group-stream.js'
 import { eachAmong } from '../id-order.js'
@@ -65,7 +65,7 @@ export class ConsumerGroup extends Row {
     entriesRead: Count | undefined,
   ): ConsumerGroup {
     const { rows } = stream
-    const contents = new GroupContents(rows, new StoreObject(rows.newId()))
+    const contents = new GroupContents(rows, new StoreObject(rows.newId(), stream.object))
     const group = new ConsumerGroup(stream, contents, name, lastDeliveredId, entriesRead)
     group.#droppedSeen = stream.dropped.epoch
     referencesMayCome(stream)
@@ -76,11 +76,11 @@ export class ConsumerGroup extends Row {
   /** @throws CorruptionError */
   static decode(stream: GroupStream, key: Buffer, value: Buffer): ConsumerGroup {
     const row = decodeGroupRow(value, `group row ${key.toString('hex')}`)
-    const object = new StoreObject(getU48(key, PART_PREFIX_BYTES))
+    const object = new StoreObject(getU48(key, PART_PREFIX_BYTES), stream.object)
     const contents = new GroupContents(stream.rows, object, row)
     const group = new ConsumerGroup(stream, contents, row.name, row.lastDeliveredId, row.entriesRead)
-    // Of a row of version 1 the stream bounds it: see the constructor.
-    group.#position = atMost(row.position, stream.entriesAdded)
+    // A row of version 1 has no position of its own, so the stream bounds it: see the constructor.
+    if (value[GROUP.VERSION] > 1) group.#position = row.position
     return group
   }
 
@@ -445,6 +445,7 @@ export class ConsumerGroup extends Row {
     this.#leave()
     const contents = this.#contents
     this.#contents = new GroupContents(this.rows, contents.object, { ...contents.stored(), pelRoot: undefined })
+    contents.object.moveTo(stream.object)
     const heir = new ConsumerGroup(stream, contents, this.name, this.#lastDeliveredId, this.#entriesRead)
     heir.rows.touch(heir)
     return heir
@@ -453,6 +454,15 @@ export class ConsumerGroup extends Row {
   #leave(): void {
     this.#dropped = true
     this.forget()
+  }
+
+  /** False while any of it is dirty. */
+  unload(): boolean {
+    if (this.dirtyEpoch !== 0 || !this.object.tryUnload()) return false
+    markUnloaded(this)
+    this.#contents.unload()
+    this.forget()
+    return true
   }
 
   /** It is not in memory any more. */

@@ -80,6 +80,12 @@ export class Groups {
     for (const group of this.#byName?.values() ?? this.#unopened()) group.drop()
   }
 
+  unload(): void {
+    this.#stopReading()
+    if (this.#byName === undefined) this.#partlyDropped?.unload()
+    else for (const group of this.#byName.values()) group.unload()
+  }
+
   /** The groups that were not dropped yet, one by one. */
   *#unopened(): Generator<ConsumerGroup> {
     const { rows, object } = this.stream
