@@ -16,7 +16,7 @@ import type { KeyValue, TypeName } from './key-value.js'
 const VERSION = 1
 const HEADER_BYTES = 2
 /** Objects around the contents in memory, as measured. */
-const VALUE_BYTES = 500
+const VALUE_BYTES = 300
 
 /** What a collection holds, in one of the forms of its type. */
 export interface Contents {

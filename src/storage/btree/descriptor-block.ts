@@ -30,6 +30,8 @@ export const NODES_INLINE_MAX = 8
 export const INLINE_BLOCK_NO = 0
 /** What a node, its key and its place in the arrays take in memory; an estimate. */
 const NODE_MEMORY_BYTES = 280
+/** What a block takes in memory without its descriptors. */
+export const BLOCK_MEMORY_BYTES = 280
 
 /**
  * How many pages the last block of a tree of so many takes by appends. Its descriptors stay in memory as long as the

@@ -13,6 +13,7 @@ import { assert } from '../../base/assert.js'
 import { StoreObject } from '../row.js'
 import type { Rows } from '../rows.js'
 import {
+  BLOCK_MEMORY_BYTES,
   BlockBody,
   DescriptorBlock,
   INLINE_BLOCK_NO,
@@ -34,6 +35,8 @@ const MERGE_BELOW = 1 / 4
 const MERGED_MAX = 1 / 2
 /** Removed nodes kept to be used again. */
 const SPARE_NODES_MAX = 16
+/** What an empty tree takes in memory, as measured. */
+export const TREE_BYTES = 600
 const NO_SPARES: never[] = []
 
 export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
@@ -44,6 +47,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
    * row to delete behind for every page it ever had.
    */
   #spares: PageNode<K, P>[] = NO_SPARES
+  #heldBytes = 0
 
   /**
    * @param root what encodeRoot() gave, or YoungTree.grownUp(); undefined for an empty new tree
@@ -62,6 +66,16 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     this.#onRootChange = onRootChange
     // Even an empty tree changes its owner's record, which gains the tree's id.
     if (root === undefined) onRootChange()
+    this.#charge()
+  }
+
+  /** Counts what the cache cannot evict: the tree, the sums of its blocks, and descriptors that are part of the root. */
+  #charge(): void {
+    const { blocks } = this.list
+    const inlineBytes = blocks.length === 1 && blocks[0].inline ? blocks[0].memoryBytes : 0
+    const bytes = this.released ? 0 : TREE_BYTES + blocks.length * BLOCK_MEMORY_BYTES + inlineBytes
+    this.rows.cache.heldBytes += bytes - this.#heldBytes
+    this.#heldBytes = bytes
   }
 
   /** Loads the page, marks the rows dirty, and returns the page ready to be changed. */
@@ -155,6 +169,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     this.nodeCount = 0
     this.nextPageNo = FIRST_NO
     this.nextBlockNo = FIRST_NO
+    this.#charge()
   }
 
   /**
@@ -162,7 +177,9 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
    * afterwards.
    */
   release(): void {
+    if (this.released) return
     this.released = true
+    this.#charge()
     this.#releasePages()
   }
 
@@ -255,6 +272,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     node.admit(page, this.rows.cache)
     this.#account(node, page)
     if (body.block.inline && body.nodes.length > NODES_INLINE_MAX) this.#giveRow(body)
+    this.#charge()
     return node
   }
 
@@ -377,6 +395,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
       if (!block.inline) this.#mergeBlocks(body)
     }
     this.#shrinkToInline()
+    this.#charge()
   }
 
   #removeBlock(block: DescriptorBlock<K, P>): void {

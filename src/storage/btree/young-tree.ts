@@ -12,7 +12,14 @@ import type { StoreObject } from '../row.js'
 import type { Rows } from '../rows.js'
 import { ByteReader } from '../pages/byte-reader.js'
 import { ByteWriter } from '../pages/byte-writer.js'
-import { bodyOf, DescriptorBlock, NODES_INLINE_MAX, nodesOfLastBlock, readNodes } from './descriptor-block.js'
+import {
+  BLOCK_MEMORY_BYTES,
+  bodyOf,
+  DescriptorBlock,
+  NODES_INLINE_MAX,
+  nodesOfLastBlock,
+  readNodes,
+} from './descriptor-block.js'
 import type { Page, PageCodec } from '../pages/page.js'
 import { DESCRIPTOR_BYTES_EXPECTED, PageNode, writeDescriptor } from './page-node.js'
 import type { TreeIdentity } from './page-node.js'
@@ -105,6 +112,7 @@ export class YoungTree<K, P extends Page<K>> implements TreeIdentity<K, P> {
     block.sumUp(nodes)
     this.#rows.touch(block)
     this.#blocks = this.#blocks.concat(block)
+    this.#rows.cache.heldBytes += BLOCK_MEMORY_BYTES
   }
 
   willChange(node: PageNode<K, P>): P {
@@ -161,6 +169,16 @@ export class YoungTree<K, P extends Page<K>> implements TreeIdentity<K, P> {
     return nodes.map(node => this.#nodes.find(own => own.pageNo === node.pageNo) ?? node)
   }
 
+  /** As OrderedPages.release(). */
+  release(): void {
+    const { cache } = this.#rows
+    cache.heldBytes -= this.#blocks.length * BLOCK_MEMORY_BYTES
+    for (const node of this.#nodes) {
+      cache.forget(node)
+      if (!node.evict()) node.releasePage()
+    }
+  }
+
   /** For the OrderedPages that takes its nodes over; from then on it is no more than their identity. */
   grownUp(): Root<K, P> {
     const own = this.#blocks
@@ -169,6 +187,7 @@ export class YoungTree<K, P extends Page<K>> implements TreeIdentity<K, P> {
     for (const block of own.slice(this.#before === '' ? -1 : -2)) {
       block.admit(bodyOf(block, this.#nodesIn(block)), this.#rows.cache)
     }
+    this.#rows.cache.heldBytes -= own.length * BLOCK_MEMORY_BYTES
     this.#nodes = this.#blocks = NONE
     this.#settled = this.#before = ''
     return root

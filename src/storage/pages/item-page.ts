@@ -40,7 +40,7 @@ const CAPACITY_BYTES_MIN = 256
 const DOUBLED_BYTES_MAX = 1024
 const DOUBLED_ITEMS_MAX = 64
 const GROWTH_SHIFT = 2
-const OBJECT_BYTES = 200
+const OBJECT_BYTES = 600
 /** Places of an item: its prefix, then its offset. */
 const WORDS = 2
 const OFFSET = 1

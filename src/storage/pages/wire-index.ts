@@ -151,7 +151,7 @@ export class WireIndex extends IdSearch {
   /** Makes room for `entries` more, and gives up the slots of entries removed from the front. */
   #grow(entries: number): void {
     const count = this.count
-    const slots = new Uint32Array(Math.max(8, (count + entries) * 2) * WORDS)
+    const slots = new Uint32Array((count * 2 + entries) * WORDS)
     slots.set(this.#slots.subarray(this.#first * WORDS, this.#end * WORDS))
     this.#slots = slots
     this.#first = 0

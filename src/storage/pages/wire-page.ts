@@ -12,6 +12,7 @@ import { copyBytes, copyIntoView } from '../../base/copy-bytes.js'
 import { CorruptionError } from '../../base/errors.js'
 import { putId, type StreamId } from '../../base/stream-id.js'
 import type { PageArena, Slab } from '../cache/page-arena.js'
+import { lastingBytes } from './lasting-bytes.js'
 import { PAGE_KIND, type Page, type PageCodec } from './page.js'
 import { bodyBytesFilling, PageImage } from './page-row.js'
 import { streamIdKey } from './stream-id-key.js'
@@ -21,7 +22,7 @@ import { WireIndex } from './wire-index.js'
 /** Four pages of LMDB: large enough for LZ4 to find the repetition, small enough to copy when an entry is deleted. */
 export const WIRE_BODY_BYTES_MAX = bodyBytesFilling(4)
 /** Few sizes: among free pieces of all sizes the allocator searches for tens of milliseconds. */
-const CAPACITIES = [256, 1024, 4096, 8192, WIRE_BODY_BYTES_MAX]
+const CAPACITIES = [256, 512, 1024, 2048, 4096, 8192, WIRE_BODY_BYTES_MAX]
 const LINE_BYTES = 64
 const OBJECT_BYTES = 200
 const RELEASED = -1
@@ -205,7 +206,7 @@ export class WirePage implements Page<StreamId> {
   own(): void {
     if (this.#slab === undefined) return
     assert(this.#limit !== RELEASED, 'a page that is read was not released')
-    this.#moveTo(Buffer.allocUnsafe(this.#limit - this.start))
+    this.#moveTo(lastingBytes(this.#limit - this.start))
   }
 
   /** Unless it is clean, its bytes stay as they are for a checkpoint that is being encoded. */
@@ -245,7 +246,7 @@ export class WirePage implements Page<StreamId> {
   #grow(bytes: number, arena?: PageArena): void {
     const needed = this.bodyBytes + bytes
     if (arena === undefined || this.#index !== undefined || needed > WIRE_BODY_BYTES_MAX) {
-      return this.#moveTo(Buffer.allocUnsafe(CAPACITIES.find(size => size >= needed) ?? needed))
+      return this.#moveTo(lastingBytes(CAPACITIES.find(size => size >= needed) ?? needed))
     }
     const slab = arena.slabFor(needed)
     this.#moveTo(slab.bytes, arena.take(slab), Math.min(slab.blockBytes, WIRE_BODY_BYTES_MAX), slab)

@@ -15,7 +15,7 @@ const COUNT_MAX = 256
 /** Lengths and the like around a field on the disk, at most for short ones. */
 const FIELD_BYTES = 3
 /** Two strings and their places in memory, about. */
-const FIELD_MEMORY_BYTES = 90
+const FIELD_MEMORY_BYTES = 75
 /** What holds them, as measured. */
 const MAP_BYTES = 100
 

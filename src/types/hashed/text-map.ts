@@ -3,6 +3,7 @@
 // Used by: packed-fields.
 
 const PAIRS_MAX = 12
+const EXACT_PAIRS_MAX = 3
 
 export class TextMap {
   size = 0
@@ -57,6 +58,8 @@ export class TextMap {
 
   #add(key: string, value: string): void {
     if (this.size++ === 0) this.#pairs = [key, value]
+    // A push makes room for seventeen more, which few hashes need.
+    else if (this.size <= EXACT_PAIRS_MAX) this.#pairs = this.#pairs.toSpliced(this.#pairs.length, 0, key, value)
     else this.#pairs.push(key, value)
     if (this.size <= PAIRS_MAX) return
     const map = new Map<string, string>()

@@ -11,11 +11,12 @@
 import { createHash } from 'node:crypto'
 import { CorruptionError } from '../../base/errors.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { Table } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 import { getCount, putCount } from './count.js'
-import { DIGEST_BYTES, Producer } from './producer.js'
+import { DIGEST_BYTES } from './producer.js'
+import type { Producer } from './producer.js'
+import { Producers } from './producers.js'
 
 export const IDEMPOTENCE = {
   DURATION: 0,
@@ -70,24 +71,21 @@ function shortened(hash: ReturnType<typeof createHash>): string {
 }
 
 export class Idempotence {
-  readonly #rows: Rows
-  readonly #object: StoreObject
   readonly #onChange: () => void
   /** Undefined until the first use; then they are the stream's own. */
   #limits: IdempotenceLimits | undefined
   #added = 0
   #duplicates = 0
   #nextProducer = 1
-  #stored = 0
-  /** By name, the one that went longest without an entry first. Undefined until the rows were read. */
-  #producers: Map<string, Producer> | undefined
+  readonly #producers: Producers
 
   /** @param onChange called before the section changes */
   constructor(rows: Rows, object: StoreObject, onChange: () => void, section?: Buffer) {
-    this.#rows = rows
-    this.#object = object
     this.#onChange = onChange
-    if (section === undefined || section.length === 0) return
+    if (section === undefined || section.length === 0) {
+      this.#producers = new Producers({ rows, object }, 0)
+      return
+    }
     if (section.length !== IDEMPOTENCE.BYTES) {
       throw new CorruptionError(`stream ${object.id} has ${section.length} bytes about idempotence`)
     }
@@ -98,7 +96,7 @@ export class Idempotence {
     this.#added = Number(getCount(section, IDEMPOTENCE.ADDED))
     this.#duplicates = Number(getCount(section, IDEMPOTENCE.DUPLICATES))
     this.#nextProducer = section.readUInt32BE(IDEMPOTENCE.NEXT_PRODUCER)
-    this.#stored = section.readUInt32BE(IDEMPOTENCE.PRODUCERS)
+    this.#producers = new Producers({ rows, object }, section.readUInt32BE(IDEMPOTENCE.PRODUCERS))
   }
 
   /** Undefined when it was never used. */
@@ -110,14 +108,14 @@ export class Idempotence {
     putCount(section, IDEMPOTENCE.ADDED, this.#added)
     putCount(section, IDEMPOTENCE.DUPLICATES, this.#duplicates)
     section.writeUInt32BE(this.#nextProducer, IDEMPOTENCE.NEXT_PRODUCER)
-    section.writeUInt32BE(this.#producers?.size ?? this.#stored, IDEMPOTENCE.PRODUCERS)
+    section.writeUInt32BE(this.#producers.size, IDEMPOTENCE.PRODUCERS)
     return section
   }
 
   /** The entry that the producer sent before under this ID; undefined when it is new, or forgotten. */
   find(producer: string, digest: string, nowMs: number): StreamId | undefined {
     if (this.#limits === undefined) return undefined
-    return this.#open().get(producer)?.find(digest, this.#addedMsMin(this.#limits, nowMs))
+    return this.#producers.get(producer)?.find(digest, this.#addedMsMin(this.#limits, nowMs))
   }
 
   /** What a dump tells beside the entries that were added. */
@@ -146,11 +144,11 @@ export class Idempotence {
     const wanted = { durationS: limits.durationS ?? durationS, sizeMax: limits.sizeMax ?? sizeMax }
     const differs = wanted.durationS !== durationS || wanted.sizeMax !== sizeMax
     if (this.#limits !== undefined && !differs) return false
+    this.#producers.open()
     this.#onChange()
     this.#limits = wanted
     if (!differs) return false
-    for (const producer of this.#open().values()) producer.remove()
-    this.#open().clear()
+    this.#producers.expire(Infinity)
     return true
   }
 
@@ -160,13 +158,11 @@ export class Idempotence {
     const addedMsMin = this.#addedMsMin(limits, nowMs)
     let producers = 0
     let ids = 0
-    if (this.#limits !== undefined) {
-      for (const producer of this.#open().values()) {
-        const known = producer.countFrom(addedMsMin)
-        ids += known
-        if (known > 0) producers++
-      }
-    }
+    this.#producers.inspect(producer => {
+      const known = producer.countFrom(addedMsMin)
+      ids += known
+      if (known > 0) producers++
+    })
     return { ...limits, producers, ids, added: this.#added, duplicates: this.#duplicates }
   }
 
@@ -176,19 +172,19 @@ export class Idempotence {
     this.#limits = { ...source.#limits }
     this.#added = source.#added
     this.#duplicates = source.#duplicates
-    for (const producer of source.#open().values()) {
-      if (producer.size > 0) this.#create(producer.name).copyFrom(producer)
+    for (const producer of source.#producers.values()) {
+      if (producer.size > 0) this.#create(producer.name, producer.lastMs).copyFrom(producer)
     }
   }
 
-  /** The stream is being dropped: its producers count no more. */
+  /** The stream is being dropped or unloaded: its producers count no more. */
   release(): void {
-    if (this.#producers !== undefined) for (const producer of this.#producers.values()) producer.release()
+    this.#producers.release()
   }
 
   memoryUsage(): number {
     let bytes = 0
-    if (this.#limits !== undefined) for (const producer of this.#open().values()) bytes += producer.memoryUsage()
+    this.#producers.inspect(producer => (bytes += producer.memoryUsage()))
     return bytes
   }
 
@@ -199,49 +195,24 @@ export class Idempotence {
 
   /** All producers, by name. */
   producers(): readonly Producer[] {
-    if (this.#limits === undefined) return []
-    return [...this.#open().values()].sort((a, b) => (a.name < b.name ? -1 : 1))
+    return this.#producers.all()
   }
 
   #note(name: string, digest: string, id: StreamId, addedMs: number, defaults: IdempotenceLimits): void {
-    const producers = this.#open()
+    const known = this.#producers.get(name)
     this.#onChange()
     const limits = (this.#limits ??= { ...defaults })
     const addedMsMin = this.#addedMsMin(limits, addedMs)
-    const producer = producers.get(name) ?? this.#create(name)
+    const producer = known ?? this.#create(name, addedMs)
     producer.add(digest, id, addedMs, addedMsMin, limits.sizeMax)
-    producers.delete(name)
-    producers.set(name, producer)
-    for (const [old, one] of producers) {
-      if (one.lastMs >= addedMsMin) break
-      one.remove()
-      producers.delete(old)
-    }
+    this.#producers.expire(addedMsMin)
   }
 
-  #create(name: string): Producer {
-    const producer = new Producer(this.#rows, this.#object, this.#nextProducer++, name)
-    this.#rows.touch(producer)
-    this.#open().set(name, producer)
-    return producer
+  #create(name: string, lastMs: number): Producer {
+    return this.#producers.create(this.#nextProducer++, name, lastMs)
   }
 
   #addedMsMin({ durationS }: IdempotenceLimits, nowMs: number): number {
     return nowMs - durationS * 1000 + 1
-  }
-
-  #open(): Map<string, Producer> {
-    if (this.#producers !== undefined) return this.#producers
-    const found: Producer[] = []
-    if (this.#stored > 0) {
-      for (const { key, value } of this.#rows.scan(Table.Parts, Producer.keyPrefix(this.#object))) {
-        found.push(Producer.decode(this.#rows, this.#object, key, value))
-      }
-    }
-    if (found.length !== this.#stored) {
-      throw new CorruptionError(`stream ${this.#object.id} has ${found.length} producers instead of ${this.#stored}`)
-    }
-    found.sort((a, b) => a.lastMs - b.lastMs)
-    return (this.#producers = new Map(found.map(producer => [producer.name, producer])))
   }
 }

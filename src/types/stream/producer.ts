@@ -12,7 +12,7 @@
 import { CorruptionError } from '../../base/errors.js'
 import { getId, putId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { Row, Table } from '../../storage/row.js'
+import { markUnloaded, Row, Table } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 import { getCount, putCount } from './count.js'
@@ -55,9 +55,9 @@ export class Producer extends Row {
     const what = `producer row ${key.toString('hex')}`
     checkVersion(value, PRODUCER.SECTIONS, PRODUCER_VERSION, what)
     const [name, entries] = splitSections(value, PRODUCER.SECTIONS, 2, what)
+    if (entries.length % IDEMPOTENT_ENTRY.BYTES !== 0) throw new CorruptionError(`${what} ends within an entry`)
     const producer = new Producer(rows, object, partNumberOf(key), name.toString('latin1'))
     for (let at = 0; at < entries.length; at += IDEMPOTENT_ENTRY.BYTES) {
-      if (at + IDEMPOTENT_ENTRY.BYTES > entries.length) throw new CorruptionError(`${what} ends within an entry`)
       const digest = entries.toString('latin1', at, at + DIGEST_BYTES)
       const id = getId(entries, at + IDEMPOTENT_ENTRY.ID)
       producer.#put(digest, id, Number(getCount(entries, at + IDEMPOTENT_ENTRY.ADDED_MS)))
@@ -145,6 +145,14 @@ export class Producer extends Row {
   /** Ends its memory accounting. The entries stay: a running checkpoint may still have to encode them. */
   release(): void {
     this.rows.cache.heldBytes -= PRODUCER_BYTES + this.name.length + this.#entries.size * ENTRY_BYTES
+  }
+
+  /** False while it is dirty. */
+  unload(): boolean {
+    if (this.dirtyEpoch !== 0) return false
+    markUnloaded(this)
+    this.release()
+    return true
   }
 
   copyFrom(source: Producer): void {

@@ -17,7 +17,7 @@ import type { StreamHead } from './stream-head.js'
 import { MacroNodes } from './trim/macro-nodes.js'
 
 /** What a stream takes in memory beside its entries and their tree, as measured. */
-const STREAM_BYTES = 1100
+const STREAM_BYTES = 900
 
 export abstract class StreamRecord extends Row implements HeadRow {
   protected readonly topId = new LastId()

@@ -61,8 +61,9 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
     if (value === undefined) throw new CorruptionError(`${what} is missing`)
     const head = decodeHead(value, what)
     const stream = new Stream(rows, new StoreObject(objectId), head)
-    if (stream.length !== head.length) throw new CorruptionError(`${what} and its entries disagree about the length`)
-    return stream
+    if (stream.length === head.length) return stream
+    stream.unload()
+    throw new CorruptionError(`${what} and its entries disagree about the length`)
   }
 
   /** See LastId.following(). */
@@ -276,6 +277,11 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
     return this.#groups.values()
   }
 
+  /** See PartTable.lazily(). */
+  eachGroupLazily(): Iterator<ConsumerGroup> {
+    return this.#groups.lazily()
+  }
+
   /** `entriesRead` undefined = unknown (-1). The name must be new (asserted). */
   createGroup(name: string, lastDeliveredId: StreamId, entriesRead: Count | undefined): ConsumerGroup {
     this.touch()
@@ -344,7 +350,7 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
 
   memoryUsage(): number {
     let bytes = this.recordMemoryUsage()
-    for (const group of this.groups()) bytes += group.memoryUsage()
+    this.#usedGroups?.inspect(group => (bytes += group.memoryUsage()))
     return bytes
   }
 

@@ -23,7 +23,7 @@ const EMBSTR_BYTES_MAX = 44
 /** Room added behind a long value that grows: half of it, at most this. */
 const SPARE_BYTES_MAX = 32 * 1024 * 1024
 /** Objects around the content in memory, about. */
-const VALUE_BYTES = 215
+const VALUE_BYTES = 240
 
 /**
  * How the content came about, for OBJECT ENCODING alone: set by a client, computed as text (never 'int'), or changed in

@@ -9,7 +9,7 @@ import { assert } from '../../../base/assert.js'
 import { compareIds, formatId, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
-import { OrderedPages } from '../../../storage/btree/ordered-pages.js'
+import { OrderedPages, TREE_BYTES } from '../../../storage/btree/ordered-pages.js'
 import type { PageNode } from '../../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
 import type { Root } from '../../../storage/btree/tree-root.js'
@@ -36,8 +36,6 @@ export type { WireSlice } from './entry-run.js'
  * it would be read or kept, and written again, for every few entries (docs/design/streams.md).
  */
 const SEALED_BYTES_MIN = 1024
-/** What a whole tree takes in memory beyond a young one, as measured. */
-const TREE_BYTES = 800
 
 type Tree = OrderedPages<StreamId, WirePage>
 type Node = PageNode<StreamId, WirePage>
@@ -58,9 +56,7 @@ export class Entries {
 
   #treeOf(root: Buffer | Root<StreamId, WirePage>): Tree {
     const head = this.#head
-    const tree = new OrderedPages(head.rows, head.object, wireCodec, () => head.touch(), root)
-    head.rows.cache.heldBytes += TREE_BYTES
-    return tree
+    return new OrderedPages(head.rows, head.object, wireCodec, () => head.touch(), root)
   }
 
   /** The pages as they are kept, which know of all entries then. */
@@ -101,10 +97,9 @@ export class Entries {
     return this.#told.encodeRoot()
   }
 
-  /** Lets go of all pages in memory: the stream is being dropped. */
+  /** Lets go of all pages in memory: the stream is being dropped or unloaded. */
   release(): void {
-    this.#tree.release()
-    this.#head.rows.cache.heldBytes -= TREE_BYTES
+    this.#told.release()
   }
 
   /** As KeyValue.check(); true when they are whole. @param lastId no entry may lie behind it */

@@ -8,6 +8,7 @@
 //      2     8  seen, Unix ms                       .     .  section: name
 //     10     8  active, Unix ms
 
+import { assert } from '../../../base/assert.js'
 import { CorruptionError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -16,7 +17,7 @@ import { OrderedPages } from '../../../storage/btree/ordered-pages.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
 import { treeIdOfRoot } from '../../../storage/btree/tree-root.js'
-import { markUnloaded, Row, StoreObject, Table } from '../../../storage/row.js'
+import { isUnloaded, markUnloaded, Row, StoreObject, Table } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import { getCount, putCount } from '../count.js'
 import { ownedCodec } from '../pel/pel-record.js'
@@ -36,9 +37,8 @@ export interface ConsumerHome {
   readonly object: StoreObject
 }
 
-/** What a consumer and the tree of what it owns take in memory, as measured. */
-const CONSUMER_BYTES = 560
-const OWNED_TREE_BYTES = 800
+/** What a consumer takes in memory beside its tree, as measured. */
+export const CONSUMER_BYTES = 340
 
 export class Consumer extends Row {
   #seenMs: number
@@ -63,15 +63,14 @@ export class Consumer extends Row {
 
   /** It is deleted, or its group dropped. */
   release(): void {
-    const ownedBytes = this.#owned === undefined ? 0 : OWNED_TREE_BYTES
-    this.home.rows.cache.heldBytes -= CONSUMER_BYTES + this.name.length + ownedBytes
+    this.#owned?.release()
+    this.home.rows.cache.heldBytes -= CONSUMER_BYTES + this.name.length
   }
 
   /** False while it is dirty, which it is whenever its tree is. */
   unload(): boolean {
     if (this.dirtyEpoch !== 0) return false
     markUnloaded(this)
-    this.#owned?.release()
     this.release()
     return true
   }
@@ -152,6 +151,7 @@ export class Consumer extends Row {
    * @throws CorruptionError when the stored count is not theirs
    */
   owned(): OrderedPages<StreamId, RecordPage> {
+    assert(!isUnloaded(this), 'an unloaded consumer is not read')
     return (this.#owned ??= this.#open())
   }
 
@@ -205,12 +205,12 @@ export class Consumer extends Row {
     const { rows, object } = this.home
     const owned = new OrderedPages(rows, object, ownedCodec, () => rows.touch(this), this.#root)
     if (owned.count !== this.#pendingStored) {
+      owned.release()
       throw new CorruptionError(
         `consumer ${this.number} of group ${object.id} does not own ${this.#pendingStored} entries`,
       )
     }
     this.#root = undefined
-    rows.cache.heldBytes += OWNED_TREE_BYTES
     return owned
   }
 }

@@ -35,12 +35,18 @@ export interface CatchesUp {
 export class DroppedReferences {
   /** Counts the commands that noted something; a group that has seen so many has nothing to catch up with. */
   epoch = 0
+  #inherited = false
   #ranges: DroppedRange[] = []
   /** A round over all groups, and what each has seen when it is over. */
   #round: { groups: Iterator<CatchesUp>; epoch: number } | undefined
 
   get size(): number {
     return this.#ranges.length
+  }
+
+  /** Ranges were loaded from the store, and none was noted since. */
+  get inherited(): boolean {
+    return this.#inherited && this.epoch === 1
   }
 
   /** Single IDs, which ascend. */
@@ -100,6 +106,7 @@ export class DroppedReferences {
   static decode(bytes: Buffer, what: string): DroppedReferences {
     const dropped = new DroppedReferences()
     if (bytes.length % DROPPED_RANGE.BYTES !== 0) throw new CorruptionError(`${what} has half a range of references`)
+    dropped.#inherited = true
     dropped.epoch = bytes.length === 0 ? 0 : 1
     for (let at = 0; at < bytes.length; at += DROPPED_RANGE.BYTES) {
       const first = getId(bytes, at + DROPPED_RANGE.FIRST)
@@ -118,11 +125,11 @@ export const NOTHING_DROPPED = new DroppedReferences()
 export interface RoundHome extends Row {
   readonly rows: Rows
   readonly dropped: DroppedReferences
-  eachGroup(): Iterator<CatchesUp>
+  eachGroupLazily(): Iterator<CatchesUp>
 }
 
 /** Goes on with the round over the groups of `stream`, for `max` of them: see goRound(). */
 export function catchUp(stream: RoundHome, max: number): void {
-  const groups = (): Iterator<CatchesUp> => stream.eachGroup()
+  const groups = (): Iterator<CatchesUp> => stream.eachGroupLazily()
   stream.dropped.goRound(groups, max, () => stream.rows.touch(stream))
 }

@@ -4,18 +4,14 @@
 
 import { CorruptionError, unlessDamaged } from '../../../base/errors.js'
 import { treeIdOfRoot } from '../../../storage/btree/tree-root.js'
-import { PageMiss } from '../../../storage/cache/page-misses.js'
-import { StoreObject, Table } from '../../../storage/row.js'
+import { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
-import { Consumer } from './consumer.js'
+import { CONSUMER_BYTES } from './consumer.js'
 import type { ConsumerHome } from './consumer.js'
 import { Consumers } from './consumers.js'
 import { Pel } from '../pel/pel.js'
 import type { Releases } from '../pel/pending.js'
 
-/** What a consumer and the tree of a PEL take in memory, as measured. */
-const CONSUMER_BYTES = 560
-const PEL_BYTES = 800
 const OWNED_BYTES = 16
 const RECORD_BYTES = 36
 
@@ -42,12 +38,7 @@ export class GroupContents implements ConsumerHome {
   /** Called before what stored() gives changes. */
   onChange: () => void = () => undefined
   readonly releases: Releases
-  #consumers: Consumers | undefined
-  /** Those that were read for a command that is to come back. None is changed before all were read. */
-  #reading: Consumers | undefined
-  #consumersStored: number
-  /** Up to this key rows of consumers were read to drop them, one after the other. */
-  #droppedUpTo: Buffer | undefined
+  readonly #consumers: Consumers
   #nextConsumer: number
   #pel: Pel | undefined
   #pelRoot: Buffer | undefined
@@ -58,7 +49,7 @@ export class GroupContents implements ConsumerHome {
     readonly object: StoreObject,
     stored: StoredContents = NOTHING,
   ) {
-    this.#consumersStored = stored.consumers
+    this.#consumers = new Consumers(this, stored.consumers)
     this.#nextConsumer = stored.nextConsumer
     this.#pelRoot = stored.pelRoot
     this.#pendingStored = stored.pending
@@ -87,7 +78,7 @@ export class GroupContents implements ConsumerHome {
   }
 
   get consumerCount(): number {
-    return this.#consumers?.size ?? this.#consumersStored
+    return this.#consumers.size
   }
 
   /** Whether there is a tree of records, open or not. */
@@ -101,26 +92,8 @@ export class GroupContents implements ConsumerHome {
   }
 
   consumers(): Consumers {
-    return this.#consumers ?? this.#openConsumers()
-  }
-
-  /** @throws PageMiss, CorruptionError as Consumers.read() */
-  #openConsumers(): Consumers {
-    const reading = (this.#reading ??= new Consumers(this))
-    try {
-      reading.read(this.#consumersStored)
-    } catch (error) {
-      if (!(error instanceof PageMiss)) this.#stopReading()
-      throw error
-    }
-    this.#reading = undefined
-    return (this.#consumers = reading)
-  }
-
-  /** What was read so far is not needed. */
-  #stopReading(): void {
-    this.#reading?.release()
-    this.#reading = undefined
+    this.#consumers.open()
+    return this.#consumers
   }
 
   pel(): Pel {
@@ -135,10 +108,10 @@ export class GroupContents implements ConsumerHome {
   #openPel(): Pel {
     const pel = new Pel(this, this.consumers(), this.releases, () => this.onChange(), this.#pelRoot)
     if (pel.count !== this.#pendingStored) {
+      pel.release()
       throw new CorruptionError(`group ${this.object.id} and its PEL disagree about the number of pending entries`)
     }
     this.#pelRoot = undefined
-    this.rows.cache.heldBytes += PEL_BYTES
     return (this.#pel = pel)
   }
 
@@ -157,10 +130,8 @@ export class GroupContents implements ConsumerHome {
   }
 
   unload(): void {
-    this.#stopReading()
-    for (const consumer of this.#consumers?.values() ?? []) consumer.unload()
+    this.#consumers.unload()
     this.#pel?.release()
-    if (this.#pel !== undefined) this.rows.cache.heldBytes -= PEL_BYTES
   }
 
   /** Drops the object with all of it. */
@@ -168,9 +139,7 @@ export class GroupContents implements ConsumerHome {
     // Only a PEL that was stored empty and never opened proves that no tree has a page: without any PEL, dropSome()
     // may have left consumers that still own some.
     const treeIds = this.#pelRoot !== undefined && this.pendingCount === 0 ? [] : this.#releaseTrees()
-    this.#stopReading()
-    this.#consumers?.release()
-    if (this.#pel !== undefined) this.rows.cache.heldBytes -= PEL_BYTES
+    this.#consumers.release()
     this.rows.drop(this.object, treeIds)
   }
 
@@ -178,19 +147,14 @@ export class GroupContents implements ConsumerHome {
   dropSome(max: number): boolean {
     if (this.consumerCount === 0) return false
     this.onChange()
-    this.#stopReading()
     this.#dropRecords()
     let left = max
-    for (const consumer of this.#consumers?.values() ?? this.#unopened()) {
-      if (left-- <= 0) {
-        if (this.#consumers === undefined) consumer.release()
-        return true
-      }
+    for (const consumer of this.#consumers.drain()) {
+      if (left-- <= 0) return true
       unlessDamaged(() => consumer.dropTree(), undefined)
-      if (this.#consumers !== undefined) this.#consumers.delete(consumer)
-      else this.#forgetUnopened(consumer)
+      this.#consumers.delete(consumer)
     }
-    this.#consumersStored = 0
+    this.#consumers.drained()
     return false
   }
 
@@ -203,23 +167,6 @@ export class GroupContents implements ConsumerHome {
     this.releases.count = 0
     this.#pelRoot = undefined
     this.#pendingStored = 0
-  }
-
-  /** The consumers that were not dropped yet, one by one; those of damaged rows go with the object. */
-  *#unopened(): Generator<Consumer> {
-    const { rows, object } = this
-    for (const { key, value } of rows.scan(Table.Parts, Consumer.keyPrefix(object), this.#droppedUpTo)) {
-      const consumer = unlessDamaged(() => Consumer.decode(this, key, value), undefined)
-      if (consumer !== undefined) yield consumer
-      this.#droppedUpTo = key
-    }
-  }
-
-  #forgetUnopened(consumer: Consumer): void {
-    this.rows.touch(consumer)
-    consumer.removed = true
-    consumer.release()
-    this.#consumersStored--
   }
 
   /** Takes the pages of PEL and consumers out of the cache; the ids of the trees, as far as they are not damaged. */
@@ -239,10 +186,10 @@ export class GroupContents implements ConsumerHome {
   }
 
   #releaseConsumerTrees(treeIds: number[]): void {
-    for (const consumer of this.#consumers?.values() ?? this.#unopened()) {
+    for (const consumer of this.#consumers.drain()) {
       const id = unlessDamaged(() => consumer.releaseTree(), undefined)
       if (id !== undefined) treeIds.push(id)
-      if (this.#consumers === undefined) consumer.release()
+      consumer.release()
     }
   }
 

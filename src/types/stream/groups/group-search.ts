@@ -51,6 +51,11 @@ export function referencesMayCome(stream: GroupStream): void {
   if (of !== undefined) of.changes++
 }
 
+/** Groups were unloaded: searches that their commands abandoned must not be resumed. */
+export function forgetSearches(stream: GroupStream): void {
+  waiting.delete(stream)
+}
+
 export interface SearchPlan<S extends GroupSearch> {
   readonly stream: GroupStream
   /** Whether it may last, and is done in parts then. */

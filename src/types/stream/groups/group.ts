@@ -2,11 +2,12 @@
 // Used by: stream, commands. Uses: group-contents (consumers and PEL), group-row (bytes), read-progress.
 // A group is an object of the store of its own, so that it can be dropped as a whole with all its trees.
 
+import { assert } from '../../../base/assert.js'
 import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
-import { getU48, markUnloaded, Row, StoreObject, Table } from '../../../storage/row.js'
+import { getU48, isUnloaded, markUnloaded, Row, StoreObject, Table } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import type { LongRead } from '../../long-read.js'
 import type { Consumer } from './consumer.js'
@@ -27,7 +28,7 @@ import { atMost, entriesReadAfter, lagOf, positionAfter } from './read-progress.
 
 const ROW_BYTES = 96
 /** What a group takes in memory beside what it holds, as measured. */
-const GROUP_BYTES = 500
+const GROUP_BYTES = 750
 const NO_SPAN: Span = { from: 0, to: 0 }
 const NOTHING_FOUND: Look = { claims: [], deletedIds: [], next: undefined }
 
@@ -101,6 +102,10 @@ export class ConsumerGroup extends Row {
     return this.#contents.object
   }
 
+  get number(): number {
+    return this.object.id
+  }
+
   get rows(): Rows {
     return this.stream.rows
   }
@@ -130,6 +135,7 @@ export class ConsumerGroup extends Row {
 
   /** What it holds, caught up with what was dropped from all groups. */
   get #held(): GroupContents {
+    assert(!isUnloaded(this), 'an unloaded group is not read')
     if (this.#droppedSeen !== this.stream.dropped.epoch) this.catchUp()
     return this.#contents
   }

@@ -23,6 +23,9 @@ export const GROUPS_AT_ONCE = 64
 /** Groups that catch up with each command: a round over all ends before much more than NOTED_MAX IDs are noted. */
 const CATCH_UP_MIN = 8
 const NOTED_MAX = 65_536
+/** A loaded stream with so many ranges catches up all groups at once, up to this product of ranges and groups. */
+const INHERITED_MAX = 32
+const ROUND_AT_ONCE_MAX = 262_144
 
 /** Entries compared in one go. */
 const CHUNK_ENTRIES = 512
@@ -89,7 +92,11 @@ function removeFirst(stream: Stream, count: number): number {
 
 /** Notes `ids` IDs, and has some groups catch up: the more, the more was noted. */
 function note(stream: Stream, ids: number, add: (dropped: DroppedReferences) => void): void {
+  // Unloading loses the place in a round, so a stream that is unloaded often would never finish one.
+  const { inherited, size } = stream.dropped
+  const finishes = inherited && size >= INHERITED_MAX && size * stream.groupCount <= ROUND_AT_ONCE_MAX
   stream.noteDropped(add)
+  if (finishes) return catchUp(stream, Infinity)
   catchUp(stream, Math.max(CATCH_UP_MIN, Math.ceil((stream.groupCount * ids) / NOTED_MAX)))
 }
 

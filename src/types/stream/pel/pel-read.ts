@@ -51,7 +51,8 @@ export class OwnersThen {
 
   constructor(consumers: Consumers) {
     this.#consumers = consumers
-    this.#all = consumers.all()
+    // The caller may hold snapshots already, which a retry would leak.
+    this.#all = consumers.home.rows.misses.suspended(() => consumers.all())
   }
 
   /** A record of that time. @throws CorruptionError when its owner is nobody's number */
@@ -64,7 +65,7 @@ export class OwnersThen {
   }
 
   #numbered(number: number): Consumer {
-    const known = this.#consumers.ifNumbered(number)
+    const known = this.#consumers.loadedWithId(number)
     if (known !== undefined) return known
     this.#byNumber ??= new Map(this.#all.map(consumer => [consumer.number, consumer]))
     return this.#byNumber.get(number) ?? this.#consumers.numbered(number)

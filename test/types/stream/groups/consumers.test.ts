@@ -14,8 +14,8 @@ function setUp() {
 }
 
 function opened(home: ConsumerHome, stored: number): Consumers {
-  const consumers = new Consumers(home)
-  consumers.read(stored)
+  const consumers = new Consumers(home, stored)
+  consumers.open()
   return consumers
 }
 

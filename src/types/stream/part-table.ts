@@ -1,0 +1,334 @@
+// The groups or producers of a stream, or the consumers of a group: named parts with a row each in Table.Parts. The
+// first use scans their rows. Afterwards each part is either loaded or listed in a compact index, and clean ones move
+// to the index under memory pressure.
+//
+// Invariants: (1) no part is changed before the scan has ended, except to drop it; (2) a part that was handed out
+// stays loaded until its command ends, and for as long as the stream is pinned.
+
+import { assert } from '../../base/assert.js'
+import { CorruptionError, unlessDamaged } from '../../base/errors.js'
+import { Table } from '../../storage/row.js'
+import type { StoreObject } from '../../storage/row.js'
+import type { PartHolder, Rows } from '../../storage/rows.js'
+import { LoadedParts } from './loaded-parts.js'
+import type { Part } from './loaded-parts.js'
+import { PartIndex } from './part-index.js'
+import { numberedPartKey, objectPartKey, PART, partPrefix } from './part-key.js'
+
+/** Rows read before others get their turn: about half a millisecond. */
+const READ_AT_ONCE = 128
+const UNLOAD_AT_ONCE = 64
+/** So few parts are unloaded only with their owner. */
+const FEW_PARTS = 8
+/** A scan only indexes the parts beyond these. */
+const SCAN_LOADS_MAX = 1024
+
+export interface PartOwner {
+  readonly rows: Rows
+  readonly object: StoreObject
+}
+
+export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner> implements PartHolder {
+  readonly #loaded = new LoadedParts<T>()
+  /** Undefined while it would be empty. */
+  #unloaded: PartIndex | undefined
+  #size: number
+  #state: 'scanning' | 'open' | 'dropping'
+  #scannedUpTo: Buffer | undefined
+  /** Where loading all of them, and unloading, resume. */
+  #toLoad: IterableIterator<number> | undefined
+  #toUnload: Iterator<T> | undefined
+
+  /** @param stored the number of rows, as the owner's row gives it */
+  constructor(
+    readonly home: O,
+    stored: number,
+  ) {
+    this.#size = stored
+    this.#state = stored === 0 ? 'open' : 'scanning'
+  }
+
+  protected abstract get kind(): keyof typeof PART
+  /** @throws CorruptionError */
+  protected abstract decode(key: Buffer, value: Buffer): T
+  /** Called once for each stored part, when the scan finds it. */
+  protected onScanned(_part: T): void {}
+  /** Called when parts that may have been handed out were unloaded. */
+  protected onUnloaded(): void {}
+
+  /** The id that an only part probably has. A point read is cheaper than a scan. */
+  protected get likelyId(): number {
+    return 1
+  }
+
+  get size(): number {
+    return this.#size
+  }
+
+  protected get dropping(): boolean {
+    return this.#state === 'dropping'
+  }
+
+  /** Scans the rows, or resumes that. @throws CorruptionError, PageMiss, as do all methods that return parts */
+  open(): void {
+    if (this.#state === 'scanning') this.#scan(SCAN_LOADS_MAX)
+  }
+
+  get(name: string): T | undefined {
+    this.open()
+    return this.#loaded.get(name) ?? this.#loadNamed(name)
+  }
+
+  withId(id: number): T | undefined {
+    this.open()
+    return this.#loaded.withId(id) ?? this.#load(id)
+  }
+
+  /** Loads all of them. Ascending by the bytes of the name. */
+  all(): readonly T[] {
+    this.#loadAll()
+    return this.#loaded.sorted()
+  }
+
+  /** Loads all of them. In no order; those that come meanwhile may be among them. */
+  values(): IterableIterator<T> {
+    this.#loadAll()
+    return this.#loaded.values()
+  }
+
+  /** Reads nothing. */
+  loaded(): Iterable<T> {
+    return this.#loaded.values()
+  }
+
+  /** Reads nothing. */
+  loadedWithId(id: number): T | undefined {
+    return this.#loaded.withId(id)
+  }
+
+  /** Visits all of them and leaves the unloaded ones so. `visit` must neither change nor keep a part. */
+  inspect(visit: (part: T) => void): void {
+    this.open()
+    for (const part of this.#loaded.values()) visit(part)
+    for (const id of this.#unloaded?.ids() ?? []) {
+      const part = this.home.rows.misses.suspended(() => this.#read(id))
+      if (part === undefined) throw this.#missing()
+      visit(part)
+      part.unload()
+    }
+  }
+
+  /** Each undamaged part that exists now, loaded when its turn comes. It may span commands without a pin. */
+  lazily(): Iterator<T> {
+    this.open()
+    return this.#each(
+      Array.from(this.#loaded.values(), part => part.number),
+      this.#unloaded?.ids() ?? [],
+    )
+  }
+
+  *#each(...lists: Iterable<number>[]): Generator<T> {
+    const { misses } = this.home.rows
+    for (const ids of lists) {
+      for (const id of ids) {
+        const part = misses.suspended(() => unlessDamaged(() => this.withId(id), undefined))
+        if (part !== undefined) yield part
+      }
+    }
+  }
+
+  /** A new part, whose name get() did not find. */
+  protected insert(part: T): void {
+    assert(this.#state === 'open', 'a part is added to an open table')
+    this.#size++
+    this.#keep(part)
+  }
+
+  /** A loaded part. The caller sees to its row and its memory. */
+  protected erase(part: T): void {
+    this.#size--
+    this.#forget(part)
+  }
+
+  /**
+   * The remaining undamaged parts, loaded one at a time, for dropping the owner. The caller releases each one before it
+   * asks for the next. If it stops earlier, the next call begins with the same part.
+   */
+  *drain(): Generator<T> {
+    const { rows } = this.home
+    if (this.#state === 'scanning') this.#scannedUpTo ??= this.#prefix
+    this.#state = 'dropping'
+    rows.cache.partHolders.delete(this)
+    for (const part of this.#loaded.values()) yield* this.#lend(part)
+    for (const part of this.#each((this.#toLoad ??= this.#unloaded?.ids().values()) ?? [])) yield* this.#lend(part)
+    this.#dropIndex()
+    if (this.#scannedUpTo === undefined) return
+    for (const { key, value } of rows.scan(Table.Parts, this.#prefix, this.#scannedUpTo)) {
+      this.#scannedUpTo = key
+      const part = unlessDamaged(() => this.decode(key, value), undefined)
+      if (part === undefined) continue
+      this.#loaded.add(part)
+      yield* this.#lend(part)
+    }
+  }
+
+  *#lend(part: T): Generator<T> {
+    yield part
+    if (this.#loaded.withId(part.number) === part) this.#forget(part)
+  }
+
+  /** After all that drain() gave were deleted: damaged rows go with the owner. */
+  drained(): void {
+    this.#size = 0
+  }
+
+  /** The owner is being unloaded, so all parts are clean. */
+  unload(): void {
+    for (const part of this.#loaded.values()) {
+      const unloaded = part.unload()
+      assert(unloaded, 'the parts of a clean owner are clean')
+    }
+    this.close()
+  }
+
+  /** Releases the table's own memory. `size` stays, for a running checkpoint. */
+  protected close(): void {
+    if (this.#loaded.size > FEW_PARTS) this.home.rows.cache.partHolders.delete(this)
+    this.#dropIndex()
+  }
+
+  unloadSome(): boolean {
+    if (this.home.object.pinned) return false
+    const before = this.#loaded.size
+    const parts = (this.#toUnload ??= this.#loaded.values())
+    for (let left = UNLOAD_AT_ONCE; left > 0 && this.#toUnload !== undefined; left--) {
+      const next = parts.next()
+      if (next.done === true) this.#toUnload = undefined
+      else if (next.value.unload()) {
+        this.#loaded.forgetOrder()
+        this.#forget(next.value)
+        this.#index(next.value)
+      }
+    }
+    if (this.#loaded.size < before) this.onUnloaded()
+    return this.#toUnload !== undefined
+  }
+
+  #keep(part: T): void {
+    const { rows } = this.home
+    this.#loaded.add(part)
+    // Read-only tools leave their values to the garbage collector, so the cache must not refer to them.
+    if (this.#loaded.size === FEW_PARTS + 1 && rows.readOnly !== true) rows.cache.partHolders.add(this)
+  }
+
+  #forget(part: T): void {
+    this.#loaded.delete(part)
+    if (this.#loaded.size !== FEW_PARTS) return
+    this.home.rows.cache.partHolders.delete(this)
+    this.#toUnload = undefined
+  }
+
+  #index(part: T): void {
+    const before = this.#unloaded?.memoryBytes ?? 0
+    const index = (this.#unloaded ??= new PartIndex())
+    index.add(part.name, part.number)
+    this.home.rows.cache.heldBytes += index.memoryBytes - before
+    this.#toLoad = undefined
+  }
+
+  #dropIndex(): void {
+    this.home.rows.cache.heldBytes -= this.#unloaded?.memoryBytes ?? 0
+    this.#unloaded = this.#toLoad = undefined
+  }
+
+  #scan(loadsMax: number): void {
+    const { rows } = this.home
+    // Tools scan, so that they find surplus rows.
+    const guesses = this.#size === 1 && this.#scannedUpTo === undefined && rows.readOnly !== true
+    const sole = guesses ? this.#read(this.likelyId) : undefined
+    if (sole !== undefined) this.#scanned(sole, loadsMax)
+    else {
+      let count = 0
+      for (const { key, value } of rows.scan(Table.Parts, this.#prefix, this.#scannedUpTo)) {
+        this.#scanned(this.decode(key, value), loadsMax)
+        this.#scannedUpTo = key
+        if (++count % READ_AT_ONCE === 0) rows.misses.rest()
+      }
+    }
+    const found = this.#loaded.size + (this.#unloaded?.size ?? 0)
+    if (found !== this.#size) {
+      throw new CorruptionError(`${this.#ownerName} has ${found} ${this.kind}s instead of ${this.#size}`)
+    }
+    this.#scannedUpTo = undefined
+    this.#state = 'open'
+  }
+
+  #scanned(part: T, loadsMax: number): void {
+    this.onScanned(part)
+    if (this.#loaded.size < loadsMax) return this.#keep(part)
+    part.unload()
+    this.#index(part)
+  }
+
+  #loadAll(): void {
+    if (this.#state === 'scanning') this.#scan(Infinity)
+    if (this.#unloaded === undefined) return
+    const { misses } = this.home.rows
+    const ids = this.#toLoad ?? this.#unloaded.ids().values()
+    let count = 0
+    for (const id of ids) {
+      // A read that fails must be repeated by the next attempt.
+      this.#toLoad = undefined
+      misses.suspended(() => this.withId(id))
+      if (this.#unloaded === undefined) return
+      this.#toLoad = ids
+      if (++count % READ_AT_ONCE === 0) misses.rest()
+    }
+    this.#toLoad = undefined
+    throw this.#missing()
+  }
+
+  #loadNamed(name: string): T | undefined {
+    if (this.#unloaded === undefined) return undefined
+    for (const id of this.#unloaded.candidates(name)) {
+      const part = this.#load(id)
+      if (part === undefined) throw this.#missing()
+      if (part.name === name) return part
+    }
+    return undefined
+  }
+
+  #load(id: number): T | undefined {
+    const index = this.#unloaded
+    const part = index && this.#read(id)
+    if (index === undefined || part === undefined) return undefined
+    if (!index.delete(part.name, id)) {
+      // Deleted since the last checkpoint.
+      part.unload()
+      return undefined
+    }
+    if (index.size === 0) this.#dropIndex()
+    this.#keep(part)
+    return part
+  }
+
+  #read(id: number): T | undefined {
+    const { rows, object } = this.home
+    assert(!object.unloaded, 'an unloaded value is not read')
+    const key = (this.kind === 'group' ? objectPartKey : numberedPartKey)(object, PART[this.kind], id)
+    const value = rows.read(Table.Parts, key)
+    return value && this.decode(key, value)
+  }
+
+  get #prefix(): Buffer {
+    return partPrefix(this.home.object, PART[this.kind])
+  }
+
+  get #ownerName(): string {
+    return `${this.kind === 'consumer' ? 'group' : 'stream'} ${this.home.object.id}`
+  }
+
+  #missing(): CorruptionError {
+    return new CorruptionError(`${this.#ownerName} has lost the row of a ${this.kind}`)
+  }
+}

@@ -1,0 +1,90 @@
+// The idempotent producers of a stream, and the order in which they expire, which does not depend on what is loaded.
+
+import { unlessDamaged } from '../../base/errors.js'
+import { PartTable } from './part-table.js'
+import { Producer } from './producer.js'
+
+/** Two array elements, with the spare room of a growing array. */
+const QUEUED_BYTES = 20
+
+export class Producers extends PartTable<Producer> {
+  /** A binary min-heap with one item for each producer: a lower bound of its lastMs, and its number. */
+  readonly #times: number[] = []
+  readonly #numbers: number[] = []
+
+  protected get kind(): 'producer' {
+    return 'producer'
+  }
+
+  protected decode(key: Buffer, value: Buffer): Producer {
+    return Producer.decode(this.home.rows, this.home.object, key, value)
+  }
+
+  protected override onScanned(producer: Producer): void {
+    this.#push(producer.lastMs, producer.number)
+  }
+
+  /** @param lastMs the time of the youngest entry that the caller is about to add */
+  create(number: number, name: string, lastMs: number): Producer {
+    const { rows, object } = this.home
+    const producer = new Producer(rows, object, number, name)
+    rows.touch(producer)
+    this.insert(producer)
+    this.#push(lastMs, number)
+    return producer
+  }
+
+  /** Deletes those without an entry from `addedMsMin` on. A damaged one stays. The caller has touched the stream. */
+  expire(addedMsMin: number): void {
+    this.open()
+    while (this.#times.length > 0 && this.#times[0] < addedMsMin) {
+      const number = this.#pop()
+      const producer = unlessDamaged(() => this.withId(number), undefined)
+      if (producer === undefined) continue
+      if (producer.lastMs >= addedMsMin) this.#push(producer.lastMs, number)
+      else {
+        producer.remove()
+        this.erase(producer)
+      }
+    }
+  }
+
+  /** The stream is being dropped or unloaded. */
+  release(): void {
+    for (const producer of this.loaded()) producer.release()
+    this.home.rows.cache.heldBytes -= this.#times.length * QUEUED_BYTES
+    this.close()
+  }
+
+  #push(time: number, number: number): void {
+    const times = this.#times
+    let at = times.length
+    for (let parent = (at - 1) >> 1; at > 0 && times[parent] > time; at = parent, parent = (at - 1) >> 1) {
+      this.#put(at, times[parent], this.#numbers[parent])
+    }
+    this.#put(at, time, number)
+    this.home.rows.cache.heldBytes += QUEUED_BYTES
+  }
+
+  #pop(): number {
+    const times = this.#times
+    const numbers = this.#numbers
+    const first = numbers[0]
+    const last = times.length - 1
+    let at = 0
+    for (let child = 1; child < last; at = child, child = 2 * at + 1) {
+      if (child + 1 < last && times[child + 1] < times[child]) child++
+      if (times[child] >= times[last]) break
+      this.#put(at, times[child], numbers[child])
+    }
+    this.#put(at, times[last], numbers[last])
+    times.length = numbers.length = last
+    this.home.rows.cache.heldBytes -= QUEUED_BYTES
+    return first
+  }
+
+  #put(at: number, time: number, number: number): void {
+    this.#times[at] = time
+    this.#numbers[at] = number
+  }
+}
