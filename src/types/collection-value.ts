@@ -155,6 +155,10 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
     this.#heldBytes = bytes
   }
 
+  preload(): void {
+    void this.contents
+  }
+
   unload(): boolean {
     if (!this.object.tryUnload()) return false
     this.#leaveCache()

@@ -36,6 +36,8 @@ export interface KeyValue {
    * (below PREFETCH_DEPTHS), and returns any mix of them. Loads and changes nothing. See exec/key-prefetch.
    */
   prefetch?(depth: number): number
+  /** Reads the records that most commands on the value need. Changes nothing. @throws PageMiss, CorruptionError */
+  preload?(): void
   /** A deep copy under a new object id, for COPY. */
   copy(): KeyValue
   /** Bytes of the value, in memory and on disk together, for MEMORY USAGE; an estimate from descriptors. */

@@ -23,7 +23,12 @@ const LIMITS = { entriesMax: 128, valueBytesMax: 64, memberBytesMax: 64 }
 const WINDOW = { durationS: 1, sizeMax: 3 }
 const text = (i: number): string => String(i).padEnd(200, 'x')
 const used = ({ cache }: MemoryRows): number => cache.heldBytes + cache.bytesUsed
-const books = ({ cache }: MemoryRows): number[] => [cache.heldBytes, cache.bytesUsed, cache.count, cache.partHolders.size]
+const books = ({ cache }: MemoryRows): number[] => [
+  cache.heldBytes,
+  cache.bytesUsed,
+  cache.count,
+  cache.partHolders.size,
+]
 const NOTHING = [0, 0, 0, 0]
 
 function filled<V>(value: V, count: number, add: (value: V, i: number) => unknown): V {
@@ -52,8 +57,10 @@ function produce(stream: Stream, name: string, nowMs: number): void {
   stream.idempotence.add(name, digestOfId(Buffer.from(`${nowMs}`)), idOf(nowMs), nowMs, WINDOW)
 }
 
-const streamOf = (rows: MemoryRows, n: number): Stream => filled(Stream.create(rows), n, (s, i) => append(s, idOf(i), ['f', text(i)]))
-const hashOf = (rows: MemoryRows, n: number): HashValue => filled(HashValue.create(rows), n, (h, i) => h.set(`${i}`, text(i), LIMITS))
+const streamOf = (rows: MemoryRows, n: number): Stream =>
+  filled(Stream.create(rows), n, (s, i) => append(s, idOf(i), ['f', text(i)]))
+const hashOf = (rows: MemoryRows, n: number): HashValue =>
+  filled(HashValue.create(rows), n, (h, i) => h.set(`${i}`, text(i), LIMITS))
 
 const PARTS: Record<string, (stream: Stream, i: number) => void> = {
   groups: (s, i) => deliver(s, `g${i}`, 'c'),

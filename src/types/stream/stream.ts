@@ -101,6 +101,15 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
     return this.entries.prefetch(depth) ^ (this.nodes.open?.prefetch() ?? 0)
   }
 
+  preload(): void {
+    this.entries.prepareAppend()
+  }
+
+  /** Reads what deleting the entry will need. */
+  preloadDelete(id: StreamId): void {
+    if (compareIds(id, this.lastId) <= 0 && this.entries.has(id)) this.nodes.closed?.preloadAt(id)
+  }
+
   /** All macro nodes, ascending. The stream must not change meanwhile. */
   macroNodes(): Iterable<MacroNode> {
     return this.nodes.all()

@@ -227,6 +227,10 @@ export class StringValue extends Row implements KeyValue, Evictable {
     this.#rows.cache.admit(this)
   }
 
+  preload(): void {
+    if (this.#content === undefined) this.#read()
+  }
+
   unload(): boolean {
     if (!this.object.tryUnload()) return false
     this.#release()

@@ -73,9 +73,12 @@ t.test('rows that went missing are noticed', async t => {
   stream.idempotence.add('p', digestOfId(Buffer.from('1')), idOf(1), 1, DEFAULTS)
   const again = reopened(rows, stream)
   const scan = rows.scan.bind(rows)
+  const read = rows.read.bind(rows)
   rows.scan = function* () {}
+  rows.read = () => undefined
   t.throws(() => again.idempotence.find('p', 'x', 1), CorruptionError)
   rows.scan = scan
+  rows.read = read
   t.equal(again.idempotence.find('p', 'x', 1), undefined)
 })
 

@@ -122,6 +122,11 @@ export class ClosedNodes {
     else this.#changeTree(this.#tree?.seekLast(id), change)
   }
 
+  /** Reads what changeAt() will need. */
+  preloadAt(id: StreamId): void {
+    if (this.#latest.lowerBound(id) === 0) this.#tree?.seekLast(id)
+  }
+
   /** Of the first record; there is one. */
   changeFirst(change: Change): void {
     const node = this.#tree?.first()

@@ -47,9 +47,9 @@ t.test('counts of a group are told without reading its consumers', async t => {
     return scan(table, prefix)
   }
   t.match(again.group('g'), { consumerCount: 2, pendingCount: 1, entriesRead: 2n ** 60n + 1n })
-  t.equal(scans, 1, 'the group rows')
+  t.equal(scans, 0, 'an only group needs no scan')
   t.equal(again.group('g')?.consumer('b')?.pendingCount, 0)
-  t.equal(scans, 2)
+  t.equal(scans, 1)
 })
 
 t.test('a stream without groups reads no rows for them', async t => {
