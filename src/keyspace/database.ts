@@ -5,16 +5,16 @@
 
 import { assert } from '../base/assert.js'
 import { ReplyError, replyErrors, unlessDamaged } from '../base/errors.js'
-import type { DirectoryRow } from './directory-row.js'
-import { Deadline } from './expiry.js'
 import type { HashValue } from '../types/hash/hash-value.js'
-import { KeyEntry } from './key-entry.js'
+import type { KeyEntry } from './key-entry.js'
+import { KeyInfo } from './key-info.js'
+import { NO_RECORD } from './key-records.js'
+import type { RecordRef } from './key-records.js'
 import type { KeptName } from './key-table.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
 import type { Keyspace } from './keyspace.js'
 import type { Slot } from './slot.js'
 import { Stream } from '../types/stream/stream.js'
-import { specOf } from '../types/types.js'
 
 /** Expired keys that RANDOMKEY meets and removes before it gives up, so that one call stays short. */
 const RANDOM_TRIES_MAX = 100
@@ -45,17 +45,17 @@ export class Database {
 
   /** Keys, those included that have expired and were not met yet. */
   get size(): number {
-    return this.#slot.keys.size
+    return this.#slot.directory.size
   }
 
   /** Number of keys with an expiry. */
   get expiringCount(): number {
-    return this.#slot.expiries.size
+    return this.#slot.directory.expiries.size
   }
 
   /** Mean time to live of the keys with an expiry, in ms; estimated from a sample. */
   averageTtlMs(): number {
-    return this.#slot.expiries.meanTtlMs(this.#keyspace.nowMs)
+    return this.#slot.directory.expiries.meanTtlMs(this.#keyspace.nowMs)
   }
 
   /** The live entry of a key; an expired one is removed first (not at replay). Counts hit or miss, notes the access. */
@@ -87,11 +87,13 @@ export class Database {
   /** As find() without statistics and access time. */
   peek(key: string): KeyEntry | undefined {
     const entry = this.#slot.keys.find(key)
-    if (entry !== undefined && entry.deadline !== undefined && this.#isDue(entry.deadline)) {
+    if (entry === undefined) return undefined
+    entry.referenced = true
+    if (entry.deadline !== undefined && this.#isDue(entry.deadline)) {
       if (!this.#keyspace.expiryHeld) this.#expire(entry)
       return undefined
     }
-    if (entry === undefined || this.#slot.fieldDeadlines.size === 0) return entry
+    if (entry.fieldDeadline === undefined) return entry
     return this.#expireFields(entry, Infinity) ? entry : undefined
   }
 
@@ -127,21 +129,19 @@ export class Database {
 
   /** Puts a new or replacing value; the old one is dropped, its expiry goes. Not for changes inside a value. */
   put(key: string, value: KeyValue): KeyEntry {
-    const spec = specOf(value)
     let entry = this.#slot.keys.find(key)
     if (entry === undefined) {
-      entry = new KeyEntry(this.#slot, key, spec, value)
+      entry = this.#slot.create(key, value)
       this.#slot.rows.touchNew(entry)
-      this.#slot.keys.insert(entry)
       this.#keyspace.noteCreation(entry)
       this.#keyspace.hooks.onCreated?.(this, key)
     } else {
       this.#slot.rows.touch(entry)
-      this.#clearDeadline(entry)
-      this.#clearFieldDeadline(entry)
+      this.#slot.setDeadline(entry, 0)
+      this.#slot.setFieldDeadline(entry, 0)
       assert(entry.objectId !== value.object.id, 'a value is put once')
       this.#dropValue(entry)
-      entry.replace(spec, value)
+      this.#slot.replaceValue(entry, value)
       this.#keyspace.noteReplacement(entry)
     }
     if (value.type === 'hash') this.noteFieldExpiry(entry, (value as HashValue).soonestExpiryMs)
@@ -168,115 +168,120 @@ export class Database {
 
   /** @param atMs Unix ms, may be past: then the key goes when it is next met; 0 takes the expiry away */
   setExpiry(entry: KeyEntry, atMs: number): void {
-    assert(entry.slot === this.#slot, 'the entry is of this database')
+    assert(this.holds(entry), 'the entry is open and of this database')
     this.#slot.rows.touch(entry)
-    if (atMs === 0) {
-      this.#clearDeadline(entry)
-    } else if (entry.deadline === undefined) {
-      const deadline = new Deadline(entry, atMs)
-      entry.setDeadline(deadline)
-      this.#slot.expiries.add(deadline)
-    } else {
-      this.#slot.expiries.move(entry.deadline, atMs)
-    }
+    this.#slot.setDeadline(entry, atMs)
   }
 
   /** A field of the hash behind `entry` expires at `atMs`, maybe before all others; 0 is none. */
   noteFieldExpiry(entry: KeyEntry, atMs: number): void {
-    const known = this.#slot.fieldDeadlines.get(entry)
-    if (atMs !== 0 && (known === undefined || atMs < known.atMs)) this.#setFieldDeadline(entry, atMs)
+    const known = entry.fieldDeadline
+    if (atMs !== 0 && (known === undefined || atMs < known)) this.#setFieldDeadline(entry, atMs)
   }
 
   /** Removes all keys; O(1) for the caller, objects are dropped in background slices. Returns how many there were. */
   flush(): number {
-    const count = this.#slot.keys.size
+    const count = this.#slot.directory.size
     if (count > 0) this.#slot = this.#keyspace.renewSlot(this.index, this.#slot)
     return count
   }
 
-  /** Every live key, in no order. The database must not change meanwhile. */
-  *keys(): Iterable<KeyEntry> {
-    for (const entry of this.#slot.keys.entries()) {
-      if (entry.deadline === undefined || !this.#isDue(entry.deadline)) yield entry
+  /**
+   * Every live key, in no order. The database must not change meanwhile. A value that the caller loads is valid until
+   * the next step, which unloads it again.
+   */
+  *keys(): Iterable<KeyInfo> {
+    for (const { first, count } of this.#slot.directory.records.runs()) {
+      for (let i = 0; i < count; i++) {
+        const key = new KeyInfo(this.#slot, first + i)
+        if (this.#hasExpired(key)) continue
+        yield key
+        key.release()
+      }
     }
   }
 
   /** As scan(), but what has expired is left where it is and given as well: a look changes nothing. */
-  look(cursor: bigint, count: number): { cursor: bigint; entries: KeyEntry[] } {
-    const entries: KeyEntry[] = []
-    return { cursor: BigInt(this.#slot.keys.scan(Number(cursor), count, entries)), entries }
+  look(cursor: bigint, count: number): { cursor: bigint; entries: KeyInfo[] } {
+    const refs: RecordRef[] = []
+    // A cursor beyond the hash space is none of ours; Redis too takes any number and goes on somewhere.
+    const next = this.#slot.directory.scan(Number(cursor & 0xffffffffn), count, refs)
+    return { cursor: BigInt(next), entries: refs.map(ref => new KeyInfo(this.#slot, ref)) }
   }
 
   /**
    * Stateless SCAN: a cursor (unsigned 64-bit; 0 begins and ends) to the next cursor and some entries, `count` or a few
    * more. A key that is there from the first call to the last is given at least once. Expired keys met are removed.
    */
-  scan(cursor: bigint, count: number): { cursor: bigint; entries: KeyEntry[] } {
-    const met: KeyEntry[] = []
-    // A cursor beyond the hash space is none of ours; Redis too takes any number and goes on somewhere.
-    const next = this.#slot.keys.scan(Number(cursor & 0xffffffffn), count, met)
-    const entries = met.filter(entry => {
-      if (entry.deadline === undefined || !this.#isDue(entry.deadline)) return true
-      if (!this.#keyspace.expiryHeld) this.#expire(entry)
-      return false
-    })
-    return { cursor: BigInt(next), entries }
+  scan(cursor: bigint, count: number): { cursor: bigint; entries: KeyInfo[] } {
+    const found = this.look(cursor, count)
+    return { cursor: found.cursor, entries: found.entries.filter(key => !this.#expireIfDue(key)) }
   }
 
   /** A live key, each with the same chance; `pick` gives [0, 1). */
-  random(pick: () => number): KeyEntry | undefined {
+  random(pick: () => number): KeyInfo | undefined {
     for (let tries = 0; tries < RANDOM_TRIES_MAX; tries++) {
-      const entry = this.#slot.keys.random(pick)
-      if (entry === undefined || entry.deadline === undefined || !this.#isDue(entry.deadline)) return entry
-      if (!this.#keyspace.expiryHeld) this.#expire(entry)
+      const key = this.sample(false, pick)
+      if (key === undefined || !this.#expireIfDue(key)) return key
     }
     return undefined
   }
 
   /** A key as eviction draws it, which may have expired: of all, or of those with an expiry. */
-  sample(volatile: boolean, pick: () => number): KeyEntry | undefined {
-    const { keys, expiries } = this.#slot
-    return volatile ? expiries.at(Math.floor(pick() * expiries.size))?.entry : keys.random(pick)
+  sample(volatile: boolean, pick: () => number): KeyInfo | undefined {
+    const { records, expiries } = this.#slot.directory
+    const population = volatile ? expiries : records
+    return this.#infoAt(population.at(Math.floor(pick() * population.size)))
   }
 
   /** The key that expires first, or has already. */
-  soonestToExpire(): KeyEntry | undefined {
-    return this.#slot.expiries.soonest()?.entry
+  soonestToExpire(): KeyInfo | undefined {
+    return this.#infoAt(this.#slot.directory.expiries.at(0))
   }
 
-  /** Whether the entry is still one of this database. */
+  /** As held(), without opening the key. */
+  info(key: string): KeyInfo | undefined {
+    return this.#infoAt(this.#slot.directory.find(this.#slot.keys.hashOf(key), key))
+  }
+
+  #infoAt(ref: RecordRef): KeyInfo | undefined {
+    return ref === NO_RECORD ? undefined : new KeyInfo(this.#slot, ref)
+  }
+
+  /** Whether the entry is still an open one of this database. */
   holds(entry: KeyEntry): boolean {
-    return entry.slot === this.#slot && !entry.removed
+    return entry.slot === this.#slot && entry.isOpen
   }
 
   /** Removes up to `max` expired keys; returns how many, and whether more are waiting. For the expire cycle. */
   expireSome(max: number): { removed: number; more: boolean } {
     let removed = 0
     for (;;) {
-      const soonest = this.#slot.expiries.soonest()
-      if (soonest === undefined || !this.#isDue(soonest)) return { removed, more: false }
+      const { expiries } = this.#slot.directory
+      if (!this.#isDue(expiries.soonestMs)) return { removed, more: false }
       if (removed === max) return { removed, more: true }
-      this.#expire(soonest.entry)
+      this.#expire(this.#slot.entryAt(expiries.at(0)))
       removed++
     }
   }
 
   /** Removes up to `max` fields of hashes whose time has come; true when more may be waiting. For the expire cycle. */
   expireFieldsSome(max: number): boolean {
-    const soonest = this.#slot.fieldExpiries.soonest()
-    if (soonest === undefined || !this.#isFieldDue(soonest.atMs)) return false
+    const { fieldExpiries } = this.#slot.directory
+    if (!this.#isFieldDue(fieldExpiries.soonestMs)) return false
+    const entry = this.#slot.entryAt(fieldExpiries.at(0))
     const done = unlessDamaged(() => {
-      this.#expireFields(soonest.entry, max)
+      this.#expireFields(entry, max)
       return true
     }, false)
     // Of a damaged hash nothing expires before the next start; commands on it are refused.
-    if (!done) this.#clearFieldDeadline(soonest.entry)
+    if (!done) this.#slot.setFieldDeadline(entry, 0)
     return true
   }
 
   /** Hashes with fields that expire. */
   get expiringFieldsCount(): number {
-    return this.#slot.fieldDeadlines.size
+    return this.#slot.directory.fieldExpiries.size
   }
 
   /**
@@ -289,7 +294,7 @@ export class Database {
     if (!entry.quarantined) unlessDamaged(() => entry.value, undefined)
     if (entry.quarantined) return false
     this.setExpiry(entry, 0)
-    this.#clearFieldDeadline(entry)
+    this.#slot.setFieldDeadline(entry, 0)
     this.#quarantine(entry)
     return true
   }
@@ -300,7 +305,7 @@ export class Database {
   }
 
   get quarantinedCount(): number {
-    return this.#slot.quarantined.size
+    return this.#slot.quarantined?.size ?? 0
   }
 
   /** For Keyspace.swap. */
@@ -310,24 +315,22 @@ export class Database {
     other.#slot = slot
   }
 
-  /** For Keyspace.load, which puts it into the table: a key as its row has it, without touching anything. */
-  adopt(entry: KeyEntry, { expireAtMs, fieldsExpireAtMs, quarantined }: DirectoryRow): void {
-    if (quarantined) this.#quarantine(entry)
-    if (fieldsExpireAtMs !== 0) this.#armFieldDeadline(entry, fieldsExpireAtMs)
-    this.#keyspace.noteCreation(entry)
-    if (expireAtMs === 0) return
-    const deadline = new Deadline(entry, expireAtMs)
-    entry.setDeadline(deadline)
-    this.#slot.expiries.add(deadline)
-  }
-
-  /** For Keyspace.load. */
-  reset(slot: Slot): void {
+  /** For Keyspace.load. @param quarantined names of the slot's keys that are stored as quarantined */
+  reset(slot: Slot, quarantined: readonly string[]): void {
     this.#slot = slot
+    for (const key of quarantined) this.#quarantine(this.held(key)!)
   }
 
-  #isDue(deadline: Deadline): boolean {
-    return this.#keyspace.nowMs > deadline.atMs && !this.#keyspace.replaying
+  #isDue(atMs: number): boolean {
+    return this.#keyspace.nowMs > atMs && !this.#keyspace.replaying
+  }
+
+  #hasExpired({ expireAtMs }: KeyInfo): boolean {
+    return expireAtMs !== 0 && this.#isDue(expireAtMs)
+  }
+
+  #expireIfDue(key: KeyInfo): boolean {
+    return this.#hasExpired(key) && this.peek(key.name) === undefined
   }
 
   #isFieldDue(atMs: number): boolean {
@@ -337,8 +340,8 @@ export class Database {
 
   /** Removes up to `max` due fields of a key; false when the key went with its last one. */
   #expireFields(entry: KeyEntry, max: number): boolean {
-    const deadline = this.#slot.fieldDeadlines.get(entry)
-    if (deadline === undefined || !this.#isFieldDue(deadline.atMs)) return true
+    const deadline = entry.fieldDeadline
+    if (deadline === undefined || !this.#isFieldDue(deadline)) return true
     const hash = entry.value as HashValue
     const due = hash.dueFields(this.#keyspace.nowMs, max)
     for (const field of due) hash.remove(field)
@@ -355,25 +358,9 @@ export class Database {
 
   /** Sets when a hash is looked at next for fields that are due; 0 for never. */
   #setFieldDeadline(entry: KeyEntry, atMs: number): void {
-    const known = this.#slot.fieldDeadlines.get(entry)
-    if (known?.atMs === atMs) return
+    if (entry.fieldDeadline === atMs) return
     this.#slot.rows.touch(entry)
-    if (atMs === 0) this.#clearFieldDeadline(entry)
-    else if (known === undefined) this.#armFieldDeadline(entry, atMs)
-    else this.#slot.fieldExpiries.move(known, atMs)
-  }
-
-  #armFieldDeadline(entry: KeyEntry, atMs: number): void {
-    const deadline = new Deadline(entry, atMs)
-    this.#slot.fieldDeadlines.set(entry, deadline)
-    this.#slot.fieldExpiries.add(deadline)
-  }
-
-  #clearFieldDeadline(entry: KeyEntry): void {
-    const deadline = this.#slot.fieldDeadlines.size === 0 ? undefined : this.#slot.fieldDeadlines.get(entry)
-    if (deadline === undefined) return
-    this.#slot.fieldExpiries.remove(deadline)
-    this.#slot.fieldDeadlines.delete(entry)
+    this.#slot.setFieldDeadline(entry, atMs)
   }
 
   #expire(entry: KeyEntry): void {
@@ -384,22 +371,14 @@ export class Database {
 
   #removeEntry(entry: KeyEntry): void {
     if (!this.#slot.rows.withdraw(entry)) this.#slot.rows.touch(entry)
-    this.#slot.keys.remove(entry)
-    this.#clearDeadline(entry)
-    this.#clearFieldDeadline(entry)
-    entry.leave()
+    this.#slot.remove(entry)
   }
 
   /** Drops the value of an entry that has left, or gets another. What would take long is left to the background. */
   #dropValue(entry: KeyEntry): void {
     if (entry.dropPieces > PIECES_AT_ONCE) this.#keyspace.bury(entry.value)
     else entry.dropValue()
-  }
-
-  #clearDeadline(entry: KeyEntry): void {
-    if (entry.deadline === undefined) return
-    this.#slot.expiries.remove(entry.deadline)
-    entry.setDeadline(undefined)
+    if (entry.removed) entry.forgetValue()
   }
 }
 

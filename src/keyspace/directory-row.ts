@@ -82,15 +82,24 @@ export function decodeDirectoryRow(key: Buffer, value: Buffer): DirectoryRow {
   return decodeBorrowed({ key, keyFrom: 0, keyTo: key.length, value, valueTo: value.length })
 }
 
-/** Whether the row is whole and says nothing but a name, which is in its key, a type and an object. */
+/** Whether the row is whole and says nothing but a name, which is in its key, a type, an object and an expiry. */
 export function isPlain({ key, keyFrom, keyTo, value, valueTo }: BorrowedRow): boolean {
+  const flags = value[DIRECTORY_VALUE.FLAGS]
   return (
-    valueTo === DIRECTORY_VALUE.REST &&
-    value[DIRECTORY_VALUE.FLAGS] === 0 &&
+    (flags & ~DIRECTORY_FLAG.EXPIRES) === 0 &&
+    valueTo === DIRECTORY_VALUE.REST + (flags === 0 ? 0 : 8) &&
     value[DIRECTORY_VALUE.VERSION] === DIRECTORY_VERSION &&
     keyTo - keyFrom >= DIRECTORY_KEY.NAME &&
     key[keyFrom + DIRECTORY_KEY.FORM] === KEY_FORM.NAME
   )
+}
+
+/** The expiry in the value of a row that isPlain(); 0 for none. */
+export function plainExpiry(value: Buffer): number {
+  if (value[DIRECTORY_VALUE.FLAGS] === 0) return 0
+  const at = DIRECTORY_VALUE.REST
+  const high = ((value[at] << 24) >> 16) | value[at + 1]
+  return high * 2 ** 48 + getU48(value, at + 2)
 }
 
 /** As decodeDirectoryRow(). */

@@ -1,103 +1,139 @@
-// Which keys expire when: a binary heap of the keys of one slot that have an expiry, soonest first. Memory only for
-// those. Used by: database. Invariant: heap[i].index === i, and no deadline lies before its parent's.
+// An off-heap min-heap of deadlines, each with a reference to its key's record. It is 4-ary because every move of an
+// item also writes to a record, which is a cache miss.
+// Invariants: (1) no deadline is earlier than its parent's; (2) a record holds the position of its item.
 
-import type { KeyEntry } from './key-entry.js'
+import { CellArray } from './cell-array.js'
+import { CHUNK_BYTES } from './directory-memory.js'
+import type { DirectoryMemory } from './directory-memory.js'
+import { NO_RECORD, NOT_IN_HEAP } from './key-records.js'
+import type { Field, KeyRecords, RecordRef } from './key-records.js'
 
 /** Deadlines looked at for the mean time to live: an estimate is enough, as in Redis. */
 const MEAN_SAMPLES_MAX = 128
-
-/** The expiry of one key. */
-export class Deadline {
-  index = -1
-  constructor(
-    readonly entry: KeyEntry,
-    /** Unix ms; may lie in the past. */
-    public atMs: number,
-  ) {}
-}
+/** An item is a double (Unix ms) and a reference. */
+const ITEM_BYTES = 12
+const REF = 8
+const ITEMS_PER_CHUNK = Math.floor(CHUNK_BYTES / ITEM_BYTES)
 
 export class ExpiryHeap {
-  readonly #heap: Deadline[] = []
+  readonly #items: CellArray
+  readonly #records: KeyRecords
+  readonly #field: Field
+
+  /** @param field where a record holds its position in this heap */
+  constructor(memory: DirectoryMemory, records: KeyRecords, field: Field) {
+    this.#items = new CellArray(memory, ITEM_BYTES)
+    this.#records = records
+    this.#field = field
+  }
 
   get size(): number {
-    return this.#heap.length
+    return this.#items.length
   }
 
-  /** One of them, in no order; undefined beyond the last. */
-  at(index: number): Deadline | undefined {
-    return this.#heap[index]
+  /** The earliest deadline; Infinity if there is none. */
+  get soonestMs(): number {
+    return this.size === 0 ? Infinity : this.#timeAt(0)
   }
 
-  soonest(): Deadline | undefined {
-    return this.#heap[0]
+  /** Position 0 has the earliest deadline. NO_RECORD beyond the last. */
+  at(position: number): RecordRef {
+    if (position >= this.size) return NO_RECORD
+    return this.#chunkOf(position).getInt32(offsetOf(position) + REF, true)
   }
 
-  add(deadline: Deadline): void {
-    this.#heap.push(deadline)
-    this.#up(this.#heap.length - 1, deadline)
+  /** Unix ms, or 0 for none. */
+  get(ref: RecordRef): number {
+    const position = this.#records.get(ref, this.#field)
+    return position === NOT_IN_HEAP ? 0 : this.#timeAt(position)
   }
 
-  remove(deadline: Deadline): void {
-    const at = deadline.index
-    deadline.index = -1
-    const last = this.#heap.pop()
-    if (last === undefined || last === deadline) return
-    this.#place(at, last)
+  /** @param atMs 0 removes the deadline */
+  set(ref: RecordRef, atMs: number): void {
+    const position = this.#records.get(ref, this.#field)
+    if (position === NOT_IN_HEAP) {
+      if (atMs !== 0) this.#siftUp(this.#items.push(), ref, atMs)
+    } else if (atMs !== 0) {
+      this.#sift(position, ref, atMs)
+    } else {
+      this.#records.set(ref, this.#field, NOT_IN_HEAP)
+      const last = this.at(this.size - 1)
+      const lastMs = this.#timeAt(this.size - 1)
+      this.#items.pop()
+      if (last !== ref) this.#sift(position, last, lastMs)
+    }
   }
 
-  /** Gives `deadline` another time. */
-  move(deadline: Deadline, atMs: number): void {
-    deadline.atMs = atMs
-    this.#place(deadline.index, deadline)
+  /** A record has moved to `ref`. */
+  relocated(ref: RecordRef): void {
+    const position = this.#records.get(ref, this.#field)
+    if (position !== NOT_IN_HEAP) this.#chunkOf(position).setInt32(offsetOf(position) + REF, ref, true)
   }
 
   /** Mean ms from `nowMs` to the deadlines, by a sample; past ones count as 0. 0 when there are none. */
   meanTtlMs(nowMs: number): number {
-    const length = this.#heap.length
-    if (length === 0) return 0
-    const step = Math.ceil(length / MEAN_SAMPLES_MAX)
+    const { size } = this
+    if (size === 0) return 0
+    const step = Math.ceil(size / MEAN_SAMPLES_MAX)
     let sum = 0
-    let samples = 0
-    for (let i = 0; i < length; i += step) {
-      sum += Math.max(0, this.#heap[i].atMs - nowMs)
-      samples++
+    for (let i = 0; i < size; i += step) sum += Math.max(0, this.#timeAt(i) - nowMs)
+    return Math.round(sum / Math.ceil(size / step))
+  }
+
+  dispose(): void {
+    this.#items.clear()
+  }
+
+  #sift(position: number, ref: RecordRef, atMs: number): void {
+    if (position > 0 && this.#timeAt((position - 1) >>> 2) > atMs) this.#siftUp(position, ref, atMs)
+    else this.#siftDown(position, ref, atMs)
+  }
+
+  #siftUp(from: number, ref: RecordRef, atMs: number): void {
+    let position = from
+    while (position > 0) {
+      const parent = (position - 1) >>> 2
+      const parentMs = this.#timeAt(parent)
+      if (parentMs <= atMs) break
+      this.#put(position, this.at(parent), parentMs)
+      position = parent
     }
-    return Math.round(sum / samples)
+    this.#put(position, ref, atMs)
   }
 
-  /** Puts `deadline` at `at` and lets it find its place. */
-  #place(at: number, deadline: Deadline): void {
-    if (at > 0 && this.#heap[(at - 1) >>> 1].atMs > deadline.atMs) this.#up(at, deadline)
-    else this.#down(at, deadline)
-  }
-
-  #up(from: number, deadline: Deadline): void {
-    let at = from
-    while (at > 0) {
-      const parent = this.#heap[(at - 1) >>> 1]
-      if (parent.atMs <= deadline.atMs) break
-      this.#set(at, parent)
-      at = (at - 1) >>> 1
+  #siftDown(from: number, ref: RecordRef, atMs: number): void {
+    for (let position = from; ;) {
+      let earliest = position
+      let earliestMs = atMs
+      for (let child = position * 4 + 1, end = Math.min(child + 4, this.size); child < end; child++) {
+        const childMs = this.#timeAt(child)
+        if (childMs >= earliestMs) continue
+        earliest = child
+        earliestMs = childMs
+      }
+      if (earliest === position) return this.#put(position, ref, atMs)
+      this.#put(position, this.at(earliest), earliestMs)
+      position = earliest
     }
-    this.#set(at, deadline)
   }
 
-  #down(from: number, deadline: Deadline): void {
-    const length = this.#heap.length
-    let at = from
-    for (;;) {
-      let child = at * 2 + 1
-      if (child >= length) break
-      if (child + 1 < length && this.#heap[child + 1].atMs < this.#heap[child].atMs) child++
-      if (this.#heap[child].atMs >= deadline.atMs) break
-      this.#set(at, this.#heap[child])
-      at = child
-    }
-    this.#set(at, deadline)
+  #put(position: number, ref: RecordRef, atMs: number): void {
+    const chunk = this.#chunkOf(position)
+    const at = offsetOf(position)
+    chunk.setFloat64(at, atMs, true)
+    chunk.setInt32(at + REF, ref, true)
+    this.#records.set(ref, this.#field, position)
   }
 
-  #set(at: number, deadline: Deadline): void {
-    this.#heap[at] = deadline
-    deadline.index = at
+  #timeAt(position: number): number {
+    return this.#chunkOf(position).getFloat64(offsetOf(position), true)
   }
+
+  #chunkOf(position: number): DataView {
+    return this.#items.chunks[(position / ITEMS_PER_CHUNK) | 0]
+  }
+}
+
+function offsetOf(position: number): number {
+  return (position % ITEMS_PER_CHUNK) * ITEM_BYTES
 }

@@ -1,21 +1,20 @@
-// One key: its name, type, expiry and object. The Row of the directory. There may be tens of millions of them, so it
-// has few fields and no closures; what only some keys have (an expiry, a loaded value) lies behind one reference.
-// Used by: database, key-table, expiry.
+// An open key: its name, type, expiry and value, and the Row that checkpoints write to the directory table. A clean
+// entry may be closed between any two commands, so whatever outlives a command keeps the name and looks it up again.
 
 import { assert } from '../base/assert.js'
 import { CorruptionError, unlessDamaged } from '../base/errors.js'
 import { Row, StoreObject, Table } from '../storage/row.js'
 import { stampMs, stampOf } from './access.js'
 import { encodeDirectoryKey, encodeDirectoryValue } from './directory-row.js'
-import type { Deadline } from './expiry.js'
 import type { KeyValue, TypeName, TypeSpec } from '../types/key-value.js'
 import type { Slot } from './slot.js'
 
-/** Object header, fields and name of one entry in memory, about. */
-const ENTRY_BYTES = 165
-const DEADLINE_BYTES = 56
+/** The object, the header of its name, and its places in KeyTable and OpenKeys. */
+const ENTRY_BYTES = 200
+/** In place of an object id. */
+const FORGOTTEN = -1
 
-/** What a key takes in memory without its value and its expiry. */
+/** What an open key takes on the heap without its value. */
 export function entryBytes(nameBytes: number): number {
   return ENTRY_BYTES + nameBytes
 }
@@ -34,24 +33,32 @@ interface Withheld extends TypeSpec {
 }
 
 export class KeyEntry extends Row {
-  /** Its expiry; set by Database, through setDeadline(). */
-  deadline: Deadline | undefined = undefined
+  /** Unix ms at which it expires. Set through its slot. */
+  deadline: number | undefined = undefined
+  /** Unix ms before which no field of its hash expires. Set through its slot. */
+  fieldDeadline: number | undefined = undefined
+  /** Looked up since the hand of OpenKeys last passed it. */
+  referenced = false
   /** When or how often it was used, see access.ts. */
   stamp = 0
   #spec: TypeSpec | Withheld
   /** The value, or the object's id while the value is not loaded. */
   #held: KeyValue | number
+  /** Its position in OpenKeys; -1 once it is closed or removed. */
+  openIndex = -1
+  /** See KeyValue.reloadHint; meaningful while the value is not loaded. */
+  reloadHint = 0
 
   constructor(
     readonly slot: Slot,
     readonly name: string,
+    readonly hash: number,
     spec: TypeSpec,
     held: KeyValue | number,
   ) {
     super()
     this.#spec = spec
     this.#held = held
-    slot.rows.cache.heldBytes += entryBytes(name.length)
   }
 
   get type(): TypeName {
@@ -60,20 +67,11 @@ export class KeyEntry extends Row {
 
   /** Unix ms, or 0 for none. */
   get expireAtMs(): number {
-    return this.deadline === undefined ? 0 : this.deadline.atMs
+    return this.deadline ?? 0
   }
 
-  setDeadline(deadline: Deadline | undefined): void {
-    const before = this.deadline === undefined ? 0 : DEADLINE_BYTES
-    this.slot.rows.cache.heldBytes += (deadline === undefined ? 0 : DEADLINE_BYTES) - before
-    this.deadline = deadline
-  }
-
-  /** It leaves the directory. The row has been touched. */
-  leave(): void {
-    this.setDeadline(undefined)
-    this.removed = true
-    this.slot.rows.cache.heldBytes -= entryBytes(this.name.length)
+  get isOpen(): boolean {
+    return this.openIndex >= 0
   }
 
   /** Unix ms of the last access, in whole seconds, for OBJECT IDLETIME and LRU. */
@@ -90,6 +88,22 @@ export class KeyEntry extends Row {
     return typeof held === 'number' ? this.#load(held) : held
   }
 
+  /** The value if it is in memory and not withheld. Loads nothing. */
+  get openValue(): KeyValue | undefined {
+    return typeof this.#held === 'number' ? undefined : this.#held
+  }
+
+  /** Reduces the value to its object id. False while it is dirty, pinned or withheld. */
+  unloadValue(): boolean {
+    const held = this.#held
+    if (typeof held === 'number') return !('held' in this.#spec)
+    const { object, reloadHint = 0 } = held
+    if (!held.unload()) return false
+    this.#held = object.id
+    this.reloadHint = reloadHint
+    return true
+  }
+
   /** See KeyValue.prefetch(). */
   prefetch(depth: number): number {
     const held = this.#held
@@ -98,6 +112,7 @@ export class KeyEntry extends Row {
 
   /** Until release(), whoever asks for the value calls `catchUp` first, which must release it or throw. */
   withhold(catchUp: (entry: KeyEntry) => void): void {
+    this.#assertNotClosed()
     const spec = this.#spec
     const load = (): KeyValue => {
       catchUp(this)
@@ -116,11 +131,12 @@ export class KeyEntry extends Row {
 
   /** Its value lacks changes that were acknowledged, and is given to nobody. */
   get quarantined(): boolean {
-    return this.slot.quarantined.size > 0 && this.slot.quarantined.has(this)
+    return this.slot.quarantined?.has(this) ?? false
   }
 
   /** Until the value is dropped. */
   quarantine(): void {
+    this.slot.quarantined ??= new Set()
     this.slot.quarantined.add(this)
     this.withhold(refuse)
   }
@@ -142,8 +158,9 @@ export class KeyEntry extends Row {
 
   /** Drops the value, damaged or not; without loading it where its type can. */
   dropValue(): void {
+    this.#assertNotClosed()
     if (this.quarantined) {
-      this.slot.quarantined.delete(this)
+      this.slot.quarantined?.delete(this)
       this.release()
     }
     if (typeof this.#held === 'number' && this.#spec.dropUnloaded !== undefined) {
@@ -154,6 +171,11 @@ export class KeyEntry extends Row {
       if (value === undefined) this.slot.rows.drop(new StoreObject(this.objectId), [])
       else value.drop()
     }
+  }
+
+  /** For a removed entry, which stays in the dirty list until a checkpoint and would keep its dropped value alive. */
+  forgetValue(): void {
+    this.#held = FORGOTTEN
   }
 
   /** See KeyValue.dropPieces. Loads the value unless its type can do without. */
@@ -169,8 +191,15 @@ export class KeyEntry extends Row {
     return value.dropSome(max)
   }
 
+  /** The key may have another entry by now, and two copies of a value would overwrite each other's changes. */
+  #assertNotClosed(): void {
+    assert(this.isOpen || this.removed, 'a closed entry is not used')
+  }
+
   #load(objectId: number): KeyValue {
-    const value = this.#spec.load(this.slot.rows, objectId)
+    this.#assertNotClosed()
+    assert(objectId !== FORGOTTEN, 'a dropped value is not used')
+    const value = this.#spec.load(this.slot.rows, objectId, this.reloadHint)
     this.#held = value
     return value
   }
@@ -194,7 +223,7 @@ export class KeyEntry extends Row {
       typeCode: this.#spec.code,
       objectId: this.objectId,
       expireAtMs: this.expireAtMs,
-      fieldsExpireAtMs: this.slot.fieldDeadlines.get(this)?.atMs ?? 0,
+      fieldsExpireAtMs: this.fieldDeadline ?? 0,
       quarantined: this.quarantined,
     })
   }

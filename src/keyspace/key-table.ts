@@ -1,14 +1,11 @@
-// The keys of one slot in a hash table that is three things at once: lookup by name, SCAN order and uniform random
-// pick. A table of our own instead of a Map: a Map stops at 2^24 keys, grows by one long pause, and cannot be
-// scanned by cursor. Used by: database, lazy-free.
+// The open keys of one slot by name: a cache in front of its directory. Not a Map, which grows by one long pause and
+// cannot look up a name that is still bytes.
 //
 // A look-up among many keys costs what it touches that no cache of the processor holds, so a key is told from others
 // without a look at it: a group has room for GROUP_SLOTS keys, whose hashes lie in one line of memory and whose entries
 // in another. Linear hashing: groups split and merge one at a time, so no call costs more than its own group.
 // Invariants: (1) a group holds exactly the entries whose hash addresses it, in its first slots, and what finds no room
-// there in its overflow; (2) size / FILL <= groups <= 2 * size / FILL or so, beyond the minimum; (3) at level n a group
-// holds the hashes that share their low bits, which is one contiguous range in the order of the bit-reversed hash: SCAN
-// walks that order, which no split or merge changes.
+// there in its overflow; (2) size / FILL <= groups <= 2 * size / FILL or so, beyond the minimum.
 
 import { randomBytes } from 'node:crypto'
 import { assert } from '../base/assert.js'
@@ -25,11 +22,6 @@ const SEGMENT_GROUPS = 1 << SEGMENT_BITS
 const SEGMENT_MASK = SEGMENT_GROUPS - 1
 const SEGMENT_SLOT_MASK = SEGMENT_GROUPS * GROUP_SLOTS - 1
 const SEGMENT_SLOT_BITS = 32 - Math.clz32(SEGMENT_SLOT_MASK)
-const HASH_SPACE = 4294967296
-/** Groups a SCAN passes per key it was asked for, as Redis does with buckets that are empty. */
-const SCAN_GROUPS_PER_KEY = 10
-/** random() accepts a place with chance keys / this: uniform for all but absurdly full groups. */
-const GROUP_SAMPLED = 24
 /** A longer name would be kept alive for nothing. */
 const KEPT_LENGTH_MAX = 1024
 const EXPECTED_SLOTS = 128
@@ -58,11 +50,8 @@ function mixed(hash: number): number {
   return h ^ (h >>> 16)
 }
 
-/** Keys whose entries are made when they are first asked for; until then a handle stands in the table. */
-export interface KeysToCome {
-  /** Called once for each. */
-  entryOf(handle: number): KeyEntry
-}
+/** Opens a key that is not in the table and inserts it; undefined if it does not exist. */
+export type OpenKey = (hash: number, name: string) => KeyEntry | undefined
 
 /** A name that comes again and again, with room for its hash; 0 before that was asked for. */
 export interface KeptName {
@@ -70,8 +59,7 @@ export interface KeptName {
   keyHash: number
 }
 
-type Held = KeyEntry | number
-type Slots = (Held | undefined)[]
+type Slots = (KeyEntry | undefined)[]
 
 const NOTHING = Buffer.alloc(0)
 /** Filled one by one, because V8 takes an array that was made by its length for one with holes. */
@@ -97,15 +85,24 @@ export class KeyTable {
   #lastHash = 0
   #lastEntry: KeyEntry | undefined = undefined
   /** What expect() has found, by the low bits of its hash. */
-  readonly #expected = emptySlots(EXPECTED_SLOTS) as (KeyEntry | undefined)[]
-  #toCome: KeysToCome | undefined
+  readonly #expected = emptySlots(EXPECTED_SLOTS)
+  readonly #open: OpenKey
+
+  constructor(open: OpenKey) {
+    this.#open = open
+  }
+
+  /** As find(), but leaves a closed key closed. */
+  findOpen(hash: number, name: string): KeyEntry | undefined {
+    return this.#look(hash, name, NOTHING, 0, 0)
+  }
 
   find(name: string): KeyEntry | undefined {
     return Object.is(name, this.#lastName) ? this.#lastEntry : this.#lookUp(name, hashName(name))
   }
 
   #lookUp(name: string, hash: number): KeyEntry | undefined {
-    const entry = this.#look(hash, name, NOTHING, 0, 0)
+    const entry = this.#look(hash, name, NOTHING, 0, 0) ?? this.#open(hash, name)
     if (name.length <= KEPT_LENGTH_MAX) this.#remember(name, hash, entry)
     return entry
   }
@@ -116,7 +113,7 @@ export class KeyTable {
     return (this.#lastName = name)
   }
 
-  #hashOf(name: string): number {
+  hashOf(name: string): number {
     return Object.is(name, this.#lastName) ? this.#lastHash : hashName(name)
   }
 
@@ -138,7 +135,7 @@ export class KeyTable {
   }
 
   /**
-   * The name of the key whose latin1 name is bytes[from, from + length); undefined when there is none. Who needs the
+   * The name of the key whose latin1 name is bytes[from, from + length); undefined unless it is open. Who needs the
    * string saves making it, and find() of it costs nothing.
    */
   nameOf(bytes: Buffer, from: number, length: number): string | undefined {
@@ -156,7 +153,7 @@ export class KeyTable {
     let sum = 0
     for (let k = 0; k < count; k++) {
       const first = this.#groupOf(wanted[k]) * GROUP_SLOTS
-      sum ^= this.#hashAt(first) ^ (this.#heldAt(first + GROUP_SLOTS - 1) === undefined ? 0 : 1)
+      sum ^= this.#hashAt(first) ^ (this.#entryAt(first + GROUP_SLOTS - 1) === undefined ? 0 : 1)
     }
     // Places, not entries: to keep a reference V8 reads the head of its memory page, which is one more miss.
     for (let k = 0; k < count; k++) {
@@ -164,9 +161,9 @@ export class KeyTable {
       for (const last = place + GROUP_SLOTS - 1; place < last && this.#hashAt(place) !== wanted[k];) place++
       wanted[k] = place
     }
-    for (let k = 0; k < count; k++) sum ^= this.#madeAt(wanted[k])?.name.length ?? 0
+    for (let k = 0; k < count; k++) sum ^= this.#entryAt(wanted[k])?.name.length ?? 0
     for (let depth = 0; depth < PREFETCH_DEPTHS; depth++) {
-      for (let k = 0; k < count; k++) sum ^= this.#madeAt(wanted[k])?.prefetch(depth) ?? 0
+      for (let k = 0; k < count; k++) sum ^= this.#entryAt(wanted[k])?.prefetch(depth) ?? 0
     }
     wanted[0] = sum
   }
@@ -176,19 +173,8 @@ export class KeyTable {
     return this.#hashes[place >>> SEGMENT_SLOT_BITS][place & SEGMENT_SLOT_MASK]
   }
 
-  #heldAt(place: number): Held | undefined {
+  #entryAt(place: number): KeyEntry | undefined {
     return this.#entries[place >>> SEGMENT_SLOT_BITS][place & SEGMENT_SLOT_MASK]
-  }
-
-  #madeAt(place: number): KeyEntry | undefined {
-    const held = this.#heldAt(place)
-    return typeof held === 'number' ? undefined : held
-  }
-
-  /** The entry in a slot, made if need be. */
-  #entryIn(entries: Slots, i: number): KeyEntry | undefined {
-    const held = entries[i]
-    return typeof held === 'number' ? (entries[i] = this.#toCome!.entryOf(held)) : held
   }
 
   /** Looks for `name`, or without one for bytes[from, from + length). */
@@ -201,7 +187,7 @@ export class KeyTable {
     const last = entries[first + GROUP_SLOTS - 1]
     for (let i = first; i < first + GROUP_SLOTS; i++) {
       if (hashes[i] !== hash) continue
-      const entry = this.#entryIn(entries, i)
+      const entry = entries[i]
       if (entry === undefined) continue
       if (name === undefined ? isName(entry.name, bytes, from, length) : entry.name === name) return entry
     }
@@ -213,39 +199,16 @@ export class KeyTable {
     return this.#overflow.get(group)?.find(entry => entry.name === name)
   }
 
-  /** The name must not be in the table; not checked, because loading a directory would pay for it. */
+  /** The name must not be in the table. */
   insert(entry: KeyEntry): void {
-    const hash = this.#hashOf(entry.name)
-    this.#add(hash, entry)
+    const { hash } = entry
+    this.#place(this.#groupOf(hash), hash, entry)
+    if (++this.size > this.#groups * FILL) this.#split()
     this.#remember(entry.name, hash, entry)
   }
 
-  /** As insert(), of a key that `keys` know by `handle`, a whole number. They are the same for all keys of a table. */
-  insertToCome(keys: KeysToCome, handle: number, hash: number): void {
-    this.#toCome = keys
-    this.#lastName = this.#lastEntry = undefined
-    this.#add(hash, handle)
-  }
-
-  #add(hash: number, held: Held): void {
-    this.#place(this.#groupOf(hash), hash, held)
-    this.size++
-    if (this.size > this.#groups * FILL) this.#split()
-  }
-
-  /**
-   * Makes groups for so many keys to come, so that none of them is moved again; a segment in each step. The table is
-   * empty meanwhile (asserted).
-   */
-  *reserving(keys: number): Generator<void, void, undefined> {
-    while (this.#groups * FILL < keys) {
-      assert(this.size === 0, 'room is made ahead in an empty table')
-      if ((this.#addGroup() & SEGMENT_MASK) === 0) yield
-    }
-  }
-
   remove(entry: KeyEntry): void {
-    const hash = this.#hashOf(entry.name)
+    const { hash } = entry
     if (this.#lastEntry === entry) this.#lastName = this.#lastEntry = undefined
     this.#expected[hash & (EXPECTED_SLOTS - 1)] = undefined
     const group = this.#groupOf(hash)
@@ -260,7 +223,7 @@ export class KeyTable {
       assert(moved === entry, 'the entry is in its group')
     } else if (moved !== undefined) {
       entries[at] = moved
-      hashes[at] = hashName(moved.name)
+      hashes[at] = moved.hash
     } else {
       // The slots stay filled from the first one on.
       let last = at
@@ -273,76 +236,20 @@ export class KeyTable {
     while (this.#groups > 1 && this.#groups * FILL > this.size * 2) this.#merge()
   }
 
-  /** All entries, in no order. The table must not change meanwhile. */
-  *entries(): Generator<KeyEntry> {
-    const held: KeyEntry[] = []
-    for (let group = 0; group < this.#groups; group++) {
-      held.length = 0
-      this.#gather(group, held)
-      yield* held
-    }
-  }
-
-  /**
-   * Adds at least `count` entries from `cursor` on to `out` (fewer at the end or in a sparse table); returns the next
-   * cursor, 0 at the end. A cursor is a place in the order of bit-reversed hashes: whatever else happens to the table,
-   * a key that stays is met by the scan that passes its place.
-   */
-  scan(cursor: number, count: number, out: KeyEntry[]): number {
-    let place = cursor
-    let groupsLeft = count * SCAN_GROUPS_PER_KEY
-    const enough = out.length + count
-    const held: KeyEntry[] = []
-    while (place < HASH_SPACE) {
-      const group = this.#groupOf(reverseBits(place))
-      const span = HASH_SPACE / this.#levelSize(group)
-      held.length = 0
-      this.#gather(group, held)
-      for (const entry of held) {
-        if (place % span === 0 || reverseBits(hashName(entry.name)) >= place) out.push(entry)
-      }
-      place = place - (place % span) + span
-      if (out.length >= enough || --groupsLeft <= 0) break
-    }
-    return place < HASH_SPACE ? place : 0
-  }
-
-  /** A key picked with equal chances; `pick` gives [0, 1). Undefined when there is none. */
-  random(pick: () => number): KeyEntry | undefined {
-    if (this.size === 0) return undefined
-    for (;;) {
-      const group = Math.floor(pick() * this.#groups)
-      const place = Math.floor(pick() * GROUP_SAMPLED)
-      const entry =
-        place < GROUP_SLOTS
-          ? this.#entryIn(this.#entries[group >>> SEGMENT_BITS], (group & SEGMENT_MASK) * GROUP_SLOTS + place)
-          : this.#overflow.get(group)?.[place - GROUP_SLOTS]
-      if (entry !== undefined) return entry
-    }
-  }
-
   #groupOf(hash: number): number {
     const group = hash & this.#mask
     return group < this.#groups ? group : hash & (this.#mask >>> 1)
   }
 
-  /** Number of groups of the level that `group` is at: the coarser one while its partner does not exist. */
-  #levelSize(group: number): number {
-    const half = (this.#mask + 1) >>> 1
-    if (half === 0) return 1
-    return group >= half || group + half < this.#groups ? half * 2 : half
-  }
-
-  #place(group: number, hash: number, held: Held): void {
+  #place(group: number, hash: number, entry: KeyEntry): void {
     const entries = this.#entries[group >>> SEGMENT_BITS]
     const first = (group & SEGMENT_MASK) * GROUP_SLOTS
     for (let i = first; i < first + GROUP_SLOTS; i++) {
       if (entries[i] !== undefined) continue
-      entries[i] = held
+      entries[i] = entry
       this.#hashes[group >>> SEGMENT_BITS][i] = hash
       return
     }
-    const entry = typeof held === 'number' ? this.#toCome!.entryOf(held) : held
     const others = this.#overflow.get(group)
     if (others === undefined) this.#overflow.set(group, [entry])
     else others.push(entry)
@@ -357,18 +264,6 @@ export class KeyTable {
     const [taken] = others.splice(at, 1)
     if (others.length === 0) this.#overflow.delete(group)
     return taken
-  }
-
-  #gather(group: number, out: KeyEntry[]): void {
-    const entries = this.#entries[group >>> SEGMENT_BITS]
-    const first = (group & SEGMENT_MASK) * GROUP_SLOTS
-    for (let i = first; i < first + GROUP_SLOTS; i++) {
-      const entry = this.#entryIn(entries, i)
-      if (entry === undefined) return
-      out.push(entry)
-    }
-    const others = this.#overflow.get(group)
-    if (others !== undefined) for (const other of others) out.push(other)
   }
 
   #split(): void {
@@ -408,10 +303,7 @@ export class KeyTable {
       this.#place(this.#groupOf(hashes[i]), hashes[i], entry)
     }
     if (others === undefined) return
-    for (const entry of others) {
-      const hash = hashName(entry.name)
-      this.#place(this.#groupOf(hash), hash, entry)
-    }
+    for (const entry of others) this.#place(this.#groupOf(entry.hash), entry.hash, entry)
   }
 
   /** The first segment starts small, because most databases are empty, and doubles. */
@@ -438,14 +330,4 @@ function isName(name: string, bytes: Buffer, from: number, length: number): bool
   if (name.length !== length) return false
   for (let i = 0; i < length; i++) if (name.charCodeAt(i) !== bytes[from + i]) return false
   return true
-}
-
-/** The 32 bits of `value` in reverse, unsigned. */
-export function reverseBits(value: number): number {
-  let v = value
-  v = ((v >>> 1) & 0x55555555) | ((v & 0x55555555) << 1)
-  v = ((v >>> 2) & 0x33333333) | ((v & 0x33333333) << 2)
-  v = ((v >>> 4) & 0x0f0f0f0f) | ((v & 0x0f0f0f0f) << 4)
-  v = ((v >>> 8) & 0x00ff00ff) | ((v & 0x00ff00ff) << 8)
-  return ((v >>> 16) | (v << 16)) >>> 0
 }

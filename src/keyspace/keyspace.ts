@@ -6,27 +6,25 @@
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
 import { CorruptionError } from '../base/errors.js'
-import { LongList } from '../base/long-list.js'
-import { getU48, Table } from '../storage/row.js'
-import type { BorrowedRow, Rows } from '../storage/rows.js'
+import { Table } from '../storage/row.js'
+import type { Rows } from '../storage/rows.js'
 import { stampOf } from './access.js'
 import type { Frequencies, Stamped } from './access.js'
 import { DatabaseMap } from './database-map.js'
 import { Database } from './database.js'
-import { damaged, decodeBorrowed, DIRECTORY_KEY, DIRECTORY_VALUE, directoryPrefix, isPlain } from './directory-row.js'
-import { KeyEntry } from './key-entry.js'
+import type { DirectoryMemory } from './directory-memory.js'
+import { DIRECTORY_KEY, directoryPrefix } from './directory-row.js'
+import type { KeyEntry } from './key-entry.js'
 import type { KeyValue } from '../types/key-value.js'
 import { LazyFree } from './lazy-free.js'
 import { Libraries } from './libraries.js'
-import { PackedKeys } from './packed-keys.js'
-import { Slot } from './slot.js'
-import { specOf, typeByCode } from '../types/types.js'
+import { Slot, SlotContext } from './slot.js'
+import { SlotLoader } from './slot-loader.js'
 
 export { Database } from './database.js'
 export { KeyEntry } from './key-entry.js'
+export type { KeyInfo } from './key-info.js'
 
-/** Keys between two steps of a load. */
-const LOAD_KEYS_PER_STEP = 512
 /** No heap holds more databases: a higher number comes from a corrupt key. */
 const PLAUSIBLE_DATABASES = 1 << 24
 
@@ -67,6 +65,7 @@ export class Keyspace {
   readonly rows: Rows
   /** The function libraries, which belong to no database. */
   readonly libraries: Libraries
+  readonly directoryMemory: DirectoryMemory
   /** The last stamp of an access and its time: making one is a division. */
   #stamp = 0
   #stampedMs = NaN
@@ -74,18 +73,50 @@ export class Keyspace {
   readonly #hidden = new Map<number, Database>()
   readonly #map: DatabaseMap
   readonly #lazyFree: LazyFree
+  readonly #context: SlotContext
 
   constructor(options: { rows: Rows; databases: number; clock: Clock }) {
     this.rows = options.rows
+    this.#context = new SlotContext(options.rows, options.clock)
+    this.directoryMemory = this.#context.memory
     this.libraries = new Libraries(options.rows)
     this.nowMs = options.clock.nowMs()
     this.#map = new DatabaseMap(options.rows, options.databases)
     this.#lazyFree = new LazyFree(slot => this.#map.buried(slot.number))
     const databases: Database[] = []
     for (let i = 0; i < options.databases; i++) {
-      databases.push(new Database(this, i, new Slot(this.#map.slotOf(i), options.rows)))
+      databases.push(new Database(this, i, new Slot(this.#map.slotOf(i), this.#context)))
     }
     this.databases = databases
+  }
+
+  /** Off-heap bytes allocated for the directory. Not part of `cache.heldBytes`. */
+  get directoryBytes(): number {
+    return this.directoryMemory.allocatedBytes
+  }
+
+  /** The occupied part of `directoryBytes`, which falls with every removed key. */
+  get directoryUsedBytes(): number {
+    return this.directoryMemory.usedBytes
+  }
+
+  /** Keys that have an entry on the heap. */
+  get openKeys(): number {
+    return this.#context.openKeys.size
+  }
+
+  /**
+   * Closes clean keys that were not used recently, until `bytes` are free or a bounded number were visited. Between
+   * commands only. Returns the bytes freed from `cache.heldBytes + cache.bytesUsed`, but at least 1 while keys are left
+   * to visit: 0 means that nothing can be unloaded now.
+   */
+  unloadSome(bytes: number): number {
+    return this.#context.openKeys.closeSome(bytes)
+  }
+
+  /** Closes every key that can be closed. Between commands only. */
+  unloadAll(): void {
+    this.#context.openKeys.closeAll()
   }
 
   /** Whether a command may name this database. Replay may name any: the journal does not depend on `databases`. */
@@ -110,7 +141,7 @@ export class Keyspace {
   }
 
   #addHidden(index: number): Database {
-    const db = new Database(this, index, new Slot(this.#map.slotOf(index), this.rows))
+    const db = new Database(this, index, new Slot(this.#map.slotOf(index), this.#context))
     this.#hidden.set(index, db)
     return db
   }
@@ -163,53 +194,38 @@ export class Keyspace {
       if (index !== undefined && index >= this.databases.length && index < PLAUSIBLE_DATABASES) this.#addHidden(index)
     }
     for (const db of this.allDatabases()) {
-      const slot = new Slot(this.#map.slotOf(db.index), this.rows)
-      db.reset(slot)
-      if (occupied.has(slot.number)) keys = yield* this.#loadSlot(slot, keys, db)
+      const slot = new Slot(this.#map.slotOf(db.index), this.#context)
+      db.reset(slot, occupied.has(slot.number) ? yield* this.#loadSlot(slot, keys) : [])
+      keys += db.size
     }
     for (const number of this.#map.deadSlots) {
-      const slot = new Slot(number, this.rows)
-      keys = yield* this.#loadSlot(slot, keys)
+      const slot = new Slot(number, this.#context)
+      yield* this.#loadSlot(slot, keys)
+      keys += slot.directory.size
       this.#lazyFree.add(slot)
     }
   }
 
-  /**
-   * All keys are read before the first goes into the table. Then its size is known; and V8 moves new objects that are
-   * named from all over a large table at several times the cost of those in a list.
-   * @param db undefined for a dead slot
-   */
-  *#loadSlot(slot: Slot, keysBefore: number, db?: Database): Generator<number, number, undefined> {
-    const packed = new PackedKeys(slot)
-    const entries = new LongList<KeyEntry>()
-    this.noteCreation(packed)
-    let keys = keysBefore
-    for (const row of this.rows.scanBorrowed(Table.Directory, directoryPrefix(slot.number))) {
-      if (!pack(row, packed)) entries.push(entryOf(row, slot, db))
-      if (++keys % LOAD_KEYS_PER_STEP === 0) yield keys
-    }
-    for (const steps = slot.keys.reserving(packed.count + entries.length); steps.next().done !== true;) yield keys
-    for (const steps = packed.entering(); steps.next().done !== true;) yield keys
-    for (let entry = entries.pop(); entry !== undefined; entry = entries.pop()) {
-      slot.keys.insert(entry)
-      if (slot.keys.size % LOAD_KEYS_PER_STEP === 0) yield keys
-    }
-    return keys
+  /** Returns the names of the quarantined keys. */
+  *#loadSlot(slot: Slot, keysBefore: number): Generator<number, string[], undefined> {
+    const created = { stamp: 0 }
+    this.noteCreation(created)
+    const loader = new SlotLoader(slot, created.stamp)
+    for (const _ of loader.steps()) yield keysBefore + slot.directory.size
+    return loader.quarantined
   }
 
   /** For Database.flush: a fresh slot for the database; the old one is worked off by lazyFreeSome. */
   renewSlot(index: number, old: Slot): Slot {
-    const slot = new Slot(this.#map.renew(index), this.rows)
+    const slot = new Slot(this.#map.renew(index), this.#context)
     this.#lazyFree.add(old)
     return slot
   }
 
   /** What becomes of a value that no key names any more and that takes long to drop: a dead slot of its own. */
   bury(value: KeyValue): void {
-    const slot = new Slot(this.#map.grave(), this.rows)
-    const entry = new KeyEntry(slot, String(value.object.id), specOf(value), value)
-    this.rows.touch(entry)
-    slot.keys.insert(entry)
+    const slot = new Slot(this.#map.grave(), this.#context)
+    this.rows.touch(slot.create(String(value.object.id), value))
     this.#lazyFree.add(slot)
   }
 
@@ -237,23 +253,4 @@ function occupiedSlots(rows: Rows): Set<number> {
     slots.add(next)
   }
   return slots
-}
-
-/** False when the key needs its entry from the start. */
-function pack(row: BorrowedRow, packed: PackedKeys): boolean {
-  const { key, keyFrom, keyTo, value } = row
-  const typeCode = value[DIRECTORY_VALUE.TYPE]
-  if (!isPlain(row) || typeByCode(typeCode) === undefined) return false
-  packed.add(key, keyFrom + DIRECTORY_KEY.NAME, keyTo, typeCode, getU48(value, DIRECTORY_VALUE.OBJECT))
-  return true
-}
-
-/** @throws CorruptionError */
-function entryOf(borrowed: BorrowedRow, slot: Slot, db: Database | undefined): KeyEntry {
-  const row = decodeBorrowed(borrowed)
-  const spec = typeByCode(row.typeCode)
-  if (spec === undefined) throw damaged(borrowed, `type code ${row.typeCode} is unknown`)
-  const entry = new KeyEntry(slot, row.name, spec, row.objectId)
-  db?.adopt(entry, row)
-  return entry
 }

@@ -3,14 +3,10 @@
 // start queues them again. Used by: keyspace. Nothing finds the keys of a dead slot any more, and no new key can have
 // its number.
 
-import type { KeyEntry } from './key-entry.js'
 import type { Slot } from './slot.js'
 
 export class LazyFree {
   #slots: Slot[] = []
-  #entries: Iterator<KeyEntry> | undefined
-  /** The entry whose value is being dropped piece by piece. */
-  #entry: KeyEntry | undefined
   #pending = 0
   readonly #onEmptied: (slot: Slot) => void
 
@@ -26,36 +22,33 @@ export class LazyFree {
 
   add(slot: Slot): void {
     this.#slots.push(slot)
-    this.#pending += slot.keys.size
+    this.#pending += slot.directory.size
   }
 
   /** Works off about `max` keys, or as many pieces of their values; true while there is more. */
   some(max: number): boolean {
     for (let left = max; left > 0 && this.#slots.length > 0;) {
-      const entry = (this.#entry ??= this.#next())
-      if (entry === undefined) continue
-      const pieces = entry.dropPieces
-      if (pieces > left && pieces > 1) {
-        if (entry.dropSome(left)) return true
-      } else {
-        entry.dropValue()
-      }
-      left -= pieces
-      this.#entry = undefined
-      entry.slot.rows.touch(entry)
-      entry.leave()
-      this.#pending--
+      const [slot] = this.#slots
+      if (slot.directory.size > 0) left -= this.#freeNext(slot, left)
+      if (slot.directory.size > 0) continue
+      this.#slots.shift()
+      slot.dispose()
+      this.#onEmptied(slot)
     }
     return this.#slots.length > 0
   }
 
-  /** The next key; undefined when its slot had no more, and was told of. */
-  #next(): KeyEntry | undefined {
-    this.#entries ??= this.#slots[0].keys.entries()
-    const next = this.#entries.next()
-    if (next.done !== true) return next.value
-    this.#entries = undefined
-    this.#onEmptied(this.#slots.shift()!)
-    return undefined
+  /** Frees one key, or `max` pieces of its value; the next call then finds the same key. Returns the pieces freed. */
+  #freeNext(slot: Slot, max: number): number {
+    const entry = slot.entryAt(slot.directory.records.tail())
+    const pieces = entry.dropPieces
+    // Dropping ends a quarantine, which is part of the row.
+    slot.rows.touch(entry)
+    if (pieces <= max) entry.dropValue()
+    else if (entry.dropSome(max)) return max
+    slot.remove(entry)
+    entry.forgetValue()
+    this.#pending--
+    return pieces
   }
 }

@@ -9,7 +9,7 @@ import type { Clock } from '../base/clock.js'
 import { unlessDamaged } from '../base/errors.js'
 import { ReadRows } from '../storage/read-rows.js'
 import type { Rows } from '../storage/rows.js'
-import type { KeyEntry, Keyspace } from '../keyspace/keyspace.js'
+import type { KeyInfo, Keyspace } from '../keyspace/keyspace.js'
 import { Stream } from '../types/stream/stream.js'
 import type { StreamCapacity } from '../types/stream/stream-capacity.js'
 
@@ -130,7 +130,7 @@ export class CapacitySurvey {
   }
 }
 
-function add(walk: Walk, entry: KeyEntry, cold: ReadRows): void {
+function add(walk: Walk, entry: KeyInfo, cold: ReadRows): void {
   walk.streams++
   const stream = () => (entry.loaded ? (entry.value as Stream) : Stream.load(cold, entry.objectId))
   const capacity = unlessDamaged(() => stream().capacity(), undefined)

@@ -6,7 +6,8 @@
 // and what is pending in it is somebody's work.
 
 import { unlessDamaged } from '../base/errors.js'
-import type { Database, KeyEntry, Keyspace } from '../keyspace/keyspace.js'
+import { stampMs } from '../keyspace/access.js'
+import type { Database, KeyInfo, Keyspace } from '../keyspace/keyspace.js'
 import { Stream } from '../types/stream/stream.js'
 
 export type EvictionPolicy =
@@ -25,7 +26,7 @@ const ROUNDS_MAX = 16
 
 interface Candidate {
   readonly db: Database
-  readonly entry: KeyEntry
+  readonly entry: KeyInfo
   /** The higher, the sooner it goes. */
   readonly score: number
 }
@@ -52,7 +53,7 @@ export class Eviction {
   }
 
   /** The key to evict next; undefined when none may go. */
-  choose(keyspace: Keyspace): { db: Database; entry: KeyEntry } | undefined {
+  choose(keyspace: Keyspace): { db: Database; entry: KeyInfo } | undefined {
     const { policy } = this
     if (policy === 'noeviction') return undefined
     const databases = keyspace.databases.filter(db => (this.#volatile ? db.expiringCount : db.size) > 0)
@@ -66,10 +67,12 @@ export class Eviction {
     return this.policy.startsWith('volatile')
   }
 
-  #mayGo(entry: KeyEntry): boolean {
+  #mayGo(entry: KeyInfo): boolean {
     if (this.groupedStreams || entry.type !== 'stream') return true
     const value = unlessDamaged(() => entry.value, undefined)
-    return value instanceof Stream && value.groupCount === 0
+    const ungrouped = value instanceof Stream && value.groupCount === 0
+    entry.release()
+    return ungrouped
   }
 
   /** Goes round the databases, so that each gives some. */
@@ -98,8 +101,10 @@ export class Eviction {
         for (let i = 0; i < this.samples; i++) this.#draw(db, keyspace)
       }
       for (let best = this.#pool.pop(); best !== undefined; best = this.#pool.pop()) {
-        const { db, entry } = best
-        if (db.holds(entry) && (!this.#volatile || entry.deadline !== undefined) && this.#mayGo(entry)) return best
+        // The pool outlives commands: the key may be gone, or be another one under the same name.
+        const entry = best.db.info(best.entry.name)
+        if (entry?.objectId !== best.entry.objectId) continue
+        if ((!this.#volatile || entry.expireAtMs !== 0) && this.#mayGo(entry)) return { ...best, entry }
       }
     }
     return undefined
@@ -107,19 +112,19 @@ export class Eviction {
 
   #draw(db: Database, keyspace: Keyspace): void {
     const entry = db.sample(this.#volatile, this.#pick)
-    if (entry === undefined || !this.#mayGo(entry)) return
+    if (entry === undefined) return
     const pool = this.#pool
     const score = this.#scoreOf(entry, keyspace)
     if (pool.length === POOL_MAX && score <= pool[0].score) return
-    if (pool.some(candidate => candidate.entry === entry)) return
+    if (pool.some(candidate => candidate.entry.objectId === entry.objectId) || !this.#mayGo(entry)) return
     let at = pool.length
     while (at > 0 && pool[at - 1].score > score) at--
     pool.splice(at, 0, { db, entry, score })
     if (pool.length > POOL_MAX) pool.shift()
   }
 
-  #scoreOf(entry: KeyEntry, { frequencies, nowMs }: Keyspace): number {
+  #scoreOf(entry: KeyInfo, { frequencies, nowMs }: Keyspace): number {
     if (this.policy === 'volatile-ttl') return -entry.expireAtMs
-    return frequencies === undefined ? nowMs - entry.accessMs : -frequencies.of(entry, nowMs)
+    return frequencies === undefined ? nowMs - stampMs(entry.stamp) : -frequencies.of(entry, nowMs)
   }
 }

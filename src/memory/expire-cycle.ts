@@ -12,6 +12,8 @@ export interface ExpireCycleHost {
   background(work: () => void): void
   /** False while nothing may expire: loading, paused writes, a journal that cannot be written, DEBUG. */
   mayExpire(): boolean
+  /** True while checkpoints lag behind. Each removed key takes memory until one has deleted its row. */
+  congested?(): boolean
   /** Notes how long a slice took. */
   took(ms: number): void
 }
@@ -50,6 +52,7 @@ export class ExpireCycle {
 
   /** One slice. Says whether more is waiting. */
   run(): boolean {
+    if (this.#host.congested?.() === true) return true
     const { clock } = this.#host
     const keyspace = this.#host.keyspace()
     const startUs = clock.monotonicUs()

@@ -47,6 +47,7 @@ export class PostponedReplay {
   readonly #parts: PostponedParts
   readonly #replay: Replay
   readonly #request = new Request()
+  /** These entries are withheld, which keeps them open. */
   readonly #runs = new Map<KeyEntry, Run[]>()
   #stretch: Stretch | undefined
   /** Kept, since who asked for a value only to drop it passes over damage. */
@@ -56,6 +57,23 @@ export class PostponedReplay {
   constructor(parts: PostponedParts, replay: Replay) {
     this.#parts = parts
     this.#replay = replay
+  }
+
+  /** Keys with deferred records. */
+  get size(): number {
+    return this.#runs.size
+  }
+
+  /** Runs all deferred records, in short steps. take() may continue after the last step. @throws CorruptionError */
+  *drain(): Generator<void, void, undefined> {
+    this.endStretch()
+    for (const entry of this.#runs.keys()) {
+      while (this.#failure === undefined && this.#runs.has(entry)) {
+        this.#runSome(entry, RECORDS_AT_ONCE)
+        yield
+      }
+    }
+    if (this.#failure !== undefined) throw this.#failure
   }
 
   /** As Postpone of store/recovery. */

@@ -26,6 +26,7 @@ import type { ClientReply } from '../exec/clients/client-reply.js'
 import { LOADING } from '../exec/admission.js'
 import { flagOf } from './script-shebang.js'
 import { ScriptDiskAdmission } from '../exec/disk-admission.js'
+import { ScriptKeyAdmission } from '../exec/key-admission.js'
 import type { ClientSession } from '../exec/clients/session.js'
 import { sizeRefusal, UNCHECKED_REQUEST_BYTES } from '../exec/request-size.js'
 
@@ -91,6 +92,7 @@ export class ScriptCalls {
   /** The client that runs the script; its rules are the script's. */
   #caller: ClientSession | undefined
   readonly disk = new ScriptDiskAdmission()
+  readonly newKeys = new ScriptKeyAdmission()
   readonly #host: CallHost
   /** Its places are the interpreter's. */
   readonly #placed = new Request()
@@ -244,7 +246,7 @@ export class ScriptCalls {
     if (host.executor.loading && (flags & Flag.Loading) === 0) return LOADING
     if ((flags & Flag.Write) !== 0) {
       if (rules.readOnly) return READ_ONLY
-      const fault = host.writeFault() ?? this.#diskRefusal(row)
+      const fault = host.writeFault() ?? this.#diskRefusal(row) ?? this.#newKeyRefusal(row)
       if (fault !== undefined) return fault
     } else if (rules.readOnly && (flags & Flag.MayReplicate) !== 0) return READ_ONLY
     // What has begun to write may finish, so that nothing is left half done.
@@ -256,6 +258,16 @@ export class ScriptCalls {
   #diskRefusal(row: TableRow): string | undefined {
     if (((this.rules.flags ?? 0) & ScriptFlag.AllowOom) !== 0) return undefined
     return this.disk.refusal(this.#host.executor.server.durability, row, this.#request, this.wrote)
+  }
+
+  #newKeyRefusal(row: TableRow): string | undefined {
+    return this.newKeys.refusal(
+      this.#host.executor.server.keyspace,
+      this.session.databaseIndex,
+      row,
+      this.#request,
+      this.wrote,
+    )
   }
 
   #denied(row: TableRow): string | undefined {

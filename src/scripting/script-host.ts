@@ -280,7 +280,7 @@ export class ScriptHost implements Scripts {
       if (outOfMemory && (flags & ScriptFlag.AllowOom) === 0) throw new ReplyError(OUT_OF_MEMORY)
     }
     const { rules } = this.#calls
-    this.#calls.disk.script = code
+    this.#calls.disk.script = this.#calls.newKeys.script = code
     rules.flags = flags
     rules.readOnly = readOnly || (flags !== undefined && (flags & ScriptFlag.NoWrites) !== 0)
     rules.outOfMemory = outOfMemory

@@ -4,12 +4,13 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { globMatch, isLiteral } from '../../base/glob.js'
 import type { Args } from '../table/args.js'
-import type { CommandContext } from '../table/context.js'
-import { ListedReply, LONG_REPLY_BYTES } from '../shared/long-reply.js'
+import { NameList } from './name-list.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 const COUNT_DEFAULT = 10
+/** A larger COUNT is served in batches, which bounds the heap it takes. */
+const BATCH_KEYS = 1024
 const CURSOR_MAX = 0xffffffffffffffffn
 const INVALID_CURSOR = 'ERR invalid cursor'
 
@@ -78,36 +79,22 @@ const scan = defineCommand({
     return { cursor, ...parseScanOptions(args, 'TYPE') }
   },
   run(ctx, { cursor, count, pattern, type }) {
-    const found = ctx.db.scan(cursor, count)
-    ctx.reply.array(2)
-    ctx.reply.latin1(String(found.cursor))
-    const token = ctx.reply.deferArray()
-    let given = 0
-    for (const entry of found.entries) {
-      if (pattern !== undefined && !globMatch(pattern, entry.name)) continue
-      if (type !== undefined && type !== entry.type) continue
-      ctx.reply.latin1(entry.name)
-      given++
+    const names = new NameList()
+    let next = cursor
+    for (let left = count; left > 0; left -= BATCH_KEYS) {
+      const found = ctx.db.scan(next, Math.min(left, BATCH_KEYS))
+      for (const key of found.entries) {
+        if (pattern !== undefined && !globMatch(pattern, key.name)) continue
+        if (type === undefined || type === key.type) names.add(key.name)
+      }
+      next = found.cursor
+      if (next === 0n) break
     }
-    ctx.reply.endArray(token, given)
+    ctx.reply.array(2)
+    ctx.reply.latin1(String(next))
+    names.send(ctx)
   },
 })
-
-/** In a larger database the names are gathered first, so that a long reply can be sent as the client takes it. */
-const KEYS_AT_ONCE = 1000
-
-function replyManyKeys(ctx: CommandContext, pattern: string): void {
-  const names: string[] = []
-  let bytes = 0
-  for (const { name } of ctx.db.keys()) {
-    if (pattern !== '*' && !globMatch(pattern, name)) continue
-    bytes += name.length
-    names.push(name)
-  }
-  ctx.reply.array(names.length)
-  if (bytes <= LONG_REPLY_BYTES) for (const name of names) ctx.reply.latin1(name)
-  else ctx.stream(new ListedReply(names, (reply, name) => reply.latin1(name)))
-}
 
 const keys = defineCommand({
   name: 'keys',
@@ -122,22 +109,13 @@ const keys = defineCommand({
   tips: ['request_policy:all_shards', 'nondeterministic_output_order'],
   parse: (args: Args) => args.text(),
   run(ctx, pattern) {
-    if (ctx.db.size > KEYS_AT_ONCE && ctx.mayStream && !isLiteral(pattern)) return replyManyKeys(ctx, pattern)
-    const token = ctx.reply.deferArray()
-    let given = 0
+    const names = new NameList()
     if (isLiteral(pattern)) {
-      if (ctx.db.peek(pattern) !== undefined) {
-        ctx.reply.latin1(pattern)
-        given = 1
-      }
+      if (ctx.db.peek(pattern) !== undefined) names.add(pattern)
     } else {
-      for (const entry of ctx.db.keys()) {
-        if (pattern !== '*' && !globMatch(pattern, entry.name)) continue
-        ctx.reply.latin1(entry.name)
-        given++
-      }
+      for (const { name } of ctx.db.keys()) if (pattern === '*' || globMatch(pattern, name)) names.add(name)
     }
-    ctx.reply.endArray(token, given)
+    names.send(ctx)
   },
 })
 

@@ -29,7 +29,7 @@ export function digestOfKey(db: Database, key: string): string {
   return (entry === undefined ? Buffer.alloc(DIGEST_BYTES) : digestOfValue(entry)).toString('hex')
 }
 
-function digestOfValue(entry: KeyEntry): Buffer {
+function digestOfValue(entry: Pick<KeyEntry, 'value' | 'expireAtMs'>): Buffer {
   const value: KeyValue = entry.value
   if (value.digest === undefined) throw new ReplyError(`ERR values of type ${value.type} have no digest`)
   const hash = createHash('sha1')

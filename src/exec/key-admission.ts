@@ -1,0 +1,88 @@
+// Refuses commands that may create a key while the machine has no room for the key directory to grow. Commands on
+// existing keys still run.
+
+import { Flag } from '../commands/table/spec.js'
+import type { TableRow } from '../commands/table/table.js'
+import { KEY_BYTES_MAX } from '../keyspace/key-directory.js'
+import type { Keyspace } from '../keyspace/keyspace.js'
+import type { Request } from '../resp/request.js'
+import type { TransactionQueue } from './multi.js'
+import { namedKeys } from './named-keys.js'
+
+export const NO_ROOM_FOR_KEYS = 'OOM no memory is left for new keys'
+
+/** These create a key name although `maxmemory` admits them. */
+const OTHER_CREATORS: ReadonlySet<string> = new Set(['smove', 'rename', 'renamenx'])
+/** How far scripts may grow a full directory in order to finish. */
+const OVERDRAFT_BYTES_MAX = 8 * 1024 * 1024
+
+/** Why this write command is refused; undefined when it may run. */
+export function newKeyRefusal(
+  keyspace: Keyspace,
+  database: number,
+  row: TableRow,
+  request: Request,
+): string | undefined {
+  const upperBound = request.to - request.from + request.argc * KEY_BYTES_MAX
+  if (request.large === undefined && keyspace.directoryMemory.hasRoomFor(upperBound)) return undefined
+  return refusalOf(keyspace, newKeyBytes(keyspace, database, row, request))
+}
+
+/** A transaction runs whole or not at all. */
+export function transactionNewKeyRefusal(
+  keyspace: Keyspace,
+  database: number,
+  queue: TransactionQueue,
+): string | undefined {
+  let upperBound = queue.bytes
+  for (const { request } of queue.commands) upperBound += request.argc * KEY_BYTES_MAX
+  if (keyspace.directoryMemory.hasRoomFor(upperBound)) return undefined
+  let bytes = 0
+  let selected = database
+  for (const { row, request } of queue.commands) {
+    if (row.name !== 'select') bytes += newKeyBytes(keyspace, selected, row, request)
+    else if (keyspace.hasDatabase(Number(request.text(1)))) selected = Number(request.text(1))
+  }
+  return refusalOf(keyspace, bytes)
+}
+
+function refusalOf(keyspace: Keyspace, bytes: number): string | undefined {
+  return bytes === 0 || keyspace.directoryMemory.hasRoomFor(bytes) ? undefined : NO_ROOM_FOR_KEYS
+}
+
+function newKeyBytes(keyspace: Keyspace, database: number, row: TableRow, request: Request): number {
+  if ((row.flags & Flag.DenyOom) === 0 && !OTHER_CREATORS.has(row.name)) return 0
+  let bytes = 0
+  for (const key of namedKeys(row, request, database)) {
+    if (!key.written || !keyspace.hasDatabase(key.database)) continue
+    if (keyspace.database(key.database).info(key.name) === undefined) bytes += KEY_BYTES_MAX + key.name.length
+  }
+  return bytes
+}
+
+/**
+ * The rule for scripts. One that has written may finish on an overdraft, so that nothing is left half done. Once half
+ * of the overdraft is spent, scripts that drew on it are refused at their first write; once all is, no key is created.
+ */
+export class ScriptKeyAdmission {
+  /** Identifies the running script. */
+  script: object = this
+  readonly #creators = new WeakSet<object>()
+
+  refusal(
+    keyspace: Keyspace,
+    database: number,
+    row: TableRow,
+    request: Request,
+    hasWritten: boolean,
+  ): string | undefined {
+    const refusal = newKeyRefusal(keyspace, database, row, request)
+    const { overdraftBytes } = keyspace.directoryMemory
+    if (!hasWritten) {
+      return overdraftBytes > OVERDRAFT_BYTES_MAX / 2 && this.#creators.has(this.script) ? NO_ROOM_FOR_KEYS : refusal
+    }
+    if (refusal === undefined) return undefined
+    this.#creators.add(this.script)
+    return overdraftBytes + newKeyBytes(keyspace, database, row, request) > OVERDRAFT_BYTES_MAX ? refusal : undefined
+  }
+}

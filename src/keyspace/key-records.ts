@@ -1,0 +1,240 @@
+// The off-heap records of one database's keys: a fixed header, then the name. Records of equal size share a dense
+// array, and the last one fills the gap that a removal leaves, so there is no fragmentation and no compaction pass.
+
+import { CellArray } from './cell-array.js'
+import type { DirectoryMemory } from './directory-memory.js'
+
+/** Addresses a record by chunk id and cell. Valid only until the next removal of any record. */
+export type RecordRef = number
+export const NO_RECORD: RecordRef = 0
+
+/** Offsets of the header's 32-bit fields. */
+export const enum Field {
+  Hash = 0,
+  /** The next record in the hash bucket. */
+  Next = 4,
+  /** See access.ts. */
+  Stamp = 8,
+  /** Positions in the two expiry heaps, or NOT_IN_HEAP. */
+  KeyExpiry = 12,
+  FieldExpiry = 16,
+}
+export const NOT_IN_HEAP = -1
+
+const OBJECT_LOW = 20
+const OBJECT_HIGH = 24
+/** The type code, and above it the reload hint. */
+const TYPE = 26
+const TYPE_BITS = 6
+/** The number of unused bytes after the name. */
+const PADDING = 27
+const NAME = 28
+
+/** A chunk holds at most 2^CELL_BITS records of the smallest size. */
+const RECORD_BYTES_MIN = 32
+const CELL_BITS = 11
+const CELL_MASK = (1 << CELL_BITS) - 1
+/** Up to this length a loop is faster than a call into Node. */
+const SHORT_BYTES = 96
+
+interface SizeClass {
+  readonly cells: CellArray
+  /** Parallel to `cells.chunks`. */
+  readonly chunkIds: number[]
+}
+
+interface Chunk {
+  readonly view: DataView
+  readonly bytes: Buffer
+  readonly recordBytes: number
+  readonly sizeClass: SizeClass
+}
+
+export class KeyRecords {
+  size = 0
+  readonly #memory: DirectoryMemory
+  /** By record size. */
+  readonly #classes = new Map<number, SizeClass>()
+  /** By id. Id 0 is unused, so that no reference equals NO_RECORD. */
+  readonly #chunks: (Chunk | undefined)[] = [undefined]
+  readonly #freeIds: number[] = []
+
+  constructor(memory: DirectoryMemory) {
+    this.#memory = memory
+  }
+
+  get(ref: RecordRef, field: Field): number {
+    const chunk = this.#chunkOf(ref)
+    return chunk.view.getInt32(offsetOf(chunk, ref) + field, true)
+  }
+
+  set(ref: RecordRef, field: Field, value: number): void {
+    const chunk = this.#chunkOf(ref)
+    chunk.view.setInt32(offsetOf(chunk, ref) + field, value, true)
+  }
+
+  typeCode(ref: RecordRef): number {
+    const chunk = this.#chunkOf(ref)
+    return chunk.view.getUint8(offsetOf(chunk, ref) + TYPE) & ((1 << TYPE_BITS) - 1)
+  }
+
+  /** See KeyValue.reloadHint. */
+  reloadHint(ref: RecordRef): number {
+    const chunk = this.#chunkOf(ref)
+    return chunk.view.getUint8(offsetOf(chunk, ref) + TYPE) >>> TYPE_BITS
+  }
+
+  setReloadHint(ref: RecordRef, hint: number): void {
+    const chunk = this.#chunkOf(ref)
+    chunk.view.setUint8(offsetOf(chunk, ref) + TYPE, this.typeCode(ref) | (hint << TYPE_BITS))
+  }
+
+  objectId(ref: RecordRef): number {
+    const chunk = this.#chunkOf(ref)
+    const at = offsetOf(chunk, ref)
+    const low = chunk.view.getUint32(at + OBJECT_LOW, true)
+    const high = chunk.view.getUint16(at + OBJECT_HIGH, true)
+    return high === 0 ? low : high * 2 ** 32 + low
+  }
+
+  setObject(ref: RecordRef, typeCode: number, objectId: number): void {
+    const chunk = this.#chunkOf(ref)
+    const at = offsetOf(chunk, ref)
+    chunk.view.setUint32(at + OBJECT_LOW, objectId >>> 0, true)
+    chunk.view.setUint16(at + OBJECT_HIGH, Math.floor(objectId / 2 ** 32), true)
+    chunk.view.setUint8(at + TYPE, typeCode)
+  }
+
+  name(ref: RecordRef): string {
+    const chunk = this.#chunkOf(ref)
+    const at = offsetOf(chunk, ref)
+    return chunk.bytes.latin1Slice(at + NAME, at + chunk.recordBytes - chunk.bytes[at + PADDING])
+  }
+
+  hasName(ref: RecordRef, name: string): boolean {
+    const chunk = this.#chunkOf(ref)
+    const { view } = chunk
+    const at = offsetOf(chunk, ref)
+    if (chunk.recordBytes - NAME - view.getUint8(at + PADDING) !== name.length) return false
+    for (let i = 0; i < name.length; i++) if (view.getUint8(at + NAME + i) !== name.charCodeAt(i)) return false
+    return true
+  }
+
+  /** A record without deadlines. The caller sets its object, stamp and link. */
+  add(hash: number, name: string): RecordRef {
+    const ref = this.#allocate(hash, name.length)
+    const chunk = this.#chunkOf(ref)
+    const { bytes } = chunk
+    const at = offsetOf(chunk, ref) + NAME
+    if (name.length > SHORT_BYTES) bytes.latin1Write(name, at)
+    else for (let i = 0; i < name.length; i++) bytes[at + i] = name.charCodeAt(i)
+    return ref
+  }
+
+  /** As add(), with the name in source[from, from + length). */
+  addBytes(hash: number, source: Buffer, from: number, length: number): RecordRef {
+    const ref = this.#allocate(hash, length)
+    const chunk = this.#chunkOf(ref)
+    const { bytes } = chunk
+    const at = offsetOf(chunk, ref) + NAME
+    for (let i = 0; i < length; i++) bytes[at + i] = source[from + i]
+    return ref
+  }
+
+  /** Returns the former reference of the record that is at `ref` now, or NO_RECORD if none moved. */
+  remove(ref: RecordRef): RecordRef {
+    const chunk = this.#chunkOf(ref)
+    const { cells, chunkIds } = chunk.sizeClass
+    const last = refAt(chunk.sizeClass, cells.length - 1)
+    if (last !== ref) {
+      const source = this.#chunkOf(last)
+      const from = offsetOf(source, last)
+      const to = offsetOf(chunk, ref)
+      for (let i = 0; i < chunk.recordBytes; i += 4) {
+        chunk.view.setInt32(to + i, source.view.getInt32(from + i, true), true)
+      }
+    }
+    cells.pop()
+    this.size--
+    while (chunkIds.length > cells.chunks.length) {
+      const id = chunkIds.pop()!
+      this.#chunks[id] = undefined
+      this.#freeIds.push(id)
+    }
+    if (chunkIds.length === 0) this.#classes.delete(chunk.recordBytes)
+    return last === ref ? NO_RECORD : last
+  }
+
+  /** The record of this rank in storage order, or NO_RECORD. O(size classes). */
+  at(rank: number): RecordRef {
+    let index = rank
+    for (const sizeClass of this.#classes.values()) {
+      if (index < sizeClass.cells.length) return refAt(sizeClass, index)
+      index -= sizeClass.cells.length
+    }
+    return NO_RECORD
+  }
+
+  /** A record whose removal moves no other, or NO_RECORD. */
+  tail(): RecordRef {
+    for (const sizeClass of this.#classes.values()) {
+      if (sizeClass.cells.length > 0) return refAt(sizeClass, sizeClass.cells.length - 1)
+    }
+    return NO_RECORD
+  }
+
+  /** All records, as runs of consecutive references. None may be added or removed meanwhile. */
+  *runs(): Generator<{ first: RecordRef; count: number }, void, undefined> {
+    for (const sizeClass of this.#classes.values()) {
+      const { length, cellsPerChunk } = sizeClass.cells
+      for (let index = 0; index < length; index += cellsPerChunk) {
+        yield { first: refAt(sizeClass, index), count: Math.min(cellsPerChunk, length - index) }
+      }
+    }
+  }
+
+  /** Frees all memory. The object must not be used afterwards. */
+  dispose(): void {
+    for (const { cells } of this.#classes.values()) cells.clear()
+  }
+
+  #chunkOf(ref: RecordRef): Chunk {
+    return this.#chunks[ref >>> CELL_BITS]!
+  }
+
+  #allocate(hash: number, nameBytes: number): RecordRef {
+    const recordBytes = Math.max(RECORD_BYTES_MIN, (NAME + nameBytes + 3) & ~3)
+    const sizeClass = this.#classes.get(recordBytes) ?? this.#addClass(recordBytes)
+    const { cells, chunkIds } = sizeClass
+    const index = cells.push()
+    const number = Math.floor(index / cells.cellsPerChunk)
+    const view = cells.chunks[number]
+    if (number === chunkIds.length) chunkIds.push(this.#freeIds.pop() ?? this.#chunks.push(undefined) - 1)
+    const id = chunkIds[number]
+    if (this.#chunks[id]?.view !== view) {
+      this.#chunks[id] = { view, bytes: Buffer.from(view.buffer), recordBytes, sizeClass }
+    }
+    const cell = index - number * cells.cellsPerChunk
+    const at = cell * recordBytes
+    view.setInt32(at + Field.Hash, hash, true)
+    view.setInt32(at + Field.KeyExpiry, NOT_IN_HEAP, true)
+    view.setInt32(at + Field.FieldExpiry, NOT_IN_HEAP, true)
+    view.setUint8(at + PADDING, recordBytes - NAME - nameBytes)
+    this.size++
+    return (id << CELL_BITS) | cell
+  }
+
+  #addClass(recordBytes: number): SizeClass {
+    const sizeClass = { cells: new CellArray(this.#memory, recordBytes), chunkIds: [] }
+    this.#classes.set(recordBytes, sizeClass)
+    return sizeClass
+  }
+}
+
+function offsetOf(chunk: Chunk, ref: RecordRef): number {
+  return (ref & CELL_MASK) * chunk.recordBytes
+}
+
+function refAt({ cells, chunkIds }: SizeClass, index: number): RecordRef {
+  return (chunkIds[Math.floor(index / cells.cellsPerChunk)] << CELL_BITS) | (index % cells.cellsPerChunk)
+}
