@@ -1,4 +1,4 @@
-// Keeps SIGUSR1, which log rotation commonly sends, from opening Node's inspector: any local user could run code in
+// Keeps SIGUSR1, which log rotation commonly sends, from opening Node's inspector: a local user could run code in
 // the process through its port. Node 20 lacks --disable-sigusr1, and a flag would depend on how the program is started.
 
 import { createRequire } from 'node:module'

@@ -44,6 +44,7 @@ t.test('many stars cost no more than the product of the lengths', async t => {
 })
 
 t.test('random patterns match as in redis-server', { skip: findRedisServer() === undefined }, async t => {
+  const mismatches: string[] = []
   const server = await startRedisServer()
   t.teardown(() => server.stop())
   const client = await RespClient.connect(server.port)
@@ -61,8 +62,9 @@ t.test('random patterns match as in redis-server', { skip: findRedisServer() ===
     await client.reply()
     const found = (await client.reply()).toString('latin1') !== '*0\r\n'
     await client.reply()
-    if (globMatch(pattern, text) !== found) t.fail(`'${pattern}' on '${text}': redis-server says ${found}`)
+    if (globMatch(pattern, text) !== found) mismatches.push(`'${pattern}' on '${text}': redis-server says ${found}`)
   }
+  t.same(mismatches, [])
 })
 
 t.test('a literal pattern is told from one with special characters', async t => {

@@ -37,6 +37,7 @@ function decimal(random: Seeded): string {
 }
 
 t.test('sums agree with INCRBYFLOAT of redis-server', { skip: findRedisServer() === undefined }, async t => {
+  const mismatches: string[] = []
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const redis = await startRedisServer()
@@ -48,6 +49,7 @@ t.test('sums agree with INCRBYFLOAT of redis-server', { skip: findRedisServer() 
     await client.command('SET', 'k', a)
     const reply = await client.text('INCRBYFLOAT', 'k', b)
     const text = sum(a, b).format()
-    if (reply !== `$${text.length}\r\n${text}\r\n`) t.fail(`${a} + ${b}: ${text}, not ${reply}`)
+    if (reply !== `$${text.length}\r\n${text}\r\n`) mismatches.push(`${a} + ${b}: ${text}, not ${reply}`)
   }
+  t.same(mismatches, [])
 })

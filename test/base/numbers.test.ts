@@ -85,11 +85,9 @@ t.test('what is no double, or overflows, or vanishes, is refused', async t => {
   for (const text of NO_DOUBLES) t.equal(double(text), undefined, `'${text}'`)
 })
 
-t.test('any double survives printing and reading', async () => {
-  fc.assert(
-    fc.property(fc.double({ noNaN: true }), v => Object.is(double(formatDouble(v)), v)),
-    { numRuns: 500 },
-  )
+t.test('any double survives printing and reading', async t => {
+  const roundTrips = fc.property(fc.double({ noNaN: true }), v => Object.is(double(formatDouble(v)), v))
+  t.doesNotThrow(() => fc.assert(roundTrips, { numRuns: 500 }))
 })
 
 t.test('doubles are printed with 17 significant digits and nothing that can be left out', async t => {

@@ -88,5 +88,5 @@ t.test('whoever writes ends the process with a sentence, before it writes what i
     timeout: 60_000,
   })
   t.equal(status, 1)
-  t.match(stderr, WORDS, 'and so does a start')
+  t.match(stderr, /data\.mdb is damaged: it was cut short/, 'and so does a start')
 })

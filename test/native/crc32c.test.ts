@@ -19,12 +19,14 @@ t.test('the twin in TypeScript gives the known values', async t => laws(t, twinC
 t.test('the addon gives the known values', async t => laws(t, crc32c))
 
 t.test('both agree on every range of a buffer', async t => {
+  const mismatches: string[] = []
   const bytes = Buffer.from(Array.from({ length: 70 }, (_, i) => (i * 151 + 7) & 255))
   for (let from = 0; from < 20; from++) {
     for (let to = from; to <= bytes.length; to++) {
-      if (twinCrc32c(bytes, from, to) !== crc32c(bytes, from, to)) t.fail(`range ${from}..${to}`)
+      if (twinCrc32c(bytes, from, to) !== crc32c(bytes, from, to)) mismatches.push(`range ${from}..${to}`)
     }
   }
+  t.same(mismatches, [])
 })
 
 t.test('both agree on ranges that the addon takes in three lanes, and on their rests', async t => {

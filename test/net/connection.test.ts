@@ -169,13 +169,15 @@ t.test('unsent output is counted until it left, and the handler hears of it', as
 })
 
 t.test('many pieces are sent in order', async t => {
+  const mismatches: string[] = []
   const { client, handler } = await start(t)
   const pieces = Array.from({ length: 3000 }, (_, i) => Buffer.from(`:${i}\r\n`))
   handler.transport.send(pieces)
   for (let i = 0; i < 3000; i++) {
     const reply = (await client.reply()).toString()
-    if (reply !== `:${i}\r\n`) t.fail(`piece ${i}: ${reply}`)
+    if (reply !== `:${i}\r\n`) mismatches.push(`piece ${i}: ${reply}`)
   }
+  t.same(mismatches, [])
 })
 
 t.test('endAfterSend sends what was handed over and parses nothing more', async t => {

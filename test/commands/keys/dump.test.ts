@@ -1,4 +1,5 @@
 import t from 'tap'
+import { replaySettings } from '../../../src/commands/table/settings.js'
 import { keyCommands } from '../../../src/commands/keys/key-commands.js'
 import { streamCommands } from '../../../src/commands/stream/stream-commands.js'
 import { stringCommands } from '../../../src/commands/string/string-commands.js'
@@ -116,6 +117,7 @@ t.test('the replay keeps what has expired, and knows no limits', async t => {
   ctx.replaying = true
   ctx.keyspace.replaying = true
   ctx.config.values.protoMaxBulkLen = 2
+  ctx.settings = replaySettings(ctx.settings)
   ctx.ask('RESTORE', 'k', 1000, bar, 'REPLACE', 'ABSTTL')
   t.same([ctx.ask('GET', 'k'), ctx.ask('PEXPIRETIME', 'k')], ['$3\r\nbar\r\n', ':1000\r\n'])
 })

@@ -57,6 +57,7 @@ t.test('a key belongs to the last block that does not begin behind it', async t 
 })
 
 t.test('blocks and pages are found however their keys are spread', async t => {
+  const mismatches: string[] = []
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const codec = recordCodec({ kind: 1, payloadBytes: 0 })
@@ -71,9 +72,10 @@ t.test('blocks and pages are found however their keys are spread', async t => {
       }
       for (const id of probesOf(ids)) {
         const expected = Math.max(ids.filter(first => compareIds(first, id) <= 0).length - 1, 0)
-        if (list.indexFor(id, codec) !== expected) t.equal(list.indexFor(id, codec), expected, formatId(id))
-        if (body.nodeFor(id).index !== expected) t.equal(body.nodeFor(id).index, expected, formatId(id))
+        if (list.indexFor(id, codec) !== expected) mismatches.push(formatId(id))
+        if (body.nodeFor(id).index !== expected) mismatches.push(formatId(id))
       }
     }
   }
+  t.same(mismatches, [])
 })

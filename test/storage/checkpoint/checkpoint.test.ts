@@ -235,6 +235,10 @@ t.test('a failed run gives its rows back, says why, and is tried again by whoeve
 })
 
 t.test('a row that cannot be encoded ends the run and is our defect', async t => {
+  // The verifying mode would meet the row at the snapshot point, before the writer has begun.
+  const verifies = process.env.MILLRACE_VERIFY_CHECKPOINTS ?? ''
+  process.env.MILLRACE_VERIFY_CHECKPOINTS = ''
+  t.teardown(() => void (process.env.MILLRACE_VERIFY_CHECKPOINTS = verifies))
   const { thread, dirty, checkpoints, change } = setUp(t)
   dirty.touch(
     new (class extends NumberRow {

@@ -46,6 +46,7 @@ t.test('an item is read as it was written', async t => {
 })
 
 t.test('keys are compared as Buffer.compare() does, wherever they lie', async t => {
+  const mismatches: string[] = []
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const keys = someKeys(random)
@@ -68,13 +69,16 @@ t.test('keys are compared as Buffer.compare() does, wherever they lie', async t 
         commonKeyBytes(bytes, offsets[i], offsets[k]),
       ]
       const wanted = [expected, expected, expected < 0, common]
-      if (found.join() !== wanted.join()) t.fail(`${a.toString('hex')} and ${b.toString('hex')}: ${found.join()}`)
+      if (found.join() !== wanted.join())
+        mismatches.push(`${a.toString('hex')} and ${b.toString('hex')}: ${found.join()}`)
       for (let skip = 0; skip <= common; skip++) {
         const difference = prefixAt(bytes, offsets[i], skip) - prefixAt(bytes, offsets[k], skip)
-        if (difference * expected < 0) t.fail(`prefixes of ${a.toString('hex')} and ${b.toString('hex')} at ${skip}`)
+        if (difference * expected < 0)
+          mismatches.push(`prefixes of ${a.toString('hex')} and ${b.toString('hex')} at ${skip}`)
       }
     }
   }
+  t.same(mismatches, [])
 })
 
 t.test('an item that does not end within the bytes is noticed', async t => {

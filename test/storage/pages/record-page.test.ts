@@ -206,6 +206,7 @@ t.test('an emptied page takes records again, and shares no memory with the page 
 })
 
 t.test('a search finds its place however the IDs are spread', async t => {
+  const mismatches: string[] = []
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   for (let round = 0; round < 20; round++) {
@@ -214,10 +215,11 @@ t.test('a search finds its place however the IDs are spread', async t => {
       for (const id of ids) page.insert(id)
       for (const id of probesOf(ids)) {
         const expected = ids.filter(other => compareIds(other, id) < 0).length
-        if (page.lowerBound(id) !== expected) t.equal(page.lowerBound(id), expected, `${formatId(id)} of ${ids.length}`)
+        if (page.lowerBound(id) !== expected) mismatches.push(`${formatId(id)} of ${ids.length}`)
       }
     }
   }
+  t.same(mismatches, [])
 })
 
 t.test("short pages that last keep no slab of Node's pool, also after a split", async t => {

@@ -106,6 +106,7 @@ t.test('comparison has the sign of that of the IDs, in every half', async t => {
 })
 
 t.test('a search finds its place however the IDs are spread', async t => {
+  const mismatches: string[] = []
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   for (let round = 0; round < 20; round++) {
@@ -117,11 +118,11 @@ t.test('a search finds its place however the IDs are spread', async t => {
       const left = ids.slice(dropped)
       for (const id of probesOf(left)) {
         const expected = left.filter(other => compareIds(other, id) < 0).length
-        if (index.lowerBound(id) !== expected)
-          t.equal(index.lowerBound(id), expected, `${formatId(id)} of ${left.length}`)
+        if (index.lowerBound(id) !== expected) mismatches.push(`${formatId(id)} of ${left.length}`)
       }
     }
   }
+  t.same(mismatches, [])
 })
 
 t.test('the addon reads whole pages, and of damaged ones nothing but what the cursor reads too', async t => {
