@@ -5,7 +5,7 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { transform } from 'esbuild'
+import { build, transform } from 'esbuild'
 
 const FOLDERS = ['bench', 'examples', 'scripts', 'src', 'test']
 /** Looks for its thread's module beside itself. All others find their files from where their source lies. */
@@ -28,5 +28,20 @@ export async function compileTests(root, folder) {
     readdirSync(join(root, name), { recursive: true }).map(path => join(root, name, path)),
   )
   await Promise.all(sources.filter(path => /\.(ts|mjs)$/.test(path)).map(compile))
+  await bundleTap(root, join(folder, 'node_modules/tap'))
   return moduleOf
+}
+
+/** As one file, tap loads in half the time, and every test process loads it. */
+async function bundleTap(root, folder) {
+  await build({
+    stdin: { contents: "export * from 'tap'; export { default } from 'tap'", resolveDir: root },
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    keepNames: true,
+    banner: { js: "const require = (await import('node:module')).createRequire(import.meta.url)" },
+    outfile: join(folder, 'index.js'),
+  })
+  writeFileSync(join(folder, 'package.json'), JSON.stringify({ type: 'module', exports: './index.js' }))
 }
