@@ -7,6 +7,8 @@
 
 import { Config } from './config/config.js'
 import type { ConfigValues } from './config/config.js'
+import { MEMORY_BUDGET_MIN } from './config/config-options.js'
+import { UsageError } from './base/errors.js'
 import { silentLog } from './base/log.js'
 import type { Log } from './base/log.js'
 import { disableTuning } from './runtime/tuning-switch.js'
@@ -34,12 +36,18 @@ export interface EmbeddedServer {
 
 /**
  * Starts a server. Options are the directives of docs/configuration.md in camel case ('appendfsync', 'pageCacheBytes').
+ * A `memoryBudget` given here covers the whole process, the caller's memory included.
  * @throws UsageError when the data folder or the address cannot be had; CorruptionError when the data are damaged
  */
 export async function startServer(options: EmbeddedOptions = {}): Promise<EmbeddedServer> {
   const { log = silentLog(), onStopped, ...values } = options
   if (values.runtimeTuning === false) disableTuning()
-  return embedded(await MillraceServer.start({ config: new Config(values), log, onStopped }))
+  const { memoryBudget } = values
+  const measuresProcess = memoryBudget !== undefined
+  if (measuresProcess && !(Number.isSafeInteger(memoryBudget) && memoryBudget >= MEMORY_BUDGET_MIN)) {
+    throw new UsageError(`memoryBudget must be a whole number of bytes, at least ${MEMORY_BUDGET_MIN}.`)
+  }
+  return embedded(await MillraceServer.start({ config: new Config(values), log, onStopped, measuresProcess }))
 }
 
 function embedded(server: MillraceServer): EmbeddedServer {

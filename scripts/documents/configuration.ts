@@ -73,6 +73,7 @@ function names(name: string, option: Option): string {
 }
 
 function defaultOf(option: Option): string {
+  if (option.defaultText !== undefined) return option.defaultText
   const text = option.type.format(option.default)
   return text === '' ? 'empty' : `\`${text}\``
 }

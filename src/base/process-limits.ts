@@ -1,11 +1,16 @@
 // Resource limits that the operating system puts on this process.
 
 import { readFileSync } from 'node:fs'
-import { freemem } from 'node:os'
+import { freemem, totalmem } from 'node:os'
 
 /** The soft limit on open files (`ulimit -n`), which Node raises to the hard limit at startup. Infinity if unknown. */
 export function openFilesLimit(): number {
   return softLimit(readProc('limits'), 'open files')
+}
+
+/** The least of the machine's memory, the cgroup's limit and `ulimit -d`. */
+export function memoryLimit(): number {
+  return Math.min(totalmem(), process.constrainedMemory() || Infinity, softLimit(readProc('limits'), 'data size'))
 }
 
 /** Bytes the process can still allocate within the machine's memory, its cgroup, `ulimit -d` and `ulimit -v`. */

@@ -60,12 +60,12 @@ async function main(): Promise<void> {
     log.warning(`Uncaught exception: ${error.stack ?? error.message}`)
     process.exit(1)
   })
-  const server = await withRuntimeTuning(values.runtimeTuning, expectKeys =>
+  const server = await withRuntimeTuning(values.runtimeTuning, () =>
     MillraceServer.start({
       config,
       log,
-      onListening: (listening, storedKeys) => {
-        expectKeys(storedKeys)
+      measuresProcess: true,
+      onListening: listening => {
         if (values.pidfile !== '') writePidFile(values.pidfile, log)
         log.notice(`Listening on ${listening.place}; loading the data`)
         endAtSignals(listening, log)

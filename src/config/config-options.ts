@@ -17,12 +17,15 @@ import {
   text,
   yesNo,
 } from './config-types.js'
+import { memoryLimit } from '../base/process-limits.js'
 import type { OptionType } from './config-types.js'
 import { eventLetters, outputLimits, percentiles } from './config-special.js'
 
 export interface Option<V = unknown> {
   readonly type: OptionType<V>
   readonly default: V
+  /** For the documentation, where the default depends on the machine. */
+  readonly defaultText?: string
   /** What it does, one sentence; for a row without effect: why it has none. */
   readonly text: string
   /** Cannot be changed while the server runs. */
@@ -60,6 +63,17 @@ const KIB = 1024
 const MIB = 1024 * KIB
 const LONG_MAX = 2 ** 63
 const PORT_MAX = 65535
+export const MEMORY_BUDGET_MIN = 256 * MIB
+
+export function defaultMemoryBudget(limitBytes: number): number {
+  return clamp(Math.floor(limitBytes / 2), MEMORY_BUDGET_MIN, 1024 * MIB)
+}
+
+/** A size of at least 1 MiB, or 0 to leave it to memory-budget. */
+function budgetedSize(): OptionType<number> {
+  const size = memory(MIB, LONG_MAX)
+  return { ...size, parse: (words, previous) => (words[0] === '0' ? 0 : size.parse(words, previous)) }
+}
 
 const signals = () => someOf('default', 'save', 'nosave', 'now', 'force')
 const permission = () => oneOf('no', 'yes', 'local')
@@ -147,10 +161,16 @@ const memoryOptions = {
     false,
     'Journal evictions as UNLINK instead of DEL. Space is reclaimed in the background either way.',
   ),
+  'memory-budget': option(
+    memory(MEMORY_BUDGET_MIN, LONG_MAX),
+    defaultMemoryBudget(memoryLimit()),
+    'Limit on the memory of the process, apart from the key directory; at least 256mb. See [Memory](memory.md).',
+    { defaultText: "1 GiB, or half of the container's or machine's memory if that is less" },
+  ),
   'page-cache-bytes': option(
-    memory(MIB, LONG_MAX),
-    256 * MIB,
-    'Size of the page cache. Only clean pages can be evicted.',
+    budgetedSize(),
+    0,
+    'Size of the page cache; 0 derives it from memory-budget. Only clean pages can be evicted.',
   ),
   'runtime-tuning': option(
     yesNo(),
@@ -174,9 +194,9 @@ const durability = {
   ),
   'checkpoint-interval': option(integer(1, INT32_MAX), 60, 'Seconds between periodic checkpoints.'),
   'checkpoint-dirty-bytes': option(
-    memory(MIB, LONG_MAX),
-    512 * MIB,
-    'Amount of dirty data that triggers a checkpoint.',
+    budgetedSize(),
+    0,
+    'Amount of dirty data that triggers a checkpoint; 0 derives it from memory-budget.',
   ),
   'checkpoint-replay-records': option(
     integer(0, LONG_MAX),

@@ -6,15 +6,18 @@ import { denialText, logDenial } from '../commands/acl/acl-log.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { TableRow } from '../commands/table/table.js'
+import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Request } from '../resp/request.js'
 import type { Pause } from './clients/pause.js'
 import type { ClientSession } from './clients/session.js'
 import { diskRefusal, transactionDiskRefusal } from './disk-admission.js'
+import { newKeyRefusal, transactionNewKeyRefusal } from './key-admission.js'
 
 /** What the checks depend on beside the client and the row. */
 export interface AdmissionState {
   readonly server: Server
   readonly pause: Pause
+  readonly keyspace: Keyspace
   /** See Executor. */
   readonly loading: boolean
   readonly held: boolean
@@ -63,6 +66,11 @@ export class Admission {
         durability.writeFault ??
         (isExec ? transactionDiskRefusal(durability, multi) : diskRefusal(durability, row, request))
       if (fault !== undefined) return fault
+      const { keyspace } = state
+      const noRoom = isExec
+        ? transactionNewKeyRefusal(keyspace, session.databaseIndex, multi)
+        : newKeyRefusal(keyspace, session.databaseIndex, row, request)
+      if (noRoom !== undefined && !state.loading) return noRoom
       if (state.server.config.values.minReplicasToWrite > 0) return NO_REPLICAS
     }
     if (session.subscriber && session.protocol === 2 && !row.whileSubscribed) {
@@ -95,11 +103,19 @@ export class Admission {
     const state = this.#state
     if (state.held) return true
     const mode = state.pause.mode
-    if (mode === undefined && !state.server.durability.congested) return false
+    if (mode === undefined && !this.#isCongested(request)) return false
     if (mode === 'all') return true
     const queued = row === this.#execRow ? session.multi : undefined
     const flags = queued?.flags ?? this.flagsOf(row, request)
     return (flags & (Flag.Write | Flag.MayReplicate)) !== 0
+  }
+
+  #isCongested({ large }: Request): boolean {
+    const { durability } = this.#state.server
+    if (large === undefined) return durability.congested
+    // A staged command that waited for a checkpoint would have to be journaled again.
+    if (Array.from(large.values()).every(({ staged }) => staged !== undefined)) return false
+    return durability.congested || durability.checkpointOverdue === true
   }
 
   /** Flags of a command; of one that runs a script or function those that it announced. */

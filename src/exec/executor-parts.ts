@@ -31,6 +31,7 @@ export interface ExecutorParts {
   readonly sessions: SessionRegistry
   readonly outputLimits: OutputLimits
   readonly memory: MemoryGuard
+  readonly budget?: { enforce(): void }
   readonly clientMemory: ClientMemory
   /** See ContextParts. */
   preamble(): readonly EffectArgument[] | undefined

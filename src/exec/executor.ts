@@ -32,6 +32,7 @@ import { onlyReads } from './failures.js'
 
 /** A reply beyond it is held against the output limits when its command ends; shorter ones when they leave. */
 const OUTPUT_LOOK_BYTES = 16_384
+const COMMANDS_PER_BUDGET_CHECK = 32
 
 export class Executor implements SessionHost, AdmissionState {
   readonly runner: CommandRunner
@@ -63,6 +64,7 @@ export class Executor implements SessionHost, AdmissionState {
   readonly #clientMemory: ClientMemory
   readonly #large: LargeRequests
   readonly #execRow: TableRow | undefined
+  #untilBudgetCheck = COMMANDS_PER_BUDGET_CHECK
 
   constructor(parts: ExecutorParts) {
     this.#parts = parts
@@ -108,6 +110,7 @@ export class Executor implements SessionHost, AdmissionState {
     if (this.runner.dead) return
     if (this.busyClients.active) return this.busyClients.execute(session, request)
     this.runner.beginTick()
+    if (--this.#untilBudgetCheck <= 0 && session.cold === undefined) this.#checkBudget()
     if (this.#clientMemory.over) this.#clientMemory.enforce()
     if (session.closing) return
     this.tick.enlist(session)
@@ -122,6 +125,11 @@ export class Executor implements SessionHost, AdmissionState {
     if (this.tracking.active) this.tracking.leave(session, request)
     if (session.reply.position > OUTPUT_LOOK_BYTES) this.#parts.outputLimits.check(session, this.#clock.nowMs)
     this.noteMemory(session)
+  }
+
+  #checkBudget(): void {
+    this.#untilBudgetCheck = COMMANDS_PER_BUDGET_CHECK
+    if (!this.held && !this.loading) this.#parts.budget?.enforce()
   }
 
   /** CLIENT REPLY OFF and SKIP: the command runs, what it wrote is taken back. */

@@ -6,9 +6,9 @@
 // back. Under load the step is larger, and half of it stays: garbage comes and goes, and what is needed again at once
 // would have to be had from the system again.
 
-import { readFileSync } from 'node:fs'
 import { collectGarbage } from '../runtime/collector.js'
 import { trimHeap, trimHeapSome } from '../runtime/heap-trim.js'
+import { anonymousBytes } from '../runtime/process-memory.js'
 import { isTuningEnabled } from '../runtime/tuning-switch.js'
 
 const LOOK_MS = 1000
@@ -45,18 +45,8 @@ export interface IdleMemoryHost {
 }
 
 function unusedBytes(): number {
-  const { rss, heapTotal, external } = process.memoryUsage()
-  return (anonymousBytes() ?? rss) - heapTotal - external
-}
-
-/** Without pages of the store's file, which the system takes back when it wants; undefined where it tells none. */
-function anonymousBytes(): number | undefined {
-  try {
-    const kib = /^RssAnon:\s+(\d+) kB/m.exec(readFileSync('/proc/self/status', 'latin1'))?.[1]
-    return kib === undefined ? undefined : Number(kib) * 1024
-  } catch {
-    return undefined
-  }
+  const { heapTotal, external } = process.memoryUsage()
+  return anonymousBytes() - heapTotal - external
 }
 
 const SYSTEM = {
@@ -100,6 +90,11 @@ export class IdleMemory {
     this.#host.collectGarbage()
     if (this.#passTimer !== undefined) clearTimeout(this.#passTimer)
     this.#passTimer = this.#host.later(() => this.#pass(Infinity), AFTER_COLLECTION_MS)
+  }
+
+  /** Starts returning the larger free pieces, however busy the server is. */
+  trimSoon(): void {
+    if (this.#passTimer === undefined) this.#pass(Number.MAX_SAFE_INTEGER)
   }
 
   start(): void {

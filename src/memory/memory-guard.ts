@@ -1,6 +1,6 @@
-// maxmemory: what is used, and what is done about it before a command runs. First clean pages leave memory, which
-// loses nothing; then keys are evicted, if maxmemory-policy allows any; if neither helps, commands that need more are
-// refused.
+// maxmemory: what is used, and what is done about it before a command runs. First clean pages and values are unloaded,
+// which loses nothing; then keys are evicted, if maxmemory-policy allows any; if neither helps, commands that need more
+// are refused.
 // Used by: admission (each command), server.ts (configuration), INFO.
 //
 // Used memory is counted, not measured: what the cache holds, what it cannot hold (directory, changed values), clients
@@ -9,7 +9,7 @@
 
 import type { Clock } from '../base/clock.js'
 import type { PageCache } from '../storage/rows.js'
-import type { Database, KeyEntry, Keyspace } from '../keyspace/keyspace.js'
+import type { Database, KeyInfo, Keyspace } from '../keyspace/keyspace.js'
 import type { Eviction } from './eviction.js'
 
 /** The memory of all clients together, and their limit. */
@@ -34,7 +34,7 @@ export interface MemoryHost {
   /** Runs work between commands. */
   background(work: () => void): void
   /** Removes a key for want of memory. */
-  evict(choice: { db: Database; entry: KeyEntry }): void
+  evict(choice: { db: Database; entry: KeyInfo }): void
   /** Changed values should become clean soon. */
   wantCheckpoint(): void
   /** Notes how long an eviction took, by the event's name. */
@@ -139,7 +139,7 @@ export class MemoryGuard {
 
   get #dataBytes(): number {
     const cache = this.#host.cache()
-    return cache.bytesUsed + cache.heldBytes
+    return cache.bytesUsed + cache.heldBytes + this.#host.keyspace().directoryUsedBytes
   }
 
   get #exceededNowUs(): number {
@@ -157,10 +157,20 @@ export class MemoryGuard {
     return full
   }
 
-  /** Clean pages, then keys. */
+  /** Takes from the larger of pages and open values first, so that neither crowds the other out. */
+  #unload(): void {
+    const cache = this.#host.cache()
+    const keyspace = this.#host.keyspace()
+    if (cache.bytesUsed > cache.heldBytes) cache.shed(this.#excessBytes)
+    while (this.#excessBytes > 0 && keyspace.unloadSome(this.#excessBytes) > 0);
+    while (this.#excessBytes > 0 && cache.unloadParts(this.#excessBytes) > 0);
+    if (this.#excessBytes > 0) cache.shed(this.#excessBytes)
+  }
+
+  /** Clean pages and values, then keys. */
   #relieve(): Relief {
     const { clients, eviction } = this.#host
-    this.#host.cache().shed(this.#excessBytes)
+    this.#unload()
     if (this.#excessBytes <= 0) return 'enough'
     if (eviction.policy === 'noeviction') {
       this.#host.wantCheckpoint()

@@ -71,13 +71,18 @@ export class Loading {
     this.#cancelled = true
   }
 
-  /** Runs all steps, others in between. Rejects with what a step throws, and with UsageError after cancel(). */
+  /**
+   * Runs all steps, others in between; a step that yields a promise is waited for. Rejects with what a step throws, and
+   * with UsageError after cancel().
+   */
   run(steps: Iterator<unknown>): Promise<void> {
     return new Promise((resolve, reject) => {
       const slice = (): void => {
         try {
           if (this.#cancelled) throw new UsageError('the server was told to end while it was loading')
-          if (this.#slice(steps)) return resolve()
+          const outcome = this.#slice(steps)
+          if (outcome instanceof Promise) return void outcome.then(slice, reject)
+          if (outcome) return resolve()
         } catch (error) {
           steps.return?.()
           return reject(error as Error)
@@ -89,10 +94,12 @@ export class Loading {
   }
 
   /** True when there is nothing left. */
-  #slice(steps: Iterator<unknown>): boolean {
+  #slice(steps: Iterator<unknown>): boolean | Promise<unknown> {
     const untilUs = this.#clock.monotonicUs() + SLICE_US
     for (let step = 1; ; step++) {
-      if (steps.next().done === true) return true
+      const { done, value } = steps.next()
+      if (done === true) return true
+      if (value instanceof Promise) return value
       if (step % STEPS_PER_LOOK !== 0) continue
       const nowUs = this.#clock.monotonicUs()
       this.#report(nowUs)

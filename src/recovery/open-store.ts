@@ -18,6 +18,7 @@ export function openStore(
   { values }: Config,
   parts: Pick<StoreOptions, 'log' | 'clock' | 'onCut' | 'onRelieved' | 'took' | 'journalFiles'>,
   dirtyBytesMax: number,
+  limits: Parameters<Store['limitMemory']>[0],
 ): Store {
   const databasesMax = Math.floor(getHeapStatistics().heap_size_limit / DATABASE_HEAP_BYTES)
   if (values.databases > databasesMax) {
@@ -27,8 +28,9 @@ export function openStore(
     ...parts,
     folder: values.dir,
     fsync: values.appendfsync,
-    cacheBytesMax: values.pageCacheBytes,
+    cacheBytesMax: limits.cacheBytes,
   })
+  store.limitMemory(limits)
   store.triggers.intervalMs = values.checkpointInterval * 1000
   store.triggers.dirtyBytes = dirtyBytesMax
   store.triggers.journalBytes = values.journalMaxBytes

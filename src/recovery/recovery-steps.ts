@@ -4,6 +4,7 @@
 import type { Clock } from '../base/clock.js'
 import type { Log } from '../base/log.js'
 import type { Config } from '../config/config.js'
+import { carriedEffects } from './carried-effects.js'
 import type { Loading } from './loading.js'
 import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
 import { PostponedReplay } from './postponed-replay.js'
@@ -17,10 +18,21 @@ export interface RecoveredParts extends PostponedParts {
   readonly config: Config
   readonly clock: Clock
   readonly log: Log
+  readonly budget: { enforce(): void }
 }
 
-/** Returns the number of journal records that were or will be run again. @throws CorruptionError, UsageError */
-export function* recoverySteps(parts: RecoveredParts, loading?: Loading): Generator<void, number, undefined> {
+/** What a stream with deferred records takes once they have run, apart from the records. */
+const DEFERRED_STREAM_BYTES = 12 * 1024
+
+/**
+ * Returns the number of journal records that were or will be run again.
+ * @param loading with it, replay makes checkpoints to stay within the memory budget, and yields a promise for each
+ * @throws CorruptionError, UsageError
+ */
+export function* recoverySteps(
+  parts: RecoveredParts,
+  loading?: Loading,
+): Generator<void | Promise<void>, number, undefined> {
   const { store, keyspace, executor, config } = parts
   // Nothing expires before the journal is open: its DEL would have nowhere to go.
   keyspace.replaying = true
@@ -40,12 +52,30 @@ export function* recoverySteps(parts: RecoveredParts, loading?: Loading): Genera
   replay.onKeyless = () => postponed.endStretch()
   let records: number
   try {
+    const start = store.replayStart
+    let keepFrom = start.sequence
+    for (const record of yield* carriedEffects(start.folder, start.sequence)) {
+      replay.run(record)
+      keepFrom = Math.min(keepFrom, record.sequence)
+    }
     const steps = store.replaying(
       record => replay.run(record),
       (bytes, at, subject) => postponed.take(bytes, at, subject, replay.settings),
+      keepFrom,
     )
     let step = steps.next()
-    for (; step.done !== true; step = steps.next()) yield loading?.journalRead(step.value)
+    for (; step.done !== true; step = steps.next()) {
+      const point = step.value
+      yield loading?.journalRead(point.bytes)
+      parts.budget.enforce()
+      if (loading === undefined || !store.needsCheckpointAt(point, postponed.size * DEFERRED_STREAM_BYTES)) continue
+      for (const drained of postponed.drain()) {
+        parts.budget.enforce()
+        yield drained
+      }
+      setAside.sync()
+      yield store.checkpointAt(point).then(committed => (committed ? setAside.checkpointed() : undefined))
+    }
     records = step.value
   } finally {
     replay.end()

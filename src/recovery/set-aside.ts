@@ -5,7 +5,7 @@
 // the journal is gone nobody writes it again.
 
 import { closeSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { FILE_MODE, syncPath } from '../base/durable-file.js'
 import { outcomeAsCommands } from '../commands/stream/stream-outcomes.js'
 import { requestOf } from '../resp/request.js'
@@ -13,13 +13,19 @@ import type { Request } from '../resp/request.js'
 import { argumentsOf, journaledForm } from '../exec/staged-arguments.js'
 
 export class SetAside {
-  readonly path: string
+  readonly #folder: string
+  #checkpoints: number
   #fd: number | undefined
   #database = -1
 
   /** Makes no file yet. @param checkpoints how many the folder has had */
   constructor(folder: string, checkpoints: number) {
-    this.path = join(folder, `set-aside-${checkpoints}.resp`)
+    this.#folder = folder
+    this.#checkpoints = checkpoints
+  }
+
+  get path(): string {
+    return join(this.#folder, `set-aside-${this.#checkpoints}.resp`)
   }
 
   /** @throws what the system says */
@@ -33,9 +39,26 @@ export class SetAside {
 
   /** After the last one, and before the journal may go. @throws what the system says */
   finish(): void {
+    this.sync()
+    this.#close()
+  }
+
+  /** Call before a checkpoint during replay. @throws what the system says */
+  sync(): void {
     if (this.#fd === undefined) return
     fsyncSync(this.#fd)
-    closeSync(this.#fd)
-    syncPath(dirname(this.path))
+    syncPath(this.#folder)
+  }
+
+  /** That checkpoint was committed: later effects go to its own file. */
+  checkpointed(): void {
+    this.#close()
+    this.#checkpoints++
+  }
+
+  #close(): void {
+    if (this.#fd !== undefined) closeSync(this.#fd)
+    this.#fd = undefined
+    this.#database = -1
   }
 }

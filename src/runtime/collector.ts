@@ -21,6 +21,12 @@ export function collectGarbage(): void {
   collect()
 }
 
+/** As collectGarbage(), and waits until unreachable buffers are freed, which the next collection of any kind does. */
+export function collectAndFree(): void {
+  collectGarbage()
+  collectYoung()
+}
+
 /** Of new objects alone. */
 export function collectYoung(): void {
   collect ??= door()

@@ -7,6 +7,7 @@
 // with allocation alone, in steps of about a millisecond.
 
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { garbageLimit } from './garbage-limit.js'
 
 /** What may gather while the heap is small, and marking it takes little. */
 const GARBAGE_BYTES_MIN = 12 * 1024 * 1024
@@ -15,12 +16,18 @@ const GARBAGE_BYTES_MIN = 12 * 1024 * 1024
  * heap that does not grow, and marks all of it for each 30 MB of pages.
  */
 const SMALL_HEAP_BYTES = 32 * 1024 * 1024
+/** A heap beyond the memory budget must not be marked continuously. */
+const GARBAGE_SHARE_MIN = 0.2
 const HEAP_BYTES_MIN = 8 * 1024 * 1024
-const LOOK_MS = 1000
+const LOOK_MS = 250
 
 /** Value of V8's heap-growing-percent for a heap of that size. */
-export function growingPercent(heapBytes: number, expectedBytes = 0): number {
-  const roomBytes = Math.max(GARBAGE_BYTES_MIN, heapBytes - SMALL_HEAP_BYTES, expectedBytes - heapBytes)
+export function growingPercent(heapBytes: number, garbageBytesMax = Infinity): number {
+  const roomBytes = Math.max(
+    GARBAGE_BYTES_MIN,
+    Math.min(heapBytes - SMALL_HEAP_BYTES, garbageBytesMax),
+    heapBytes * GARBAGE_SHARE_MIN,
+  )
   return Math.round((100 * roomBytes) / Math.max(heapBytes, HEAP_BYTES_MIN))
 }
 
@@ -28,7 +35,6 @@ export class HeapGrowth {
   readonly #setFlag: (flag: string) => void
   readonly #heapBytes: () => number
   #percent = -1
-  #expectedBytes = 0
   #timer: NodeJS.Timeout | undefined
 
   constructor(setFlag = setFlagsFromString, heapBytes = () => getHeapStatistics().used_heap_size) {
@@ -38,16 +44,10 @@ export class HeapGrowth {
 
   /** V8 reads the flag at the end of each collection, so it may be changed at any time. */
   look(): void {
-    const percent = growingPercent(this.#heapBytes(), this.#expectedBytes)
+    const percent = growingPercent(this.#heapBytes(), garbageLimit())
     if (percent === this.#percent) return
     this.#percent = percent
     this.#setFlag(`--heap-growing-percent=${percent}`)
-  }
-
-  /** The heap is going to grow to this without garbage, so that marking it on the way would be in vain. */
-  expect(bytes: number): void {
-    this.#expectedBytes = bytes
-    this.look()
   }
 
   start(): void {

@@ -8,23 +8,15 @@ import { lowerV8Threads } from './thread-priority.js'
 import { disableTuning, isTuningEnabled } from './tuning-switch.js'
 import { YoungHeap } from './young-heap.js'
 
-/** 1.5 times the heap that a loaded key takes, because V8 starts marking before it reaches its limit. */
-const HEAP_BYTES_PER_KEY = 300
-
-/** Starts the server, and calls `expectKeys` with the number of stored keys before it loads them. */
-type Start<T> = (expectKeys: (count: number) => void) => Promise<T>
-
 /** Runs `start` in a tuned process. Call once, and only where the server owns the process. */
-export async function withRuntimeTuning<T>(enabled: boolean, start: Start<T>): Promise<T> {
+export async function withRuntimeTuning<T>(enabled: boolean, start: () => Promise<T>): Promise<T> {
   if (!enabled) {
     disableTuning()
-    return start(() => undefined)
+    return start()
   }
-  const growth = new HeapGrowth()
-  growth.start()
+  new HeapGrowth().start()
   new YoungHeap().start()
-  const started = await start(count => growth.expect(count * HEAP_BYTES_PER_KEY))
-  growth.expect(0)
+  const started = await start()
   // These would slow recovery, which has no clients to yield to.
   lowerV8Threads()
   trimHeapEnds()

@@ -20,6 +20,7 @@
 
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 import { collectYoung } from './collector.js'
+import { garbageLimit } from './garbage-limit.js'
 
 const HALF_BYTES = 4 * 1024 * 1024
 const LARGE_HEAP_BYTES = 64 * 1024 * 1024
@@ -39,7 +40,8 @@ const STAYING_LOOKS = 3
 
 /** Value of V8's semi-space-growth-factor for halves of that size. */
 export function growthFactor(halfBytes: number, oldBytes = 0): number {
-  const wantedBytes = oldBytes < LARGE_HEAP_BYTES ? HALF_BYTES : HALF_BYTES_LARGE
+  const isAffordable = 4 * HALF_BYTES_LARGE <= garbageLimit()
+  const wantedBytes = oldBytes < LARGE_HEAP_BYTES || !isAffordable ? HALF_BYTES : HALF_BYTES_LARGE
   return Math.max(1, Math.floor(wantedBytes / Math.max(halfBytes, 1)))
 }
 

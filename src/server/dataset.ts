@@ -27,7 +27,7 @@ export interface DatasetParts {
   readonly log: Log
   readonly clock: Clock
   readonly table: CommandTable
-  readonly memory: Pick<MemoryControl, 'adopt' | 'dirtyBytesMax'>
+  readonly memory: Pick<MemoryControl, 'adopt' | 'dirtyBytesMax' | 'budget'>
   readonly overrides: StoreOverrides
   /** Records a LATENCY sample. */
   readonly took: (event: string, ms: number) => void
@@ -61,12 +61,12 @@ export class Dataset {
   }
 
   /** Recovers in time slices. Clients that `listen` lets in get -LOADING until then. */
-  async load(listen: (storedKeys: number) => Promise<void>): Promise<void> {
+  async load(listen: () => Promise<void>): Promise<void> {
     const executor = this.#parts.executor()
     const sizes = this.store.loadSizes
     this.loading = new Loading(sizes, this.#parts.clock, this.#parts.log)
     executor.loading = true
-    await listen(sizes.directoryRows)
+    await listen()
     await this.loading.run(this.#recovery())
     executor.loading = false
     this.loading = undefined
@@ -113,7 +113,12 @@ export class Dataset {
     const { config, log, clock, took, overrides, memory } = this.#parts
     const onCut = (): void => this.nodeLimits.makeDue()
     const onRelieved = (): void => this.#parts.executor().releasePostponed()
-    return openStore(config, { log, clock, took, ...overrides, onCut, onRelieved }, memory.dirtyBytesMax)
+    return openStore(
+      config,
+      { log, clock, took, ...overrides, onCut, onRelieved },
+      memory.dirtyBytesMax,
+      memory.budget.plan,
+    )
   }
 
   #newKeyspace(): Keyspace {
@@ -123,10 +128,10 @@ export class Dataset {
     return keyspace
   }
 
-  *#recovery(): Generator<void, void, undefined> {
+  *#recovery(): Generator<void | Promise<void>, void, undefined> {
     const { config, clock, log } = this.#parts
     const parts = { store: this.store, keyspace: this.keyspace, executor: this.#parts.executor(), config, clock, log }
-    this.replayedRecords = yield* recoverySteps(parts, this.loading)
+    this.replayedRecords = yield* recoverySteps({ ...parts, budget: this.#parts.memory.budget }, this.loading)
     this.nodeLimits.makeDue()
   }
 }

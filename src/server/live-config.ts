@@ -66,7 +66,6 @@ function followStoreConfig({ config, store }: ConfiguredParts): void {
     config.onChange(name, () => store().disk.configure(config.values.maxDiskBytes, config.values.diskReserveBytes))
   }
   config.onChange('appendfsync', policy => (store().fsync = policy))
-  config.onChange('page-cache-bytes', bytes => (store().cache.bytesMax = bytes))
   config.onChange('checkpoint-interval', seconds => (store().triggers.intervalMs = seconds * 1000))
   config.onChange('checkpoint-replay-records', records => (store().triggers.replayRecords = records))
   config.onChange('journal-max-bytes', bytes => (store().triggers.journalBytes = bytes))

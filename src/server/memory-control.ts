@@ -16,6 +16,10 @@ import type { Executor } from '../exec/executor.js'
 import { GcWatch } from '../metrics/gc-watch.js'
 import { IdleMemory } from '../memory/idle-memory.js'
 import type { Latency } from '../metrics/latency.js'
+import { MemoryBudget } from '../memory/memory-budget.js'
+import { MemoryBreakdown } from '../memory/memory-breakdown.js'
+import { collectAndFree } from '../runtime/collector.js'
+import { trimHeap } from '../runtime/heap-trim.js'
 import { MemoryGuard } from '../memory/memory-guard.js'
 import type { SessionRegistry } from '../exec/clients/session-registry.js'
 import type { ServerStats } from '../metrics/stats.js'
@@ -35,6 +39,8 @@ export interface MemoryControlHost {
   mayEvict(): boolean
 }
 
+/** Without checkpoint-dirty-bytes. Unless the budget is large, its own limits start a checkpoint earlier. */
+const DIRTY_BYTES_DEFAULT = 512 * 1024 * 1024
 const RANDOM_STEPS = 2 ** 32
 
 /** A number in [0, 1). */
@@ -45,12 +51,14 @@ function randomPart(): number {
 export class MemoryControl {
   readonly clients: ClientMemory
   readonly guard: MemoryGuard
+  readonly budget: MemoryBudget
   readonly capacity: CapacitySurvey
   readonly #host: MemoryControlHost
   readonly #eviction = new Eviction(randomPart)
   readonly #frequencies = new Frequencies(randomPart)
   readonly #collections: GcWatch
   readonly #idle: IdleMemory
+  readonly #breakdown: MemoryBreakdown
 
   constructor(host: MemoryControlHost) {
     this.#host = host
@@ -73,6 +81,8 @@ export class MemoryControl {
       mayRun: () => !host.executor().loading && !host.executor().held && !host.executor().busyClients.active,
     })
     const { values } = host.config
+    this.budget = this.#newBudget()
+    this.#breakdown = new MemoryBreakdown(host.clock)
     this.guard = new MemoryGuard({
       clock: host.clock,
       clients: this.clients,
@@ -89,6 +99,28 @@ export class MemoryControl {
     })
   }
 
+  #newBudget(): MemoryBudget {
+    const host = this.#host
+    return new MemoryBudget({
+      clock: host.clock,
+      settings: host.config.values,
+      store: () => host.store(),
+      keyspace: () => host.executor().keyspace,
+      exemptBytes: () => this.#clientBytes() + host.scripts().memoryBytes,
+      mayUnload: () => !host.executor().held && !host.executor().runner.running && !host.executor().runner.dead,
+      trim: () => this.#idle.trimSoon(),
+      collect: () => {
+        collectAndFree()
+        trimHeap()
+      },
+    })
+  }
+
+  #clientBytes(): number {
+    if (!this.clients.active) this.clients.noteAll()
+    return this.clients.bytes
+  }
+
   /** Data and executor are there: limits are kept from now on. */
   start(): void {
     const { config } = this.#host
@@ -97,6 +129,10 @@ export class MemoryControl {
     this.#policyChanged()
     this.#followTuning()
     this.#idle.start()
+    this.budget.start()
+    for (const name of ['memory-budget', 'page-cache-bytes', 'checkpoint-dirty-bytes', 'maxmemory'] as const) {
+      config.onChange(name, () => this.budget.configure())
+    }
     guard.bytesMax = values.maxmemory
     guard.clientsMax = values.maxmemoryClients
     config.onChange('maxmemory', bytes => {
@@ -133,6 +169,7 @@ export class MemoryControl {
   adopt(keyspace: Keyspace): void {
     const { maxmemoryPolicy } = this.#host.config.values
     keyspace.frequencies = maxmemoryPolicy.endsWith('-lfu') ? this.#frequencies : undefined
+    keyspace.directoryMemory.unusedBudgetBytes = () => this.budget.unusedBytes
     this.#eviction.reset()
   }
 
@@ -144,7 +181,8 @@ export class MemoryControl {
   /** Changed bytes that start a checkpoint: what is changed cannot leave memory, so it may take half of it at most. */
   get dirtyBytesMax(): number {
     const { maxmemory, checkpointDirtyBytes } = this.#host.config.values
-    return maxmemory === 0 ? checkpointDirtyBytes : Math.min(checkpointDirtyBytes, Math.ceil(maxmemory / 2))
+    const bytes = checkpointDirtyBytes || DIRTY_BYTES_DEFAULT
+    return maxmemory === 0 ? bytes : Math.min(bytes, Math.ceil(maxmemory / 2))
   }
 
   infoFields(): Record<string, number> {
@@ -157,6 +195,27 @@ export class MemoryControl {
     }
   }
 
+  breakdown(): Record<string, number> {
+    const host = this.#host
+    const { cache } = host.store()
+    const { keyspace } = host.executor()
+    const { plan, forcedCollections } = this.budget
+    return {
+      memory_budget: host.config.values.memoryBudget,
+      memory_budget_effective: plan.totalBytes,
+      memory_budget_data_limit: plan.dataBytes,
+      memory_budget_forced_collections: forcedCollections,
+      open_keys: keyspace.openKeys,
+      ...this.#breakdown.fields({
+        directory: keyspace.directoryBytes,
+        cache: cache.bytesUsed,
+        openValues: cache.heldBytes,
+        clients: this.#clientBytes(),
+        lua: host.scripts().memoryBytes,
+      }),
+    }
+  }
+
   purge(): void {
     this.#idle.purge()
   }
@@ -164,6 +223,7 @@ export class MemoryControl {
   stop(): void {
     this.capacity.stop()
     this.guard.stop()
+    this.budget.stop()
     this.#idle.stop()
     this.#collections.on = false
   }

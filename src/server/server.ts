@@ -41,8 +41,10 @@ export interface ServerOptions extends StoreOverrides {
   readonly config: Config
   readonly log: Log
   readonly clock?: Clock
-  /** Clients can connect; so many `keys` are loaded when what this returns has settled. */
-  readonly onListening?: (server: MillraceServer, keys: number) => void | Promise<void>
+  /** memory-budget applies to the measured memory of the whole process, not only to the server's estimates. */
+  readonly measuresProcess?: boolean
+  /** Clients can connect; the data is loaded when what this returns has settled. */
+  readonly onListening?: (server: MillraceServer) => void | Promise<void>
   /** SHUTDOWN, or a broken invariant, ended the server; `code` is the exit status it suggests. Called at most once. */
   readonly onStopped?: (code: number) => void
 }
@@ -81,9 +83,9 @@ export class MillraceServer implements Server {
   static async start(options: ServerOptions): Promise<MillraceServer> {
     const server = new MillraceServer(options)
     try {
-      await server.#dataset.load(async storedKeys => {
+      await server.#dataset.load(async () => {
         await server.#listener.listen()
-        await options.onListening?.(server, storedKeys)
+        await options.onListening?.(server)
       })
     } catch (error) {
       await server.#shutdown.startupFailed()
@@ -105,6 +107,7 @@ export class MillraceServer implements Server {
     this.users = new AclUsers(this.table, config)
     this.users.loadAtStart()
     this.#memory = this.#newMemoryControl()
+    this.#memory.budget.measuresProcess = options.measuresProcess === true
     this.#dataset = new Dataset({
       config,
       log,
@@ -271,6 +274,7 @@ export class MillraceServer implements Server {
       sessions: this.#sessions,
       outputLimits: this.#outputLimits,
       memory: this.#memory.guard,
+      budget: this.#memory.budget,
       clientMemory: this.#memory.clients,
       preamble: () => this.#dataset.nodeLimits.take(),
       panic: (error, doing) => this.#shutdown.panic(error, doing),
@@ -305,6 +309,7 @@ export class MillraceServer implements Server {
       clock: this.clock,
       keyspace: () => this.#dataset.keyspace,
       background: work => executor.runner.background(work),
+      congested: () => this.#dataset.store.congested,
       mayExpire: () => this.activeExpire && this.#mayRemoveKeys,
       took: ms => this.#took('expire-cycle', ms),
     })

@@ -73,7 +73,8 @@ export class Shutdown {
     const { log, executor, dataset, onStopped } = this.#parts
     log.warning('SHUTDOWN NOSAVE ends a script that has written; nothing of it is kept.')
     executor.runner.abandon()
-    Object.assign(dataset.store.triggers, { intervalMs: 0, dirtyBytes: 0, journalBytes: 0, replayRecords: 0 })
+    // Never released: no checkpoint may start, whatever asks for one.
+    dataset.store.sink.staging.holders++
     this.#ending ??= this.#release(false).then(() => onStopped?.(0))
   }
 

@@ -10,7 +10,7 @@ import type { Log } from '../base/log.js'
 import type { Done } from './wal/acknowledgements.js'
 import type { CheckpointTriggers } from './checkpoint/checkpoint-triggers.js'
 import type { Checkpoints, CheckpointSink } from './checkpoint/checkpoint.js'
-import { DataFolder, upgradeFormat } from './data-folder.js'
+import { DataFolder, syncPath, upgradeFormat } from './data-folder.js'
 import { DirtyRows } from './checkpoint/dirty-rows.js'
 import { DiskSpace } from './disk/disk-space.js'
 import { trackedWriter } from './disk/tracked-writer.js'
@@ -20,14 +20,14 @@ import { CheckpointThread } from './checkpoint/checkpoint-thread.js'
 import { Journal } from './wal/journal.js'
 import type { FsyncPolicy } from './wal/journal.js'
 import type { JournalRecord } from './wal/journal-record.js'
-import { systemFiles } from './wal/journal-segment.js'
+import { listSegments, systemFiles } from './wal/journal-segment.js'
 import type { JournalFiles } from './wal/journal-segment.js'
 import { PageArena } from './cache/page-arena.js'
 import { ClockCache } from './cache/page-cache.js'
 import { PageMisses } from './cache/page-misses.js'
 import type { RowRef } from './cache/page-misses.js'
 import { recoveryBytes, recoveryOf } from './wal/recovery.js'
-import type { Postpone } from './wal/recovery.js'
+import type { Postpone, ReplayPoint } from './wal/recovery.js'
 import { RetiredKind } from './lmdb/retirement.js'
 import { Table } from './row.js'
 import type { Row, StoreObject } from './row.js'
@@ -37,6 +37,7 @@ import { decodePosition, EMPTY_POSITION, POSITION_KEY } from './lmdb/store-posit
 import type { StorePosition } from './lmdb/store-position.js'
 import { CheckpointCoordinator } from './checkpoint/checkpoint-coordinator.js'
 import type { CheckpointEvents } from './checkpoint/checkpoint-coordinator.js'
+import type { DirtyLimits } from './checkpoint/dirty-memory.js'
 import { ObjectIds } from './checkpoint/object-ids.js'
 import { JournalSink } from './wal/journal-sink.js'
 
@@ -131,13 +132,19 @@ export class Store implements Rows {
 
   /**
    * Hands what the journal has beyond the last checkpoint to `apply`, oldest first, a few records in each step, and
-   * opens the journal for writing. A step gives the bytes read so far; returns the number of records.
+   * opens the journal for writing. Returns the number of records.
+   * @param keepFrom see ReplayStart
    * @throws CorruptionError, UsageError
    */
-  *replaying(apply: (record: JournalRecord) => void, postpone?: Postpone): Generator<number, number, undefined> {
+  *replaying(
+    apply: (record: JournalRecord) => void,
+    postpone?: Postpone,
+    keepFrom?: number,
+  ): Generator<ReplayPoint, number, undefined> {
     assert(this.sink.opened === undefined, 'the journal was replayed already')
     const { log, clock, journalFiles } = this.#options
-    const recovered = yield* recoveryOf(this.#folder.journal, this.#coordinator.position, log, apply, postpone)
+    const start = { ...this.#coordinator.position, keepFrom }
+    const recovered = yield* recoveryOf(this.#folder.journal, start, log, apply, postpone)
     // Only now: the previous release can still open a folder whose replay failed.
     upgradeFormat(this.#folder.path)
     this.sink.opened = new Journal({
@@ -156,10 +163,56 @@ export class Store implements Rows {
     return recovered.records
   }
 
+  /** The journal's directory, and the first record that no checkpoint contains. */
+  get replayStart(): { folder: string; sequence: number } {
+    return { folder: this.#folder.journal, sequence: this.#coordinator.position.sequence }
+  }
+
+  /** @param deferredBytes memory that deferred records will need beyond their own size */
+  needsCheckpointAt(point: ReplayPoint, deferredBytes: number): boolean {
+    return point.sequence > this.#coordinator.position.sequence && this.#coordinator.isDueInReplay(point, deferredBytes)
+  }
+
+  /** A checkpoint during replay, which must have run every record before `point` and wait. True when committed. */
+  checkpointAt(point: ReplayPoint): Promise<boolean> {
+    if (this.#checkpoints.completed === 0) {
+      // The next startup reads through the records before `point`, and must find them after a power cut.
+      for (const { path } of listSegments(this.#folder.journal)) syncPath(path)
+      syncPath(this.#folder.journal)
+      upgradeFormat(this.#folder.path)
+    }
+    return this.#coordinator.checkpointAt(point)
+  }
+
+  // --- memory
+
+  limitMemory(limits: DirtyLimits & { readonly cacheBytes: number }): void {
+    this.#coordinator.memory.limits = limits
+    if (this.cache.bytesMax !== limits.cacheBytes) this.cache.bytesMax = limits.cacheBytes
+  }
+
+  /**
+   * Updates `congested` between two commands.
+   * @param overflow how far data that cannot be unloaded exceeds its limit; from 1 on, writers wait for a checkpoint
+   */
+  checkMemory(overflow: number): void {
+    this.#coordinator.overflow = overflow
+    this.#coordinator.checkMemory()
+  }
+
+  /** Staged arguments delay a checkpoint that is needed. No more should be staged until onRelieved. */
+  get checkpointOverdue(): boolean {
+    return this.#coordinator.overdue
+  }
+
   // --- Rows
 
   get snapshotPending(): boolean {
     return this.#dirty.snapshotPending
+  }
+
+  get cleanedCheckpoints(): number {
+    return this.#checkpoints.cleaned
   }
 
   newId(): number {
@@ -254,7 +307,7 @@ export class Store implements Rows {
 
   /** So much waits for the running checkpoint that writes should wait as well, see StoreOptions.onRelieved. */
   get congested(): boolean {
-    return this.#coordinator.backlog.congested
+    return this.#coordinator.backlog.congested || this.#coordinator.throttle.active
   }
 
   /** Resolves when everything committed until now is on the device. */
@@ -303,6 +356,8 @@ export class Store implements Rows {
       journalSyncs: this.sink.opened?.syncs ?? 0,
       retiredObjects: this.#ids.retiredCount + this.#ids.queuedCount,
       cachedBytes: this.cache.bytesUsed,
+      cacheLimitBytes: this.cache.bytesMax,
+      writesThrottledMs: Math.floor(this.#coordinator.throttle.totalUs / 1000),
       cachedItems: this.cache.count,
       coldReadsFetched: this.misses.thrown,
       coldReadsAtOnce: this.misses.readAtOnce,

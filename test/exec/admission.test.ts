@@ -24,6 +24,7 @@ function setUp() {
   const state = {
     loading: false,
     held: false,
+    keyspace: { directoryMemory: { hasRoomFor: () => true } },
     memory: { bytesMax: 0, makeRoom: () => true },
     passwordRequired: false,
     pause: { mode: undefined as PauseMode | undefined },

@@ -27,6 +27,9 @@ t.test('the flag follows the heap and is set only when it changes', async t => {
   growth.stop()
   t.same(flags.slice(2), ['--no-incremental-marking-task'])
   t.doesNotThrow(() => execFileSync(process.execPath, [...flags, '-e', '']), 'V8 knows them')
-  for (const bytes of [600 * MIB, 0]) growth.expect(bytes)
-  t.same(flags.slice(3), ['--heap-growing-percent=500', '--heap-growing-percent=68'], 'room for what is expected')
+})
+
+t.test('the memory budget limits garbage, down to a fifth of the heap', async t => {
+  t.equal(growingPercent(200 * MIB, 60 * MIB), 30)
+  t.equal(growingPercent(1000 * MIB, 60 * MIB), 20)
 })

@@ -56,11 +56,21 @@ napi_value TrimHeapSome(napi_env env, napi_callback_info info) {
   return Number(env, pass.Some(static_cast<uint64_t>(bytes), static_cast<uint64_t>(us)) ? 1 : 0);
 }
 
+// allocatedBytes(): what malloc has handed out, in all threads; 0 where it does not tell. Walks the free lists.
+napi_value AllocatedBytes(napi_env env, napi_callback_info) {
+#if defined(__GLIBC__) && (__GLIBC__ > 2 || __GLIBC_MINOR__ >= 33)
+  const struct mallinfo2 info = mallinfo2();
+  return Number(env, static_cast<int64_t>(info.uordblks + info.hblkhd));
+#else
+  return Number(env, 0);
+#endif
+}
+
 }  // namespace
 
 bool ExportHeapTrim(napi_env env, napi_value exports) {
   return Export(env, exports, "trimHeap", TrimHeap) && Export(env, exports, "trimHeapSome", TrimHeapSome) &&
-         Export(env, exports, "trimHeapEnds", TrimHeapEnds);
+         Export(env, exports, "trimHeapEnds", TrimHeapEnds) && Export(env, exports, "allocatedBytes", AllocatedBytes);
 }
 
 }  // namespace millrace

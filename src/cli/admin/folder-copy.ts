@@ -183,7 +183,8 @@ class HeldSegments {
   /** Copies what a start from `position` reads; returns the bytes. */
   copyTo(folder: string, position: number): number {
     const firsts = [...this.#fds.keys()].sort((a, b) => a - b)
-    const needed = firsts.filter((_, i) => i + 1 === firsts.length || firsts[i + 1] > position)
+    // Replay from inside a segment may need settings and staged arguments of earlier ones.
+    const needed = firsts.slice(Math.max(firsts.indexOf(position), 0))
     let sum = 0
     // The newest first: what it holds now is the end of the copy, and those before it are closed for good.
     for (const first of needed.reverse()) {

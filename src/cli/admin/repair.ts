@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import type { Clock } from '../../base/clock.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { carriedEffects } from '../../recovery/carried-effects.js'
 import { SetAside } from '../../recovery/set-aside.js'
 import { placesIn, syncPath, upgradeFormat } from '../../storage/data-folder.js'
 import { Environment } from '../../storage/lmdb/environment.js'
@@ -155,13 +156,17 @@ function copyJournal(from: string, to: string, position: number, lost: LostEffec
   const warnings: string[] = []
   const nothing = { remove: () => undefined, cut: () => undefined, settle: () => undefined }
   const log = { warning: (message: string) => void warnings.push(message) }
+  const steps = carriedEffects(from, position)
+  let step = steps.next()
+  while (step.done !== true) step = steps.next()
+  const carried = step.value.flatMap(({ effects }) => effects)
   const { records } = recoverJournal(
     from,
     position,
     log,
     ({ nowMs, effects }) => {
       buffer.begin(next, nowMs)
-      for (const { database, bytes } of effects) {
+      for (const { database, bytes } of carried.splice(0).concat(effects)) {
         if (!lost.take(bytes, database)) buffer.add(database, bytes, 0, bytes.length)
       }
       if (buffer.end()) next++

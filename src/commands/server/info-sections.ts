@@ -65,7 +65,7 @@ export function clientsFields(server: Server): Fields {
 }
 
 export function memoryFields(server: Server): Fields {
-  const { used, rss, peak, startup, stats } = memoryFigures(server)
+  const { used, rss, peak, startup, breakdown, stats } = memoryFigures(server)
   const { maxmemory, maxmemoryPolicy } = server.config.values
   const percent = (part: number, whole: number) => `${(whole === 0 ? 0 : (part / whole) * 100).toFixed(2)}%`
   const ratio = (name: string) => stats[name].toFixed(2)
@@ -121,6 +121,7 @@ export function memoryFields(server: Server): Fields {
     active_defrag_running: 0,
     lazyfree_pending_objects: server.keyspace.lazyFreePending,
     lazyfreed_objects: 0,
+    ...breakdown,
   }
 }
 

@@ -8,6 +8,8 @@ export interface MemoryFigures {
   readonly rss: number
   readonly peak: number
   readonly startup: number
+  /** As MemoryParts.breakdown. */
+  readonly breakdown: Readonly<Record<string, number>>
   /** Fields of MEMORY STATS, in its order. */
   readonly stats: Readonly<Record<string, number>>
 }
@@ -28,6 +30,8 @@ export function memoryFigures(server: Server): MemoryFigures {
   let clients = 0
   for (const session of server.sessions()) clients += session.memoryBytes
   const dataset = Math.max(0, used - Math.min(seen.startup, used) - clients)
+  const breakdown = server.memory?.breakdown() ?? {}
+  const resident = breakdown.used_memory_anon ?? rss
   const stats = {
     'peak.allocated': seen.peak,
     'total.allocated': used,
@@ -47,18 +51,19 @@ export function memoryFigures(server: Server): MemoryFigures {
     'peak.percentage': seen.peak === 0 ? 0 : (used / seen.peak) * 100,
     'allocator.allocated': heapUsed + external,
     'allocator.active': heapTotal + external,
-    'allocator.resident': rss,
+    'allocator.resident': resident,
     'allocator-fragmentation.ratio': (heapTotal + external) / (heapUsed + external),
     'allocator-fragmentation.bytes': heapTotal - heapUsed,
-    'allocator-rss.ratio': rss / (heapTotal + external),
-    'allocator-rss.bytes': rss - heapTotal - external,
-    'rss-overhead.ratio': 1,
-    'rss-overhead.bytes': 0,
+    'allocator-rss.ratio': resident / (heapTotal + external),
+    'allocator-rss.bytes': resident - heapTotal - external,
+    'rss-overhead.ratio': rss / resident,
+    'rss-overhead.bytes': rss - resident,
     fragmentation: used === 0 ? 0 : rss / used,
     'fragmentation.bytes': rss - used,
     ...storeFigures(server),
+    ...Object.fromEntries(Object.entries(breakdown).map(([name, value]) => [name.replaceAll('_', '.'), value])),
   }
-  return { used, rss, peak: seen.peak, startup: seen.startup, stats }
+  return { used, rss, peak: seen.peak, startup: seen.startup, breakdown, stats }
 }
 
 /** Ours, behind those of Redis: where the data are, in memory and on the disk. */

@@ -55,7 +55,7 @@ function stats({ reply, server }: CommandContext): void {
 }
 
 function doctorFigures(server: Server): DoctorFigures {
-  const { used, rss, stats } = memoryFigures(server)
+  const { used, stats } = memoryFigures(server)
   const { values } = server.config
   const store = server.durability.figures()
   const fields = server.infoFields?.() ?? {}
@@ -64,13 +64,13 @@ function doctorFigures(server: Server): DoctorFigures {
   return {
     usedBytes: used,
     maxmemory: values.maxmemory,
-    rssBytes: rss,
+    rssBytes: stats['allocator.resident'],
     baseBytes: BASE_BYTES,
     clientsBytes: stats['clients.normal'],
     clients,
     luaBytes: stats['lua.caches'] + stats['functions.caches'],
     cachedBytes: store.cachedBytes,
-    cacheBytesMax: values.pageCacheBytes,
+    cacheBytesMax: store.cacheLimitBytes,
     coldReads: store.coldReadsFetched + store.coldReadsAtOnce,
     lookups: server.stats.keyspaceHits,
     pinnedBytes: server.longReplies.pinnedBytes,

@@ -108,6 +108,8 @@ export interface MemoryParts {
   readonly capacity: { infoFields(): Readonly<Record<string, number>> }
   /** Looks for garbage now, and gives what is free back to the system soon after. */
   purge(): void
+  /** The budget, and what the process's anonymous memory consists of; by INFO field. */
+  breakdown(): Readonly<Record<string, number>>
 }
 
 /** What the store tells INFO, SAVE, WAITAOF and friends. */
@@ -127,6 +129,8 @@ export interface Durability {
   readonly reserveExhausted?: boolean
   /** Writes should wait: the running checkpoint must be over first. */
   readonly congested: boolean
+  /** Long arguments should wait before they are staged, which would delay a checkpoint further. */
+  readonly checkpointOverdue?: boolean
   /** Resolves when everything executed until now is on the device. */
   synced(): Promise<void>
   /** Name to number: dirty, cached, journal, retired, reclaimable and file bytes, counts; for INFO and DEBUG. */

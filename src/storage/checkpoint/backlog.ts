@@ -55,6 +55,12 @@ export class Backlog {
     if (costBytes >= FACTOR * dueBytes && this.#host.failure === undefined) this.congested = true
   }
 
+  /** While checkpoints fail, waiting frees no memory. @param ratio of the changes to their memory limit */
+  checkMemory(ratio: number, journalBytes: number): void {
+    const { failure } = this.#host
+    if (failure !== undefined && ratio >= FACTOR) this.fault ??= faultText(failure, journalBytes)
+  }
+
   /** A checkpoint is over, one way or the other. */
   over(): void {
     if (this.#host.failure === undefined) this.fault = undefined

@@ -17,6 +17,9 @@ import { encodePosition, POSITION_KEY } from '../lmdb/store-position.js'
 import type { StorePosition } from '../lmdb/store-position.js'
 import type { JournalSink } from '../wal/journal-sink.js'
 import type { ObjectIds } from './object-ids.js'
+import type { ReplayPoint } from '../wal/recovery.js'
+import { DirtyMemory } from './dirty-memory.js'
+import { WriteThrottle } from './write-throttle.js'
 
 export interface CheckpointEvents {
   /** Called right after each cut: what is recorded now stands at the head of the new segment. */
@@ -44,6 +47,8 @@ export interface CoordinatorParts extends CheckpointEvents {
 const POLL_MS = 1000
 const DISK_POLL_MS = 200
 const MIB = 1 << 20
+/** The share of their memory limit at which changes start a checkpoint. */
+const DUE_RATIO = 0.8
 
 export class CheckpointCoordinator {
   readonly triggers: CheckpointTriggers = {
@@ -54,6 +59,12 @@ export class CheckpointCoordinator {
   }
   readonly checkpoints: Checkpoints
   readonly backlog: Backlog
+  readonly memory: DirtyMemory
+  readonly throttle: WriteThrottle
+  /** As the argument of Store.checkMemory. */
+  overflow = 0
+  /** As Store.checkpointOverdue. */
+  overdue = false
 
   readonly #parts: CoordinatorParts
   #position: StorePosition
@@ -61,6 +72,9 @@ export class CheckpointCoordinator {
   /** The journal's next sequence number and size at the last snapshot point. */
   #snapshotSequence: number
   #snapshotBytes = 0
+  /** Set while replay waits for a checkpoint. */
+  #replayPoint: ReplayPoint | undefined
+  #closed = false
   #timer: NodeJS.Timeout | undefined
   #diskTimer: NodeJS.Timeout | undefined
 
@@ -70,6 +84,15 @@ export class CheckpointCoordinator {
     this.#snapshotSequence = position.sequence
     this.checkpoints = new Checkpoints(this.#checkpointHost(), parts.dirty, parts.writer, parts.clock, parts.log)
     this.backlog = new Backlog(this.#backlogHost(), parts.onRelieved ?? (() => undefined))
+    this.memory = new DirtyMemory(parts.dirty, parts.ids)
+    this.throttle = new WriteThrottle({
+      clock: parts.clock,
+      poll: () => {
+        this.checkMemory()
+        this.checkpoints.startIfWanted()
+      },
+      release: () => parts.onRelieved?.(),
+    })
   }
 
   /** Of the last committed checkpoint. */
@@ -88,6 +111,8 @@ export class CheckpointCoordinator {
     this.#timer = setInterval(() => this.#poll(), POLL_MS).unref()
     this.#diskTimer = setInterval(() => this.#pollDisk(), DISK_POLL_MS).unref()
     this.#parts.disk.measure()
+    // Checkpoints made during replay delete no segments.
+    if (this.checkpoints.completed > 0) this.checkpoints.wantSoon()
   }
 
   /** Call after each journal commit: a snapshot point lies between two of them. */
@@ -95,6 +120,7 @@ export class CheckpointCoordinator {
     const { checkpoints } = this
     if (this.#isDue()) checkpoints.want()
     checkpoints.startIfWanted()
+    this.checkMemory()
     const { bytes } = this.#parts.sink.journal
     // After a failed checkpoint, what was journaled before its snapshot point is still to be written.
     const journaled = checkpoints.lastOk ? bytes - this.#snapshotBytes : bytes
@@ -104,8 +130,63 @@ export class CheckpointCoordinator {
     if (disk.writing) this.backlog.lookAtDisk(this.#diskCost(bytes), disk.checkpointBytes)
   }
 
+  /** Decides whether writers wait. They wait only for a checkpoint that is running or can start. */
+  checkMemory(): void {
+    const { checkpoints, throttle } = this
+    const { opened, staging } = this.#parts.sink
+    if (opened === undefined || this.#closed) return
+    const ratio = this.memoryRatio
+    const wasOverdue = this.overdue
+    this.overdue = ratio >= 1 && checkpoints.lastOk && staging.holders > 0
+    if (wasOverdue && !this.overdue) this.#parts.onRelieved?.()
+    if (!checkpoints.lastOk) {
+      this.backlog.checkMemory(this.memory.pinnedRatio(opened.bytes), opened.bytes)
+      throttle.update(false)
+    } else if (checkpoints.running) throttle.update(throttle.isAhead(ratio))
+    else {
+      if (ratio >= DUE_RATIO) checkpoints.want()
+      // A huge argument fills the room by itself while it is staged, and should not stop other clients.
+      throttle.update(ratio >= 1 && (staging.holders === 0 || this.overflow >= 1))
+    }
+  }
+
+  /** The changes since the last snapshot point, as a share of the memory they may take. */
+  get memoryRatio(): number {
+    const { sink, dirty, cache, disk } = this.#parts
+    if (sink.opened === undefined || dirty.count === 0) return 0
+    const journaled = Math.max(sink.opened.bytes + sink.opened.bufferedBytes - this.#snapshotBytes, 0)
+    const pinned = this.memory.pinnedRatio(journaled, this.checkpoints.bytesHeld > 0)
+    const transaction = this.memory.transactionRatio(journaled, disk.treeBytes, cache.bytesUsed + cache.heldBytes)
+    return Math.max(pinned, transaction, this.overflow)
+  }
+
+  /** After a failure replay goes on without checkpoints: a full disk must not prevent startup. */
+  isDueInReplay(point: ReplayPoint, deferredBytes: number): boolean {
+    const { dirty, disk } = this.#parts
+    if (!this.checkpoints.lastOk) return false
+    const journaled = point.bytes - this.#snapshotBytes + deferredBytes
+    if (this.memory.pinnedRatio(journaled) >= 1 || (this.overflow >= 1 && dirty.count > 0)) return true
+    return this.memory.transactionRatio(journaled, disk.treeBytes) >= 1
+  }
+
+  /** Resolves with whether it was committed, once its records are clean. */
+  async checkpointAt(point: ReplayPoint): Promise<boolean> {
+    this.#replayPoint = point
+    try {
+      await this.checkpoints.request()
+    } catch {
+      return false
+    } finally {
+      this.#replayPoint = undefined
+    }
+    while (this.checkpoints.running && !this.#closed) await new Promise(resolve => setImmediate(resolve))
+    return true
+  }
+
   /** Aborts a running checkpoint. */
   async close(): Promise<void> {
+    this.#closed = true
+    this.throttle.update(false)
     clearInterval(this.#timer)
     clearInterval(this.#diskTimer)
     this.checkpoints.close()
@@ -115,8 +196,9 @@ export class CheckpointCoordinator {
   #checkpointHost(): CheckpointHost {
     const { sink, ids, arena, cache, took } = this.#parts
     return {
-      canCut: () => sink.opened?.betweenTicks === true && sink.staging.holders === 0,
-      hasNews: () => this.#hasChanges(),
+      canCut: () =>
+        this.#replayPoint !== undefined || (sink.opened?.betweenTicks === true && sink.staging.holders === 0),
+      hasNews: () => this.#replayPoint !== undefined || this.#hasChanges(),
       retiredIds: () => ids.retiredCount,
       onCut: () => this.#snapshot(),
       onEncoded: copyBytes => {
@@ -132,6 +214,7 @@ export class CheckpointCoordinator {
       onFailed: () => {
         arena.returned()
         ids.failed()
+        this.memory.reset()
         this.backlog.over()
       },
       took: (what, us) => took?.(what, us / 1000),
@@ -161,8 +244,9 @@ export class CheckpointCoordinator {
     if (this.checkpoints.running || !this.checkpoints.lastOk) return false
     const { sink, dirty, cache } = this.#parts
     const { nextSequence, bytes } = sink.journal
-    if (this.#diskCost(bytes) >= this.#parts.disk.checkpointBytes) return true
-    return isTriggered(this.triggers, dirty, nextSequence - this.#snapshotSequence, bytes, this.checkpoints, cache)
+    if (this.#diskCost(bytes) >= this.#parts.disk.checkpointBytes || this.memoryRatio >= DUE_RATIO) return true
+    const sizes = { bytesUsed: cache.bytesUsed, bytesMax: this.memory.limits.cacheTriggerBytes ?? cache.bytesMax }
+    return isTriggered(this.triggers, dirty, nextSequence - this.#snapshotSequence, bytes, this.checkpoints, sizes)
   }
 
   #hasChanges(): boolean {
@@ -204,27 +288,30 @@ export class CheckpointCoordinator {
 
   #snapshot(): readonly ExtraRow[] {
     const { sink, arena, ids, onCut } = this.#parts
-    const { journal } = sink
+    const point = this.#replayPoint
     sink.staging.cuts++
     arena.lend()
+    this.memory.reset()
+    this.throttle.checkpointStarted(this.checkpoints.lastSeconds * 1e6)
     this.#snapshotPosition = {
-      sequence: journal.cut(),
+      sequence: point?.sequence ?? sink.journal.cut(),
       nextId: ids.next,
       checkpoints: this.#position.checkpoints + 1,
-      history: journal.history,
+      history: (point ?? sink.journal).history,
     }
     const retired = ids.snapshot()
     onCut?.()
-    this.#snapshotSequence = journal.nextSequence
-    this.#snapshotBytes = journal.bytes
+    this.#snapshotSequence = point?.sequence ?? sink.journal.nextSequence
+    this.#snapshotBytes = (point ?? sink.journal).bytes
     return [{ table: Table.Meta, key: POSITION_KEY, value: encodePosition(this.#snapshotPosition) }, ...retired]
   }
 
   #committed(): void {
-    const { journal } = this.#parts.sink
+    const journal = this.#parts.sink.opened
     this.#parts.refreshReaders()
     this.#parts.ids.committed()
     this.#position = this.#snapshotPosition
+    if (journal === undefined) return
     const before = journal.bytes
     journal.contained(this.#position.sequence)
     this.#snapshotBytes = Math.max(0, this.#snapshotBytes - (before - journal.bytes))

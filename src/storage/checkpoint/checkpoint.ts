@@ -77,6 +77,8 @@ interface Waiter {
 export class Checkpoints {
   /** Runs that were committed since the start. */
   completed = 0
+  /** Of those, the ones whose rows are all clean. */
+  cleaned = 0
   /** Unix ms of the last one committed; of the start before that. */
   lastMs: number
   /** The same moment on the clock that is never set. */
@@ -289,6 +291,7 @@ export class Checkpoints {
       return
     }
     this.#cut = undefined
+    this.cleaned = this.completed
     this.running = false
     if (this.#host.retiredIds() > 0) {
       this.#reclaimTimer ??= setTimeout(() => this.#reclaim(), RECLAIM_PAUSE_MS).unref()

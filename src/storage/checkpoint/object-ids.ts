@@ -30,9 +30,14 @@ export class ObjectIds {
     return this.#next++
   }
 
+  /** Whether the id was allocated after the last snapshot point. */
+  isNew(id: number): boolean {
+    return id >= this.#nextAtSnapshot
+  }
+
   retire(id: number, kind: RetiredKind): void {
-    // Allocated after the last snapshot point: no checkpoint has written, or will write, a record under it.
-    if (id >= this.#nextAtSnapshot) return
+    // No checkpoint has written, or will write, a record under it.
+    if (this.isNew(id)) return
     this.#queued.push({ table: Table.Retired, key: idKey(id), value: Buffer.of(kind) })
   }
 

@@ -50,6 +50,8 @@ export class DiskSpace {
   checkpointBytes = Infinity
   /** The checkpoint thread has a transaction open. */
   writing = false
+  /** Space.treeBytes as of the last commit. */
+  treeBytes: readonly number[] = []
 
   readonly #parts: DiskSpaceParts
   readonly #sameVolume: boolean
@@ -168,6 +170,7 @@ export class DiskSpace {
     this.#reusableBytes = grew ? 0 : Math.min(this.#store.freeBytes, space.freeBytes)
     this.#hasDroppedRows = space.tables[Table.Retired].rows > 0
     this.#store = space
+    this.treeBytes = space.treeBytes
     this.#flushBytes = keys.bytes + keys.rows * MARKER_BYTES
   }
 

@@ -33,6 +33,8 @@ export interface Space {
   readonly freeBytes: number
   /** Indexed by Table. */
   readonly tables: readonly { readonly rows: number; readonly bytes: number }[]
+  /** Indexed by Table: branch and leaf pages, without those that hold large values. */
+  readonly treeBytes: readonly number[]
 }
 
 interface TreeStats {
@@ -246,13 +248,15 @@ export class Environment {
     const root = this.root.getStats() as RootStats
     const { pageSize } = root
     let used = META_PAGES + pagesOf(root) + pagesOf(root.free)
+    const treeBytes: number[] = []
     const tables = this.tables.map(table => {
       const stats = table.getStats() as TreeStats
+      treeBytes.push((pagesOf(stats) - stats.overflowPages) * pageSize)
       used += pagesOf(stats)
       return { rows: stats.entryCount, bytes: pagesOf(stats) * pageSize }
     })
     const fileBytes = (root.lastPageNumber + 1) * pageSize
-    return { fileBytes, freeBytes: Math.max(fileBytes - used * pageSize, 0), tables }
+    return { fileBytes, freeBytes: Math.max(fileBytes - used * pageSize, 0), tables, treeBytes }
   }
 
   /** Makes what was committed by another thread visible to read() and scan(). */

@@ -29,7 +29,23 @@ export interface Recovered {
 }
 
 /** The first sequence number to replay; with the checkpoint's history, segments of another history are refused. */
-export type ReplayStart = number | { readonly sequence: number; readonly history?: History }
+export type ReplayStart =
+  | number
+  | {
+      readonly sequence: number
+      readonly history?: History
+      /** Segments with this earlier record or later ones are not deleted. */
+      readonly keepFrom?: number
+    }
+
+/** A place inside a segment, between two records. */
+export interface ReplayPoint {
+  /** Of the journal, read so far. */
+  readonly bytes: number
+  /** Of the next record. */
+  readonly sequence: number
+  readonly history: History
+}
 
 type Apply = (record: JournalRecord) => void
 /**
@@ -83,6 +99,9 @@ const MENDING: Mending = {
 
 /** Records between two steps of a recovery. */
 const RECORDS_PER_STEP = 64
+const BYTES_PER_STEP = 1 << 20
+/** The index takes memory for each record; those beyond it are verified one by one. */
+const INDEXED_BYTES_MAX = 128 << 20
 /** Fewer take no time, and what is wrong with them had better refuse the start. */
 const POSTPONED_RECORDS_MIN = 1000
 
@@ -113,7 +132,7 @@ export function recoveryBytes(folder: string, position: number): number {
 }
 
 /**
- * Hands every record from `start` on to `apply`, a few in each step; a step gives the bytes read so far.
+ * Hands every record from `start` on to `apply`, a few in each step.
  * @throws CorruptionError naming the damaged file and what to do; UsageError for a version we do not know
  */
 export function* recoveryOf(
@@ -124,10 +143,15 @@ export function* recoveryOf(
   postpone?: Postpone,
   mending = MENDING,
   knownSyncedTo?: number,
-): Generator<number, Recovered, undefined> {
+): Generator<ReplayPoint, Recovered, undefined> {
   const position = typeof start === 'number' ? start : start.sequence
   let history = typeof start === 'number' ? [] : (start.history ?? [])
-  const found = deleteSuperfluous(listSegments(folder), position, mending)
+  const keepFrom = typeof start === 'number' ? start : (start.keepFrom ?? position)
+  const found = deleteSuperfluous(listSegments(folder), keepFrom, mending)
+  const passed = found.splice(
+    0,
+    found.findLastIndex(({ first }) => first <= position),
+  )
   const mark = readSyncMark(folder)
   const syncedTo = knownSyncedTo ?? mark ?? Infinity
   if (found.length > 0 && found[0].first > position) {
@@ -135,12 +159,14 @@ export function* recoveryOf(
     log.warning(notSynced(`the segments from ${found[0].path} on are dropped`))
     for (const { path } of found.splice(0)) mending.remove(path)
   }
-  const segments: FoundSegment[] = []
+  const segments: FoundSegment[] = passed.map(segment => ({ ...segment, bytes: statSync(segment.path).size }))
   let next = position
   let bytesBefore = 0
   for (let i = 0; i < found.length; i++) {
     const reader = new SegmentReader(folder, found, i, log, mending, syncedTo, history)
-    for (const at of reader.read(position, apply, postpone)) yield bytesBefore + at
+    for (const at of reader.read(position, apply, postpone)) {
+      yield { bytes: bytesBefore + at, sequence: reader.next, history: reader.history }
+    }
     next = reader.next
     history = reader.history
     bytesBefore += reader.goodBytes
@@ -226,7 +252,8 @@ class SegmentReader {
     const firstReplayed = Math.max(this.#first, position)
     let at = header.bytes
     let next = this.#first
-    const index = indexRecords(this.#bytes, at, next)
+    const index = indexRecords(this.#bytes.subarray(0, INDEXED_BYTES_MAX), at, next)
+    let stepAt = at
     const mayPostpone =
       postpone !== undefined &&
       header.version === SEGMENT_VERSION &&
@@ -244,7 +271,9 @@ class SegmentReader {
       }
       at += length
       next++
-      if (next % RECORDS_PER_STEP === 0) yield at
+      if (next === this.#limit || (next % RECORDS_PER_STEP !== 0 && at - stepAt < BYTES_PER_STEP)) continue
+      this.next = next
+      yield (stepAt = at)
     }
     this.goodBytes = at
     this.next = next
@@ -286,7 +315,7 @@ class SegmentReader {
   /** None below `position` counts: a segment that a checkpoint contains is not synced, and may outlive its removal. */
   #goodRecordFollows(at: number, next: number, position: number): boolean {
     if (holdsRecordAbove(this.#bytes, at + 1, Math.max(next, position - 1))) return true
-    return this.#later.some(({ path }) => holdsRecordAbove(readSegment(path), 0, next - 1))
+    return this.#later.some(({ path }) => holdsRecordAbove(readSegment(path, this.#mending.read), 0, next - 1))
   }
 
   #cut(at: number, goodFollows: boolean): void {

@@ -19,7 +19,7 @@ t.test('MEMORY answers as redis-server', t =>
 t.test('PURGE lets memory go back', async t => {
   const server = new FakeServer()
   let purges = 0
-  Object.assign(server.context.server, { memory: { purge: () => purges++ } })
+  Object.assign(server.context.server, { memory: { purge: () => purges++, breakdown: () => ({}) } })
   t.equal(server.ask('MEMORY', 'PURGE'), '+OK\r\n')
   t.equal(purges, 1)
 })

@@ -1,0 +1,166 @@
+// Enforces memory-budget: gives the store its limits and unloads the values that exceed the plan. It never deletes
+// data or refuses a command.
+
+import type { Clock } from '../base/clock.js'
+import { availableMemory } from '../base/process-limits.js'
+import type { Keyspace } from '../keyspace/keyspace.js'
+import { limitGarbage } from '../runtime/garbage-limit.js'
+import { anonymousBytes, heapLimitBytes, heapUsedBytes } from '../runtime/process-memory.js'
+import type { Store } from '../storage/store.js'
+import { BudgetFeedback } from './budget-feedback.js'
+import { initialScale, planBudget } from './budget-plan.js'
+import type { BudgetPlan, BudgetSettings } from './budget-plan.js'
+
+const SAMPLE_MS = 10
+const IDLE_POLL_MS = 100
+/** Unloaded in one step, beyond what was loaded since the step before. */
+const STEP_BYTES = 512 * 1024
+const UNLOAD_CALLS_MAX = 16
+/** Data that cannot be unloaded may exceed its limit by this share before writers wait. */
+const OVERFLOW_SHARE = 0.15
+/** Below this share of the budget, exempt memory is not worth a walk over the clients. */
+const EXEMPT_ABOVE = 0.75
+const EXEMPT_PAUSE_MS = 100
+
+export interface BudgetHost {
+  readonly clock: Clock
+  readonly settings: BudgetSettings
+  store(): Store
+  keyspace(): Keyspace
+  /** Memory outside the budget, other than the key directory: client buffers and Lua. */
+  exemptBytes(): number
+  /** False while the store is being replaced or a script is running. */
+  mayUnload(): boolean
+  trim(): void
+  collect(): void
+}
+
+export class MemoryBudget {
+  /** Whether the memory of the process is the server's to control. */
+  measuresProcess = false
+  plan: BudgetPlan
+  readonly #host: BudgetHost
+  readonly #feedback: BudgetFeedback
+  readonly #heapLimitBytes = heapLimitBytes()
+  /** A budget that the machine cannot provide must not take all the room from the key directory. */
+  readonly #reservableBytes = availableMemory() / 2
+  #sampleAtMs = 0
+  #exemptAtMs = 0
+  #exemptBytes = 0
+  #lastDataBytes = 0
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(host: BudgetHost) {
+    this.#host = host
+    this.#feedback = new BudgetFeedback({
+      usage: () => this.#usage(),
+      heapUsage: () => heapUsedBytes() / this.#heapLimitBytes,
+      trim: () => host.trim(),
+      collect: () => {
+        // Deleted values stay reachable until their checkpoint.
+        host.store().wantCheckpoint()
+        host.collect()
+      },
+    })
+    this.#restartFeedback()
+    this.plan = this.#newPlan(0)
+  }
+
+  get forcedCollections(): number {
+    return this.#feedback.collections
+  }
+
+  /** What the process may still grow by, apart from the key directory. */
+  get unusedBytes(): number {
+    const usedBytes = anonymousBytes() - this.#host.keyspace().directoryBytes
+    return Math.max(Math.min(this.plan.totalBytes, this.#reservableBytes) - usedBytes, 0)
+  }
+
+  start(): void {
+    this.#timer = setTimeout(() => this.#poll(), IDLE_POLL_MS).unref()
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer)
+  }
+
+  /** Call when a setting has changed. */
+  configure(): void {
+    this.#restartFeedback()
+    this.#applyPlan()
+  }
+
+  /** Call between commands, every few of them. True when there is more to unload. */
+  enforce(): boolean {
+    const nowMs = this.#host.clock.monotonicUs() / 1000
+    if (nowMs >= this.#sampleAtMs) this.#sample(nowMs)
+    const store = this.#host.store()
+    const isStuck = this.#excessBytes > 0 && !this.#unload()
+    this.#lastDataBytes = this.#dataBytes
+    const { dataBytes, openBytes } = this.plan
+    store.checkMemory(isStuck ? this.#excessBytes / (Math.min(dataBytes, openBytes) * OVERFLOW_SHARE) : 0)
+    return !isStuck && this.#excessBytes > 0
+  }
+
+  get #dataBytes(): number {
+    const { cache } = this.#host.store()
+    return cache.bytesUsed + cache.heldBytes
+  }
+
+  get #excessBytes(): number {
+    const { bytesUsed, heldBytes } = this.#host.store().cache
+    return Math.max(bytesUsed + heldBytes - this.plan.dataBytes, heldBytes - this.plan.openBytes)
+  }
+
+  /** False when too little could go. */
+  #unload(): boolean {
+    const { cache } = this.#host.store()
+    let left = Math.min(this.#excessBytes, STEP_BYTES + Math.max(this.#dataBytes - this.#lastDataBytes, 0))
+    // Pages above the cache's own limit go first: closing a large value would drop its hot pages too.
+    if (cache.bytesUsed > cache.bytesMax) left -= cache.shed(Math.min(left, cache.bytesUsed - cache.bytesMax))
+    for (let calls = 0; left > 0 && calls < UNLOAD_CALLS_MAX; calls++) {
+      const freed = this.#host.keyspace().unloadSome(left) || cache.unloadParts(left)
+      if (freed <= 0) return cache.shed(left) >= left
+      left -= freed
+    }
+    return true
+  }
+
+  #poll(): void {
+    const hasMore = this.#host.mayUnload() && this.enforce()
+    const isBusy = this.#host.store().checkpointRunning
+    this.#timer = setTimeout(() => this.#poll(), hasMore ? 1 : isBusy ? SAMPLE_MS : IDLE_POLL_MS).unref()
+  }
+
+  #sample(nowMs: number): void {
+    this.#sampleAtMs = nowMs + SAMPLE_MS
+    if (this.measuresProcess) this.#feedback.sample(nowMs, this.#dataBytes > this.plan.dataBytes / 3)
+    this.#applyPlan()
+  }
+
+  #usage(): number {
+    const bytes = anonymousBytes() - this.#host.keyspace().directoryBytes
+    const { totalBytes } = this.plan
+    if (bytes < totalBytes * EXEMPT_ABOVE) return bytes / totalBytes
+    if (this.#sampleAtMs >= this.#exemptAtMs) {
+      this.#exemptAtMs = this.#sampleAtMs + EXEMPT_PAUSE_MS
+      this.#exemptBytes = this.#host.exemptBytes()
+    }
+    return (bytes - this.#exemptBytes) / totalBytes
+  }
+
+  #restartFeedback(): void {
+    this.#feedback.restart(initialScale(this.#host.settings.memoryBudget, this.#heapLimitBytes))
+  }
+
+  #newPlan(directoryBytes: number): BudgetPlan {
+    const { scale } = this.#feedback
+    return planBudget(this.#host.settings, { heapLimitBytes: this.#heapLimitBytes, directoryBytes, scale })
+  }
+
+  #applyPlan(): void {
+    const plan = (this.plan = this.#newPlan(this.#host.keyspace().directoryBytes))
+    this.#host.store().limitMemory(plan)
+    limitGarbage(plan.garbageBytes)
+  }
+}

@@ -1,0 +1,84 @@
+// Estimates the memory that the changes since the last snapshot point need: on the main thread until they are clean,
+// and in the LMDB transaction that writes them.
+
+import { LMDB_PAGE_BYTES, Table, TABLE_COUNT } from '../row.js'
+import type { DirtyRows } from './dirty-rows.js'
+import type { ObjectIds } from './object-ids.js'
+
+export interface DirtyLimits {
+  /** Memory that changes may keep from being unloaded, those in the running checkpoint included. */
+  readonly pinnedBytes: number
+  /** LMDB's dirty pages in one transaction. It keeps them for reuse until it is closed. */
+  readonly transactionBytes: number
+  /** In place of the cache's size, for the trigger that keeps changes within the cache. */
+  readonly cacheTriggerBytes?: number
+}
+
+/** The objects around a dirty record or a deletion marker. */
+const RECORD_OVERHEAD_BYTES = 400
+/** Of the pinned memory, for one checkpoint. The rest is for the writes that arrive while it runs. */
+const CHECKPOINT_SHARE = 0.7
+
+export class DirtyMemory {
+  limits: DirtyLimits = { pinnedBytes: Infinity, transactionBytes: Infinity }
+  readonly #dirty: DirtyRows
+  readonly #ids: ObjectIds
+  /** By table: records that may each lie in a different LMDB page. */
+  readonly #scattered = new Float64Array(TABLE_COUNT)
+  #classified = 0
+  /** Counted as dirty, but freed already and not written. */
+  #deletedPageBytes = 0
+  #snapshotPinnedBytes = 0
+  #pinnedBytes = 0
+
+  constructor(dirty: DirtyRows, ids: ObjectIds) {
+    this.#dirty = dirty
+    this.#ids = ids
+  }
+
+  /** Call when the list of dirty records was replaced. */
+  reset(): void {
+    this.#scattered.fill(0)
+    this.#classified = this.#deletedPageBytes = 0
+    this.#snapshotPinnedBytes = this.#pinnedBytes
+  }
+
+  /**
+   * @param journaledBytes stands for the growth of records, which are sized when they become dirty
+   * @param isRunning the records of the last snapshot are not clean yet
+   */
+  pinnedRatio(journaledBytes: number, isRunning = false): number {
+    const overhead = (this.#dirty.count + this.#ids.queuedCount) * RECORD_OVERHEAD_BYTES
+    this.#pinnedBytes = this.#recordBytes(journaledBytes) + overhead
+    const limit = this.limits.pinnedBytes
+    const taken = isRunning ? Math.min(this.#snapshotPinnedBytes / limit, CHECKPOINT_SHARE) : 0
+    return this.#pinnedBytes / (limit * Math.min(1 - taken, CHECKPOINT_SHARE))
+  }
+
+  /**
+   * @param treeBytes by table: a transaction copies each of those pages once at most
+   * @param loadedBytes all data in memory, of which the changes are a part
+   */
+  transactionRatio(journaledBytes: number, treeBytes: readonly number[], loadedBytes = Infinity): number {
+    let bytes = Math.min(this.#recordBytes(journaledBytes), loadedBytes)
+    for (let i = 0; i < TABLE_COUNT; i++) bytes += Math.min(this.#scattered[i] * LMDB_PAGE_BYTES, treeBytes[i])
+    return bytes / this.limits.transactionBytes
+  }
+
+  #recordBytes(journaledBytes: number): number {
+    this.#classify()
+    return Math.max(this.#dirty.bytes - this.#deletedPageBytes, 0) + journaledBytes
+  }
+
+  #classify(): void {
+    const { count } = this.#dirty
+    for (let i = this.#classified; i < count; i++) {
+      const row = this.#dirty.at(i)!
+      const { owner, table } = row
+      if (table === Table.Pages && row.removed) this.#deletedPageBytes += row.rowBytes()
+      // Keys begin with the id, so the records of new objects are appended to their tables.
+      if (owner === undefined || !this.#ids.isNew(owner.id)) this.#scattered[table]++
+    }
+    this.#classified = count
+  }
+}
