@@ -69,7 +69,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     this.#charge()
   }
 
-  /** Counts what the cache cannot evict: the tree, the sums of its blocks, and descriptors that are part of the root. */
+  /** Counts what the cache cannot evict: the tree, the sums of its blocks, and the descriptors in its root. */
   #charge(): void {
     const { blocks } = this.list
     const inlineBytes = blocks.length === 1 && blocks[0].inline ? blocks[0].memoryBytes : 0

@@ -83,10 +83,13 @@ t.test('missing rows are noticed', async t => {
   rows.flush()
   const scan = rows.scan.bind(rows)
   const consumers = Stream.load(rows, stream.object.id).group('g')
+  const read = rows.read.bind(rows)
   rows.scan = () => []
+  rows.read = (table, key) => (table === Table.Parts ? undefined : read(table, key))
   t.throws(() => consumers?.consumer('a'), CorruptionError)
   t.throws(() => Stream.load(rows, stream.object.id).group('g'), CorruptionError)
   rows.scan = scan
+  rows.read = read
   t.ok(Stream.load(rows, stream.object.id).group('g')?.consumer('a'))
 })
 
