@@ -5,18 +5,23 @@ import type { Wait } from '../commands/table/context.js'
 import type { TableRow } from '../commands/table/table.js'
 import type { ServerStats } from '../metrics/stats.js'
 import type { Request } from '../resp/request.js'
+import type { Keyspace } from '../keyspace/keyspace.js'
+import { PageMiss } from '../storage/cache/page-misses.js'
 import type { Accounting } from './accounting.js'
 import { Waiter } from './clients/blocked-clients.js'
-import type { BlockedClients } from './clients/blocked-clients.js'
+import type { BlockedClients, Served } from './clients/blocked-clients.js'
 import type { ClientSession } from './clients/session.js'
 import type { CommandClock } from './command-clock.js'
 import { NO_REQUEST } from './context.js'
 import type { ExecContext } from './context.js'
 import type { Failures } from './failures.js'
+import type { ColdWakeups } from './scheduler/cold-wakeups.js'
 import type { Tick } from './tick.js'
 
 export interface BlockingHost {
   readonly blocked: BlockedClients<ClientSession>
+  readonly wakeups: ColdWakeups
+  readonly keyspace: Keyspace
   readonly context: ExecContext
   readonly clock: CommandClock
   readonly tick: Tick
@@ -53,7 +58,11 @@ export class BlockedCommands {
     const wait = this.#requested!
     this.#requested = undefined
     session.waiter = new Waiter(session, wait, session.databaseIndex, { row, request: request.detach(), us })
-    this.#host.blocked.add(session.waiter, late => this.#timeOut(late))
+    this.#host.blocked.add(
+      session.waiter,
+      late => this.#timeOut(late),
+      late => this.#host.wakeups.flushFor(late),
+    )
   }
 
   serveReady(): void {
@@ -77,9 +86,10 @@ export class BlockedCommands {
     return true
   }
 
-  #serve(waiter: Waiter<ClientSession>, key: string): boolean {
+  #serve(waiter: Waiter<ClientSession>, key: string): Served {
     const host = this.#host
     if (host.dead) return false
+    if (!host.wakeups.begin(waiter, key)) return 'later'
     const { session } = waiter
     const { context, clock } = host
     host.bind(session, waiter.database)
@@ -90,20 +100,27 @@ export class BlockedCommands {
     const startUs = clock.lastUs
     const errors = this.#stats.totalErrorReplies
     session.speaking = true
-    let served = true
+    let served: Served = true
     let failed = false
     host.running = true
     try {
       served = waiter.wait.serve(context, key)
     } catch (error) {
-      failed = true
-      const { row, request } = waiter.command
-      host.failures.answer(error, session, position, row.name, request)
+      if (error instanceof PageMiss) {
+        served = 'later'
+        session.reply.truncate(position)
+        host.wakeups.missed(waiter.database, key, error)
+      } else {
+        failed = true
+        const { row, request } = waiter.command
+        host.failures.answer(error, session, position, row.name, request)
+      }
     }
+    host.keyspace.rows.misses.disarm()
     context.settle(failed)
     host.running = false
     const us = clock.read() - startUs
-    if (served) {
+    if (served === true) {
       const failedCall = this.#stats.totalErrorReplies > errors
       host.accounting.served(session, waiter.command, us, failedCall, context.nowMs)
       this.#resume(session, position)

@@ -16,6 +16,8 @@ import { BlockedClients } from './clients/blocked-clients.js'
 import { ExecContext } from './context.js'
 import type { ContextParts, EffectArgument } from './context.js'
 import { ColdReads } from './scheduler/cold-reads.js'
+import { ColdWakeups } from './scheduler/cold-wakeups.js'
+import { preloadDeclared } from './scheduler/declared-keys.js'
 import { CommandClock } from './command-clock.js'
 import type { Deadlines } from './scheduler/deadlines.js'
 import type { ExecutorParts } from './executor-parts.js'
@@ -64,6 +66,7 @@ export class CommandRunner implements ContextParts {
   readonly removals: Removals
   readonly failures: Failures
   readonly cold = new ColdReads(this)
+  readonly wakeups = new ColdWakeups(this)
   keyspace!: Keyspace
   sink!: EffectSink
   context!: ExecContext
@@ -132,12 +135,13 @@ export class CommandRunner implements ContextParts {
 
   /** Runs a command that a client sent, then serves the blocked commands that it made ready. */
   run(session: ClientSession, row: TableRow, request: Request): void {
+    if (this.wakeups.size > 0 && (this.wakeups.holdsBack(session, row, request) || this.dead)) return
     const context = this.context
     session.speaking = true
     this.bind(session, session.databaseIndex)
     context.mayBlock = true
     this.running = true
-    this.cold.begin(session)
+    this.cold.begin(session, row)
     const us = this.#call(row, session, request)
     this.keyspace.rows.misses.disarm()
     this.running = false
@@ -199,15 +203,16 @@ export class CommandRunner implements ContextParts {
     context.request = request
     context.begin()
     const position = session.reply.position
-    if (this.#monitors.size > 0 && session.cold === undefined) this.#monitors.before(session, row, request)
     try {
+      if (row.runsCommands) preloadDeclared(this.keyspace, session, row, request)
+      if (this.#monitors.size > 0) this.#monitors.before(session, row, request)
       if (this.keyspace.hasQuarantined) refuseQuarantined(this.keyspace, row, request, context.db.index)
       if ((row.flags & Flag.Write) !== 0) context.reserveRequest()
       row.perform(context, request)
       context.settle(false)
     } catch (error) {
       if (error instanceof PageMiss) {
-        this.cold.missed(session, request, error, position)
+        this.cold.missed(session, row, request, error, position)
         return undefined
       }
       this.failures.answer(error, session, position, row.name, request)

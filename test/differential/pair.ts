@@ -3,6 +3,8 @@
 
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 import type { Argument, Command } from './generator.js'
+import { comparable, REDIS8_RULES } from './normalise.js'
+import { SET_UP } from './redis8-generator.js'
 import { ReplyView } from './reply-view.js'
 
 export interface Difference {
@@ -24,11 +26,18 @@ export interface Comparison {
 }
 
 const REDIS7: Comparison = { view: () => new ReplyView(), before: preludeOf }
+export const REDIS8: Comparison = {
+  view: () => ({ textOf: (command, reply) => comparable(command, reply, REDIS8_RULES), follow: () => undefined }),
+  setUp: SET_UP,
+}
 
 /** Commands sent in one piece; replies are compared afterwards. */
 const BATCH = 64
 
 export class Pair {
+  /** When set, commands are sent one by one, and this runs after each. */
+  afterEach: (() => Promise<void>) | undefined
+
   private constructor(
     readonly reference: RespClient,
     readonly ours: RespClient,
@@ -89,6 +98,7 @@ export class Pair {
    */
   async #both(commands: readonly Command[], before?: (command: Command) => Command[]): Promise<[Buffer[], Buffer[]]> {
     const preludes = commands.map(command => before?.(command) ?? [])
+    if (this.afterEach !== undefined) return this.#oneByOne(commands, preludes)
     const bytes = Buffer.concat(commands.flatMap((command, i) => [...preludes[i], command].map(encodeCommand)))
     const ask = async (client: RespClient) => {
       client.send(bytes)
@@ -97,6 +107,19 @@ export class Pair {
       return commands.map((_, i) => replies[(at += preludes[i].length + 1)])
     }
     return Promise.all([ask(this.reference), ask(this.ours)])
+  }
+
+  async #oneByOne(commands: readonly Command[], preludes: readonly Command[][]): Promise<[Buffer[], Buffer[]]> {
+    const replies: [Buffer[], Buffer[]] = [[], []]
+    for (const [i, command] of commands.entries()) {
+      for (const sent of [...preludes[i], command]) {
+        for (const client of [this.reference, this.ours]) client.send(encodeCommand(sent))
+        replies[0][i] = await this.reference.reply()
+        replies[1][i] = await this.ours.reply()
+        await this.afterEach?.()
+      }
+    }
+    return replies
   }
 }
 

@@ -6,20 +6,13 @@ import { startRedisServer } from '../support/redis-server.js'
 import { seeded } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
 import type { Command } from './generator.js'
-import { comparable, REDIS8_RULES } from './normalise.js'
-import { listing, Pair } from './pair.js'
-import type { Comparison } from './pair.js'
-import { redis8Commands, SET_UP } from './redis8-generator.js'
+import { listing, Pair, REDIS8 } from './pair.js'
+import { redis8Commands } from './redis8-generator.js'
 
 const BINARY = process.env.REDIS8_SERVER
 const COUNT = Number(process.env.REDIS8_COUNT ?? 10_000)
 const RUN = 400
 const skip = BINARY === undefined && 'REDIS8_SERVER names no redis-server 8.8'
-
-const comparison: Comparison = {
-  view: () => ({ textOf: (command, reply) => comparable(command, reply, REDIS8_RULES), follow: () => undefined }),
-  setUp: SET_UP,
-}
 
 /** Trims that Redis may end at the border of a node, or that may leave it an empty one (docs/compatibility.md). */
 function endsAtNode(command: Command): boolean {
@@ -37,7 +30,7 @@ for (const protocol of [2, 3] as const) {
       t.teardown(() => redis.stop())
       const ours = await startServer({ args })
       t.teardown(() => ours.stop())
-      const pair = await Pair.connect(redis.port, ours.port, protocol, comparison)
+      const pair = await Pair.connect(redis.port, ours.port, protocol, REDIS8)
       t.teardown(() => pair.close())
       const rng = seeded()
       t.comment(`SEED=${rng.seed}`)

@@ -6,6 +6,7 @@ import { createLog } from '../../src/base/log.js'
 import { Config } from '../../src/config/config.js'
 import type { ConfigValues } from '../../src/config/config-options.js'
 import type { ClientSession } from '../../src/exec/clients/session.js'
+import { ColdWakeups } from '../../src/exec/scheduler/cold-wakeups.js'
 import { RequestParser } from '../../src/resp/request-parser.js'
 import { MillraceServer } from '../../src/server/server.js'
 import { systemFiles } from '../../src/storage/wal/journal-segment.js'
@@ -26,6 +27,18 @@ const journalFiles: JournalFiles = {
   syncFolder: (_path, done) => void setImmediate(() => done(null)),
   close: closeSync,
   remove: unlinkSync,
+}
+
+let pendingWakeups = (): number => 0
+const { missed } = ColdWakeups.prototype
+ColdWakeups.prototype.missed = function (...args) {
+  pendingWakeups = () => this.size
+  missed.apply(this, args)
+}
+
+/** Whether a woken client still waits for cold data. The clock must not advance before it is served. */
+export function isWakeupPending(): boolean {
+  return pendingWakeups() > 0
 }
 
 export class Instance {

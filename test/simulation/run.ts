@@ -1,4 +1,5 @@
-// The crash simulation's command line: npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify]
+// The crash simulation's command line:
+// npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify] [--unload]
 // Runs consecutive seeds, each on an empty directory, and prints counts of what happened as JSON.
 
 import { seedCrypto } from './seeded-crypto.js'
@@ -17,6 +18,7 @@ const { values } = parseArgs({
   options: {
     crashes: { type: 'string', default: '1000' },
     seed: { type: 'string', default: '1' },
+    unload: { type: 'boolean' },
     trace: { type: 'boolean' },
     'no-verify': { type: 'boolean' },
   },
@@ -44,17 +46,29 @@ process.on('SIGINT', () => process.exit(130))
 process.on('SIGTERM', () => process.exit(143))
 process.on('exit', code => {
   rmSync(root, { recursive: true, force: true })
+  const mode = values.unload === true ? ' --unload' : ''
   if (code === 1)
-    writeSync(2, `Repeat with: npm run simulate -- --seed ${seed} --crashes ${CRASHES_PER_SEED} --trace\n`)
+    writeSync(2, `Repeat with: npm run simulate -- --seed ${seed} --crashes ${CRASHES_PER_SEED} --trace${mode}\n`)
 })
 
 const loop = new EventLoop()
 loop.install()
+// Real disk reads must not influence which reads are prefetched.
+const usage = process.resourceUsage()
+process.resourceUsage = () => usage
 for (; counts.crashes < crashes; seed++) {
   const dir = join(root, String(seed))
   loop.reset()
   seedCrypto(seed)
-  await new Simulation({ seed, crashes: CRASHES_PER_SEED, dir, loop, verify: values['no-verify'] !== true, note }).run()
+  await new Simulation({
+    seed,
+    crashes: CRASHES_PER_SEED,
+    dir,
+    loop,
+    verify: values['no-verify'] !== true,
+    unload: values.unload === true,
+    note,
+  }).run()
   rmSync(dir, { recursive: true })
   counts.crashes += CRASHES_PER_SEED
   if (counts.crashes % 1000 === 0) console.error(`${counts.crashes} crashes`)

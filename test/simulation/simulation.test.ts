@@ -52,7 +52,16 @@ t.test('a server that crashes again and again stays equal to one that never does
   const counts = JSON.parse(stdout) as Record<string, number>
   const phases = ['idle', 'encoding', 'encoded', 'committed']
   const overlaps = phases.flatMap(phase => [`request while ${phase}`, `crash while ${phase}`])
-  for (const event of [...overlaps, 'checkpoint failure', 'eviction', 'cold read']) t.ok(counts[event] > 0, event)
+  for (const event of [...overlaps, 'checkpoint failure', 'eviction', 'unloading', 'cold read'])
+    t.ok(counts[event] > 0, event)
+})
+
+t.test('the same holds with everything unloaded after every command', async t => {
+  const crashes = String(Math.ceil(CRASHES / 7))
+  const { status, stdout, stderr } = simulate(['--unload', '--crashes', crashes, '--seed', process.env.SEED ?? '1'])
+  if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
+  const counts = JSON.parse(stdout) as Record<string, number>
+  for (const event of ['unloading', 'everything unloaded', 'cold read']) t.ok(counts[event] > counts.crashes, event)
 })
 
 for (const { fix, row, finding } of [

@@ -8,7 +8,7 @@ import { checkFolder } from '../../src/cli/admin/folder-check.js'
 import type { ConfigValues } from '../../src/config/config-options.js'
 import { Seeded } from '../support/seeded.js'
 import type { EventLoop } from './event-loop.js'
-import { Client, Instance } from './instance.js'
+import { Client, Instance, isWakeupPending } from './instance.js'
 import { assertSameReplies, forReference, splitReplies } from './replies.js'
 import { assertSameState } from './state.js'
 import { Workload } from './workload.js'
@@ -21,6 +21,8 @@ export interface SimulationOptions {
   readonly loop: EventLoop
   /** False leaves all detection to the comparisons and to `check`. */
   readonly verify: boolean
+  /** Checkpoints and unloads all values between any two requests. */
+  readonly unload: boolean
   /** Told of everything that happens. */
   note(event: string, commands?: readonly Command[]): void
 }
@@ -106,6 +108,7 @@ export class Simulation {
   async #disturb(): Promise<void> {
     const [rng, rates] = [this.#rng, this.#rates]
     const { storage } = this.#subject
+    if (this.#options.unload) await this.#unloadEverything()
     if (rng.chance(rates.snapshot)) return this.#freshSnapshot()
     if (storage.phase === 'idle' && rng.chance(rates.checkpoint)) await this.#requestCheckpoint()
     while (storage.phase !== 'idle' && rng.chance(rates.step)) {
@@ -138,7 +141,35 @@ export class Simulation {
     await this.#loop.turn()
   }
 
+  /** @throws when a key stays open although no client can have pinned it */
+  async #unloadEverything(): Promise<void> {
+    const { server, storage } = this.#subject
+    const mayBePinned = Array.from(server.sessions()).some(({ cold, streaming }) => (cold ?? streaming) !== undefined)
+    for (let checkpoints = 0; this.#unload() > 0; checkpoints++) {
+      if (mayBePinned && checkpoints === 2) return
+      if (checkpoints === 50) throw new Error(`${server.keyspace.openKeys} keys do not unload`)
+      await this.#requestCheckpoint()
+      await this.#loop.until(
+        () => storage.phase === 'idle',
+        () => storage.step(2000),
+      )
+      await this.#loop.turn()
+    }
+    this.#options.note('everything unloaded')
+  }
+
+  /** Unloads what is clean, and returns how many keys stay open. */
+  #unload(): number {
+    const { keyspace } = this.#subject.server
+    const before = keyspace.openKeys
+    keyspace.unloadAll()
+    keyspace.rows.cache.unloadParts(Infinity)
+    if (keyspace.openKeys < before) this.#options.note('unloading')
+    return keyspace.openKeys
+  }
+
   #evict(): void {
+    if (this.#rng.chance(0.5)) this.#unload()
     if (this.#subject.server.keyspace.rows.cache.shed(this.#rng.pick([5000, Infinity])) > 0)
       this.#options.note('eviction')
   }
@@ -163,7 +194,7 @@ export class Simulation {
   /** Sends the commands as one pipeline, or one by one with background work in between. */
   async #request(commands: readonly Command[]): Promise<void> {
     const needsOneConnection = commands.some(([name]) => name === 'MULTI' || name === 'SELECT')
-    if (needsOneConnection || this.#rng.chance(0.25)) return this.#exchange(commands)
+    if (needsOneConnection || (!this.#options.unload && this.#rng.chance(0.25))) return this.#exchange(commands)
     for (const [i, command] of commands.entries()) {
       if (i > 0) await this.#disturb()
       await this.#exchange([command])
@@ -181,6 +212,8 @@ export class Simulation {
     const stalls = alone && subject.session.streaming !== undefined
     if (stalls) subject.stall(true)
     else await this.#answered(subject, commands.length)
+    if (isWakeupPending()) this.#options.note('cold wake-up')
+    await this.#until(() => !isWakeupPending())
     reference.send(commands.map(command => forReference(command, subject.received)))
     await this.#answered(reference, commands.length)
     const exchange = { commands, subject, reference }

@@ -3,16 +3,19 @@
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
-import { compareIds, ID_MIN } from '../../base/stream-id.js'
+import { compareIds, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
-import type { Count, ConsumerGroup, Look, WireSlice } from '../../types/stream/stream-api.js'
+import type { Count, Look, WireSlice } from '../../types/stream/stream-api.js'
+import { preloadClaims, preloadEntries, preloadPending } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { attempt, granted, groupAt, idAt, startAt, takeId } from './stream-arguments.js'
 import { ClaimOutcome } from './stream-outcomes.js'
+import { openGroup, preloadEntriesOf } from './stream-preload.js'
+import type { StreamGroup } from './stream-preload.js'
 import { useConsumer } from './stream-readgroup.js'
 
 interface ClaimOptions {
@@ -84,10 +87,17 @@ function deliveryTimeMs(claim: Claim, nowMs: number): number {
   return asked === undefined || asked < 0 || asked > nowMs ? nowMs : asked
 }
 
+function preloadClaim({ stream, group }: StreamGroup, { consumer, claim }: ClaimOptions): void {
+  const { ids } = granted(claim)
+  preloadPending(group, ids, group.consumer(consumer))
+  preloadEntries(stream, ids)
+}
+
 function runClaim(ctx: CommandContext, options: ClaimOptions): void {
   const { key } = options
   const { stream, group } = groupAt(ctx, key, options.group)
   const claim = granted(options.claim)
+  preloadClaim({ stream, group }, options)
   const outcome = new ClaimOutcome(ctx, key, options, claim.ids.length)
   const lastIdMoves = compareIds(claim.lastId, group.lastDeliveredId) > 0
   if (lastIdMoves) group.raiseLastDeliveredId(claim.lastId)
@@ -147,6 +157,10 @@ export const xclaim = defineCommand<ClaimOptions>({
   complexity: 'O(log N) per ID',
   tips: ['nondeterministic_output'],
   parse: a => ({ key: a.key(), group: a.text(), consumer: a.text(), claim: attempt(a, parseClaim) }),
+  preload(db, options) {
+    const found = openGroup(db, options.key, options.group)
+    if (found !== undefined) preloadClaim(found, options)
+  },
   run: runClaim,
 })
 
@@ -197,19 +211,35 @@ function parseAutoClaim(a: Args): AutoClaimOptions {
 }
 
 /** What an XAUTOCLAIM will do is found before anything changes, since changes would disturb the search. */
-function lookFor(group: ConsumerGroup, { minIdleMs, start, count }: AutoClaimOptions, nowMs: number): Look {
-  return group.lookForIdle({
+function lookFor({ stream, group }: StreamGroup, options: AutoClaimOptions, nowMs: number): Look {
+  const { minIdleMs, start, count } = options
+  const { misses } = stream.rows
+  if (misses.retrying) misses.gather(1, () => preloadSearch({ stream, group }, options, nowMs))
+  const look = group.lookForIdle({
     start,
     deliveredMaxMs: minIdleMs <= 0 ? Infinity : nowMs - minIdleMs,
     foundMax: count,
     rowsMax: count * ROWS_PER_ENTRY,
     goesOn: group.pendingCount > SKIPPING_PENDING_MIN,
   })
+  preloadClaims(group, look.claims, group.consumer(options.consumer))
+  preloadPending(group, look.deletedIds)
+  return look
+}
+
+/** The search reads the entries of idle rows, and of the first rows on the way to them. */
+function preloadSearch(
+  { stream, group }: StreamGroup,
+  { minIdleMs, start, count }: AutoClaimOptions,
+  nowMs: number,
+): void {
+  const idle = preloadEntriesOf(stream, group.pendingIdleRange(start, ID_MAX, nowMs - minIdleMs), count)
+  preloadEntriesOf(stream, group.pendingRange(start, idle[count - 1] ?? ID_MAX), count * ROWS_PER_ENTRY)
 }
 
 function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
-  const { group } = groupAt(ctx, options.key, options.group)
-  const { claims, deletedIds, next } = lookFor(group, options, ctx.nowMs)
+  const { stream, group } = groupAt(ctx, options.key, options.group)
+  const { claims, deletedIds, next } = lookFor({ stream, group }, options, ctx.nowMs)
   const outcome = new ClaimOutcome(ctx, options.key, options, claims.length + deletedIds.length)
   const { consumer, created } = useConsumer(ctx, options.key, group, options.consumer)
   // Before anything is removed: what was found has its place.
@@ -247,5 +277,9 @@ export const xautoclaim = defineCommand<AutoClaimOptions>({
   complexity: 'O(log N) per entry claimed; pages of the PEL that hold nothing idle are passed over',
   tips: ['nondeterministic_output'],
   parse: parseAutoClaim,
+  preload(db, options, nowMs) {
+    const found = openGroup(db, options.key, options.group)
+    if (found !== undefined) lookFor(found, options, nowMs)
+  },
   run: runAutoClaim,
 })

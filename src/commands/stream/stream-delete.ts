@@ -7,10 +7,13 @@ import { formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { dropReferences, eachOnce, referencedAmong } from '../../types/stream/stream-api.js'
 import type { ReferencePolicy, Stream } from '../../types/stream/stream-api.js'
+import { preloadDeletion, preloadPending } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { attempt, granted, streamToWrite } from './stream-arguments.js'
+import { openGroup } from './stream-preload.js'
+import type { StreamGroup } from './stream-preload.js'
 import { idsOfBlock, takeIdBlock, takePolicy } from './stream-reference-policy.js'
 import type { IdBlock } from './stream-reference-policy.js'
 
@@ -104,6 +107,7 @@ export const xdelex = defineCommand<DeleteOptions>({
   run(ctx, { key, deletion }) {
     const stream = streamToWrite(ctx, key)
     const { policy, count, ids } = granted(deletion)
+    if (stream !== undefined) preloadDeletion(stream, granted(ids), policy)
     const changes = new Changes()
     writeAnswers(ctx, stream === undefined ? allAbsent(count) : changes.deleteAll(stream, granted(ids), policy))
     changes.settle(ctx, key)
@@ -112,6 +116,11 @@ export const xdelex = defineCommand<DeleteOptions>({
 
 interface AckDeleteOptions extends DeleteOptions {
   readonly group: string
+}
+
+function preloadAckDelete({ stream, group }: StreamGroup, { ids, policy }: Deletion): void {
+  preloadPending(group, granted(ids))
+  preloadDeletion(stream, granted(ids), policy)
 }
 
 export const xackdel = defineCommand<AckDeleteOptions>({
@@ -125,6 +134,10 @@ export const xackdel = defineCommand<AckDeleteOptions>({
   summary: 'Acknowledges entries for a group and deletes them, or only those that no other group needs any more.',
   complexity: 'O(log N) per ID and group',
   parse: a => ({ key: a.key(), group: a.text(), deletion: attempt(a, parseDeletion) }),
+  preload(db, options) {
+    const found = openGroup(db, options.key, options.group)
+    if (found !== undefined) preloadAckDelete(found, granted(options.deletion))
+  },
   run(ctx, { key, group: name, deletion }) {
     const stream = streamToWrite(ctx, key)
     const { policy, count, ids: given } = granted(deletion)
@@ -133,6 +146,7 @@ export const xackdel = defineCommand<AckDeleteOptions>({
     const answers = allAbsent(count)
     if (stream !== undefined && group !== undefined) {
       const ids = granted(given)
+      preloadAckDelete({ stream, group }, granted(deletion))
       // Before anything is changed: among very many groups the command comes back for it.
       const isPending = eachOnce(ids, some => group.pendingEach(some))
       const acked = [...ids.keys()].filter(i => isPending[i])

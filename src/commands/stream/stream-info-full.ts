@@ -17,6 +17,22 @@ import { entriesReply, isLong, mayBeLong } from './stream-read.js'
 /** Groups, consumers and pending entries that are told of at once; more of them are told a piece at a time. */
 export const LISTED_AT_ONCE = 1000
 
+/** `reply` holds groups or consumers of `stream`, which therefore stays loaded until the reply is closed. */
+export function pinning({ object }: Stream, reply: LongReply): LongReply {
+  object.pin()
+  return {
+    fetch: () => reply.fetch(),
+    write: out => reply.write(out),
+    get pinnedBytes() {
+      return reply.pinnedBytes
+    },
+    close() {
+      reply.close()
+      object.unpin()
+    },
+  }
+}
+
 /**
  * @param count entries, or pending entries, per list
  * @param between writes what stands between the entries and the groups
@@ -44,7 +60,7 @@ export function writeInFull(ctx: CommandContext, stream: Stream, count: number, 
   const parts = partsOf(groups, factsOf(ctx), count, inPieces)
   if (inPieces) {
     rest.push(new ShortReply(writeHead), new SteppedReply(parts))
-    return ctx.stream(new JoinedReply(rest))
+    return ctx.stream(pinning(stream, new JoinedReply(rest)))
   }
   writeHead(reply)
   for (const part of parts) part(reply)

@@ -12,7 +12,7 @@ import { ListedReply } from '../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { attempt, COUNT_ALL, granted, streamAt, subcommandSyntax, writeEntry } from './stream-arguments.js'
 import { idempotenceDefaults } from './stream-idempotence.js'
-import { LISTED_AT_ONCE, writeInFull } from './stream-info-full.js'
+import { LISTED_AT_ONCE, pinning, writeInFull } from './stream-info-full.js'
 import { factsOf, NEVER, writeAges, writeProgress } from './stream-info-progress.js'
 import type { InfoFacts } from './stream-info-progress.js'
 
@@ -126,8 +126,13 @@ function writeCapacity(reply: Reply, stream: Stream): void {
 }
 
 /** Many items are written as the client takes them, each as it is then. */
-function writeListed<T>(ctx: CommandContext, items: readonly T[], write: (reply: Reply, item: T) => void): void {
-  if (items.length > LISTED_AT_ONCE && ctx.mayStream) return ctx.stream(new ListedReply(items, write))
+function writeListed<T>(
+  ctx: CommandContext,
+  stream: Stream,
+  items: readonly T[],
+  write: (reply: Reply, item: T) => void,
+): void {
+  if (items.length > LISTED_AT_ONCE && ctx.mayStream) return ctx.stream(pinning(stream, new ListedReply(items, write)))
   for (const item of items) write(ctx.reply, item)
 }
 
@@ -167,7 +172,7 @@ const groups = defineCommand<string>({
     const ages = ctx.server.config.values.streamGroupAges
     const found = stream.groups()
     ctx.reply.array(found.length)
-    writeListed(ctx, found, (reply, group) => writeGroup(reply, group, facts, ages))
+    writeListed(ctx, stream, found, (reply, group) => writeGroup(reply, group, facts, ages))
   },
 })
 
@@ -203,12 +208,13 @@ const consumers = defineCommand<ConsumersOptions>({
   tips: ['nondeterministic_output'],
   parse: a => ({ key: a.key(), group: a.text() }),
   run(ctx, options) {
-    const group = streamNeeded(ctx, options.key).group(options.group)
+    const stream = streamNeeded(ctx, options.key)
+    const group = stream.group(options.group)
     if (group === undefined) throw new ReplyError(streamErrors.noGroup(options.key, options.group))
     const found = group.consumers()
     const { nowMs } = ctx
     ctx.reply.array(found.length)
-    writeListed(ctx, found, (reply, consumer) => {
+    writeListed(ctx, stream, found, (reply, consumer) => {
       group.catchUp()
       writeConsumer(reply, consumer, nowMs)
     })

@@ -6,10 +6,13 @@ import { streamErrors } from '../../base/stream-errors.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { addCounts, COUNT_MAX } from '../../types/stream/count.js'
 import type { Count } from '../../types/stream/stream-api.js'
+import { preloadEntries, preloadPending } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { attempt, granted, groupToWrite } from './stream-arguments.js'
+import { openGroup } from './stream-preload.js'
+import type { StreamGroup } from './stream-preload.js'
 import { idsOfBlock, takeIdBlock } from './stream-reference-policy.js'
 import type { IdBlock } from './stream-reference-policy.js'
 
@@ -70,10 +73,16 @@ function deliveriesAfter({ mode, deliveries }: Nack, before: Count | undefined):
   return mode === 'silent' && before > 0 ? addCounts(before, -1) : before
 }
 
+function preloadNack({ stream, group }: StreamGroup, { ids, force }: Nack): void {
+  preloadPending(group, ids)
+  if (force) preloadEntries(stream, ids)
+}
+
 function runNack(ctx: CommandContext, options: NackOptions): void {
   const { key } = options
   const { stream, group } = groupToWrite(ctx, key, options.group)
   const nack = granted(options.nack)
+  preloadNack({ stream, group }, nack)
   let released = 0
   for (const id of nack.ids) {
     const row = group.pending(id)
@@ -98,5 +107,9 @@ export const xnack = defineCommand<NackOptions>({
   summary: 'Gives pending entries back to their group, for the next consumer that claims some.',
   complexity: 'O(log N) per ID',
   parse: a => ({ key: a.key(), group: a.text(), nack: attempt(a, parseNack) }),
+  preload(db, options) {
+    const found = openGroup(db, options.key, options.group)
+    if (found !== undefined) preloadNack(found, granted(options.nack))
+  },
   run: runNack,
 })

@@ -9,6 +9,7 @@ import type { StreamIdList } from '../../base/stream-id-list.js'
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
 import type { Consumer, ConsumerGroup, Pending, Stream, WireSlice } from '../../types/stream/stream-api.js'
+import { preloadAcks } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext, Wait } from '../table/context.js'
 import { ReadReply } from '../shared/long-reply.js'
@@ -17,6 +18,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { attempt, granted, listIds, streamAt, streamIfAny } from './stream-arguments.js'
 import { claim, claimable, DELIVERY_BYTES, DeliveriesReply, hasClaimable, nextClaimMs } from './stream-claim-read.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery, reserveOutcomes } from './stream-outcomes.js'
+import { openGroup, preloadRead } from './stream-preload.js'
 import type { ReadBudget } from './stream-read-budget.js'
 import { closeReplies, EntriesReply, longRead, mayBeLong, writeStreamReplies } from './stream-read.js'
 import type { StreamReply } from './stream-read.js'
@@ -53,6 +55,8 @@ interface Target {
 /** @throws ReplyError, in Redis' order of checks, stream by stream */
 function targetsOf(ctx: CommandContext, options: ReadOptions): Target[] {
   const targets: Target[] = []
+  const { misses } = ctx.keyspace.rows
+  if (misses.retrying) misses.gather(options.keys.length, i => void openGroup(ctx.db, options.keys[i], options.group))
   for (let i = 0; i < options.keys.length; i++) {
     const key = options.keys[i]
     const id = options.ids[i]
@@ -92,6 +96,8 @@ function take(
   const { key, group } = target
   reserveOutcomes(ctx, key, options, 0)
   const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
+  // A retry from here on would leak the snapshot of a long reply.
+  ctx.keyspace.rows.misses.disarm()
   // At once: the consumer stays even if the read fails.
   if (created) ctx.effect('XGROUP', 'CREATECONSUMER', key, options.group, options.consumer)
   let reply: StreamReply | undefined
@@ -227,6 +233,7 @@ function longHistory(ctx: CommandContext, stream: Stream, rows: readonly Pending
 
 /** Replies with what is there for all streams; false, and nothing written, when there is nothing. */
 function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): boolean {
+  ctx.keyspace.rows.misses.gather(targets.length, i => preloadRead(targets[i], targets[i].id, options, ctx.nowMs))
   const replies: StreamReply[] = []
   const budget = budgetOf(options)
   try {
@@ -309,6 +316,12 @@ export const xreadgroup = defineCommand<ReadOptions>({
   summary: 'New or pending entries of one or more streams for a consumer of a group; can wait for new ones.',
   complexity: 'O(log N) per stream, then a copy of the bytes of the entries and a record per entry',
   parse: parseReadGroup,
+  preload(db, options, nowMs) {
+    for (const [i, key] of options.keys.entries()) {
+      const found = openGroup(db, key, options.group)
+      if (found !== undefined) preloadRead(found, options.ids[i], options, nowMs)
+    }
+  },
   run(ctx, options) {
     refuseBlockInScript(ctx, options.blockMs)
     if (serveTargets(ctx, options, targetsOf(ctx, options))) return
@@ -334,10 +347,17 @@ export const xack = defineCommand<AckOptions>({
   summary: 'Acknowledges pending entries and returns how many were acknowledged.',
   complexity: 'O(log N) per ID',
   parse: a => ({ key: a.key(), group: a.text(), ids: attempt(a, listIds) }),
+  preload(db, options) {
+    const found = openGroup(db, options.key, options.group)
+    if (found !== undefined) preloadAcks(found.group, granted(options.ids))
+  },
   run(ctx, options) {
     const group = streamAt(ctx, options.key)?.group(options.group)
     if (group === undefined) return ctx.reply.integer(0)
-    const acknowledged = group.ackAll(granted(options.ids))
+    const ids = granted(options.ids)
+    // Removing the first ID reads before it changes anything.
+    if (ids.count > 1) preloadAcks(group, ids)
+    const acknowledged = group.ackAll(ids)
     ctx.reply.integer(acknowledged)
     if (acknowledged > 0) ctx.changed(acknowledged)
   },

@@ -17,6 +17,7 @@ import {
 import type { StreamId } from '../../base/stream-id.js'
 import { eachOnce, Stream } from '../../types/stream/stream-api.js'
 import type { Count } from '../../types/stream/stream-api.js'
+import { preloadDeletion } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -241,9 +242,14 @@ export const xdel = defineCommand<DeleteOptions>({
   summary: 'Deletes entries by ID and returns how many there were; the key stays even when the stream becomes empty.',
   complexity: 'O(log N) per ID',
   parse: a => ({ key: a.key(), ids: attempt(a, takeIds) }),
+  preload(db, options) {
+    const entry = db.held(options.key)
+    if (entry?.type === 'stream') preloadDeletion(entry.value as Stream, granted(options.ids), 'keep')
+  },
   run(ctx, options) {
     const stream = streamToWrite(ctx, options.key)
     if (stream === undefined) return ctx.reply.integer(0)
+    preloadDeletion(stream, granted(options.ids), 'keep')
     let deleted = 0
     for (const was of eachOnce(granted(options.ids), ids => stream.deleteAll(ids))) if (was) deleted++
     ctx.reply.integer(deleted)

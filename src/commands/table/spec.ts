@@ -1,6 +1,7 @@
 // The row of a command. COMMAND, arity checks, key extraction, ACL categories, docs and the replay of the journal all
 // read rows; nothing else in the program branches on a command's name.
 
+import type { Database } from '../../keyspace/keyspace.js'
 import type { Request } from '../../resp/request.js'
 import type { Args } from './args.js'
 import type { CommandContext } from './context.js'
@@ -93,6 +94,8 @@ export interface CommandSpec<O = unknown> {
   readonly subcommands?: readonly CommandSpec<never>[]
   /** Arguments only; must not look at data, clock or configuration. Throws ReplyError. */
   parse(args: Args): O
+  /** Before a transaction that holds this command: reads what run() will need, and changes nothing. */
+  preload?(db: Database, options: O, nowMs: number): void
   /** Does the work and writes exactly one reply (or blocks). Throws ReplyError before any change. */
   run(ctx: CommandContext, options: O): void
 }

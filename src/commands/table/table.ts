@@ -24,6 +24,8 @@ export class TableRow {
   readonly unqueued: boolean
   /** Allowed to a RESP2 client that has subscribed to something. */
   readonly whileSubscribed: boolean
+  /** EXEC, or a call of a script or function. */
+  readonly runsCommands: boolean
   /** Rows of a container's subcommands. */
   readonly children: NameIndex<TableRow> | undefined
 
@@ -39,6 +41,7 @@ export class TableRow {
     this.argsAt = parent === undefined ? 1 : 2
     this.unqueued = UNQUEUED.has(spec.name)
     this.whileSubscribed = WHILE_SUBSCRIBED.has(spec.name)
+    this.runsCommands = spec.name === 'exec' || (spec.group === 'scripting' && spec.keys.length > 0)
     this.children = spec.subcommands === undefined ? undefined : new NameIndex()
   }
 

@@ -36,6 +36,9 @@ export class Waiter<S> {
   ) {}
 }
 
+/** 'later' stops serving the key's queue; whoever returns it makes the key ready again. */
+export type Served = boolean | 'later'
+
 interface ReadyKey {
   readonly database: number
   readonly key: string
@@ -64,8 +67,11 @@ export class BlockedClients<S> {
     return this.#ready.length > 0 || this.#due.length > 0
   }
 
-  /** @param onTimeout called once when its time is up; the waiter has left the queues by then */
-  add(waiter: Waiter<S>, onTimeout: (waiter: Waiter<S>) => void): void {
+  /**
+   * @param onTimeout called once when its time is up; the waiter has left the queues by then
+   * @param beforeTimeout a last chance to serve it
+   */
+  add(waiter: Waiter<S>, onTimeout: (waiter: Waiter<S>) => void, beforeTimeout?: (waiter: Waiter<S>) => void): void {
     let queues = this.#queues.get(waiter.database)
     if (queues === undefined) {
       queues = new Map()
@@ -84,6 +90,8 @@ export class BlockedClients<S> {
     waiter.turn = this.#turn
     if (waiter.wait.timeoutMs > 0) {
       waiter.deadline = this.#deadlines.add(waiter.wait.timeoutMs, () => {
+        beforeTimeout?.(waiter)
+        if (!waiter.waiting) return
         this.remove(waiter)
         onTimeout(waiter)
       })
@@ -126,7 +134,7 @@ export class BlockedClients<S> {
    * Serves the queues of all ready keys until none is ready.
    * @param serve tries one waiter and says whether it was served; may touch keys
    */
-  serveReady(serve: (waiter: Waiter<S>, key: string) => boolean): void {
+  serveReady(serve: (waiter: Waiter<S>, key: string) => Served): void {
     while (this.hasReady) {
       for (const waiter of this.#due.splice(0)) this.#serveDue(waiter, serve)
       const ready = this.#ready
@@ -139,7 +147,7 @@ export class BlockedClients<S> {
     }
   }
 
-  #serveQueue(queue: Set<Waiter<S>>, key: string, serve: (waiter: Waiter<S>, key: string) => boolean): void {
+  #serveQueue(queue: Set<Waiter<S>>, key: string, serve: (waiter: Waiter<S>, key: string) => Served): void {
     const turn = ++this.#turn
     let hungry: string | undefined
     for (const waiter of queue) {
@@ -149,7 +157,9 @@ export class BlockedClients<S> {
       if (exclusive === true && kind === hungry) continue
       // Serving an earlier one may have sent this one away.
       if (!waiter.waiting) continue
-      if (serve(waiter, key)) {
+      const served = serve(waiter, key)
+      if (served === 'later') return
+      if (served) {
         this.remove(waiter)
         continue
       }
@@ -158,10 +168,10 @@ export class BlockedClients<S> {
     }
   }
 
-  #serveDue(waiter: Waiter<S>, serve: (waiter: Waiter<S>, key: string) => boolean): void {
+  #serveDue(waiter: Waiter<S>, serve: (waiter: Waiter<S>, key: string) => Served): void {
     for (const key of waiter.wait.keys) {
       if (!waiter.waiting) return
-      if (serve(waiter, key)) this.remove(waiter)
+      if (serve(waiter, key) === true) this.remove(waiter)
     }
     this.#arm(waiter)
   }

@@ -4,23 +4,34 @@
 // store/page-misses (who throws), turn-shares.
 //
 // Invariants: (1) a command that is run again finds its client, rights and transaction as if it came just now; (2) what
-// a given-up run counted is taken back; (3) after RUNS_MAX runs the command reads for itself, so that it ends.
+// a given-up run counted is taken back; (3) after RUNS_MAX runs the command reads for itself, so that it ends;
+// (4) the open values of its keys are pinned while it waits, so that each run gets further.
 
 import { CorruptionError } from '../../base/errors.js'
+import { Flag } from '../../commands/table/spec.js'
+import { keysOf } from '../../commands/table/table.js'
+import type { TableRow } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 import { nameOf } from '../../storage/cache/page-misses.js'
 import type { PageMiss, RowRef } from '../../storage/cache/page-misses.js'
-import type { Keyspace } from '../../keyspace/keyspace.js'
+import { Table } from '../../storage/row.js'
+import type { StoreObject } from '../../storage/row.js'
+import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import type { ClientSession } from '../clients/session.js'
+import { callsOf, DECLARED_MAX } from './declared-keys.js'
 import type { TurnShares } from './turn-shares.js'
 
-const RUNS_MAX = 32
+export const RUNS_MAX = 32
+/** Yields included. A value that the command does not declare is not pinned, so work on it may start over each time. */
+const ATTEMPTS_MAX = 16_384
 
 /** A command that waits for rows. */
 export interface ColdRead {
   /** Its own copy. */
   readonly request: Request
+  /** Misses since it last yielded with progress. */
   readonly runs: number
+  readonly attempts: number
   /** Names of the rows fetched for it. */
   readonly arrived: Set<string>
   /** See PageMisses. */
@@ -47,39 +58,95 @@ export class ColdReads {
     this.#host = host
   }
 
-  /** A command of a client begins, which may be run again unless it answers nobody. */
-  begin(session: ClientSession): void {
+  /** False for a client that gets no replies, and for a command that was retried too often. */
+  mayRetry({ cold, replyMode }: ClientSession): boolean {
+    return replyMode === 'on' && (cold === undefined || (cold.runs < RUNS_MAX && cold.attempts < ATTEMPTS_MAX))
+  }
+
+  /** A command of a client begins. */
+  begin(session: ClientSession, row: TableRow): void {
+    if (!this.mayRetry(session)) return
     const { cold } = session
-    if (session.replyMode !== 'on' || (cold !== undefined && cold.runs >= RUNS_MAX)) return
     const { keyspace } = this.#host
     this.#hits = keyspace.hits
     this.#misses = keyspace.misses
-    keyspace.rows.misses.arm(cold?.arrived, cold?.kept)
+    keyspace.rows.misses.arm(cold?.arrived, cold?.kept, mayScan(row))
   }
 
   /** The command has missed something: it waits, and nothing of this run counts. */
-  missed(session: ClientSession, request: Request, miss: PageMiss, position: number): void {
+  missed(session: ClientSession, row: TableRow, request: Request, miss: PageMiss, position: number): void {
     const { keyspace } = this.#host
     keyspace.hits = this.#hits
     keyspace.misses = this.#misses
     session.reply.truncate(position)
+    const yields = miss.rows.length === 0
+    const isRange = miss.rows.length > 1 && miss.rows[0].table !== Table.Parts
+    const lane = yields ? 'background' : mayScan(row) && isRange ? 'scan' : 'foreground'
+    const arrival = this.#suspend(session, row, request, { rows: miss.rows, lane, kept: keyspace.rows.misses.kept })
+    fetchMissed(keyspace, miss, () => arrival.queue())
+  }
+
+  /** Suspends a command that has not begun, until the returned function is called. Only when mayRetry(). */
+  postpone(session: ClientSession, row: TableRow, request: Request): () => void {
+    const arrival = this.#suspend(session, row, request, { rows: [], lane: 'foreground', kept: session.cold?.kept })
+    return () => arrival.queue()
+  }
+
+  #suspend(session: ClientSession, row: TableRow, request: Request, { rows, lane, kept }: Suspension): Arrival {
+    const pinned: StoreObject[] = []
+    for (const call of callsOf(this.#host.keyspace, session, row, request, DECLARED_MAX)) {
+      const positions = keysOf(call.row.spec, call.request) ?? []
+      for (const at of positions.slice(0, DECLARED_MAX)) pinValue(call.db, call.request.text(at), pinned)
+    }
     const before = session.cold
-    const { kept } = keyspace.rows.misses
-    // One that rests gets on each time; one that keeps its work never needs the rows of the runs before.
-    const rests = miss.rows.length === 0
+    const progressed = lane === 'background' && (row.spec.keys.length > 0 || row.runsCommands)
     const cold: ColdRead = {
       request: before?.request ?? request.detach(),
-      runs: rests && kept !== undefined ? 0 : (before?.runs ?? 0) + (rests ? 0 : 1),
+      runs: progressed ? 0 : (before?.runs ?? 0) + 1,
+      attempts: (before?.attempts ?? 0) + 1,
       kept,
       arrived: before?.arrived ?? new Set(),
       ready: false,
     }
     session.cold = cold
     this.waiting++
-    const arrival = new Arrival(this.#host, session, cold, miss.rows, () => this.waiting--)
-    if (miss.atOnce) arrival.queue()
-    else void keyspace.rows.fetch(miss.rows).then(() => arrival.queue())
+    return new Arrival(this.#host, session, cold, rows, lane, () => {
+      this.waiting--
+      for (const object of pinned) object.unpin()
+    })
   }
+}
+
+/** Which time slice of TurnShares a command resumes in. */
+type Lane = 'foreground' | 'background' | 'scan'
+
+interface Suspension {
+  readonly rows: readonly RowRef[]
+  readonly lane: Lane
+  readonly kept: unknown
+}
+
+/** Consumer group commands are writes, so they are never throttled. */
+function mayScan(row: TableRow): boolean {
+  return (row.flags & Flag.ReadOnly) !== 0 && !row.runsCommands
+}
+
+/** Calls `done` when the missed records can be read without waiting for the disk, possibly at once. */
+export function fetchMissed({ rows }: Keyspace, miss: PageMiss, done: () => void): void {
+  if (miss.atOnce) return done()
+  rows.misses.thrown++
+  void rows.fetch(miss.rows).then(() => {
+    rows.misses.kernel.fetched(miss.rows.length)
+    done()
+  })
+}
+
+/** Keeps the key's value from unloading, if it is open, and adds it to `pinned`. */
+export function pinValue(db: Database, key: string, pinned: StoreObject[]): void {
+  const object = db.held(key)?.openValue?.object
+  if (object === undefined) return
+  object.pin()
+  pinned.push(object)
 }
 
 /** Rows that can be read without waiting for the disk, and the command that waits for them. */
@@ -93,15 +160,17 @@ class Arrival {
     readonly session: ClientSession,
     readonly cold: ColdRead,
     readonly refs: readonly RowRef[],
+    readonly lane: Lane,
     readonly onEnd: () => void,
   ) {
     this.#rows = host.keyspace.rows
   }
 
-  /** Who reads ahead reads a range; a look-up of one row never stands back. */
   queue(): void {
-    if (this.refs.length > 1) this.host.shares.addScan(this.#work, this.session)
-    else this.host.shares.add(this.#work)
+    const { shares } = this.host
+    if (this.lane === 'scan') shares.addScan(this.#work, this.session)
+    else if (this.lane === 'foreground') shares.addForeground(this.#work)
+    else shares.add(this.#work)
   }
 
   readonly #work = (isOver: () => boolean): void => {
@@ -113,8 +182,9 @@ class Arrival {
     }
     for (const row of refs) cold.arrived.add(nameOf(row))
     cold.ready = true
-    this.onEnd()
     session.goOn()
+    // Only now: admitting the command may unload values.
+    this.onEnd()
   }
 }
 

@@ -116,7 +116,13 @@ export class RunningReply {
   #schedule(): void {
     if (this.#scheduled) return
     this.#scheduled = true
-    this.host.shares.addScan(this.#work, this.session)
+    this.#enqueue()
+  }
+
+  #enqueue(): void {
+    // A worker that drains a backlog is not a scan.
+    if (this.request.is(0, 'XREADGROUP')) this.host.shares.addForeground(this.#work)
+    else this.host.shares.addScan(this.#work, this.session)
   }
 
   readonly #work = (isOver: () => boolean): void => {
@@ -154,7 +160,7 @@ export class RunningReply {
 
   #continueAfter(fetched: Promise<void>): void {
     this.#scheduled = true
-    void fetched.then(() => this.host.shares.addScan(this.#work, this.session))
+    void fetched.then(() => this.#enqueue())
   }
 
   #finish(): void {

@@ -10,6 +10,8 @@ import { ScanPace } from './scan-pace.js'
 
 /** What others may be kept waiting for in a turn; beside it a turn of the loop itself costs little. */
 const SHARE_US = 50
+/** As much as the reactor gives to new requests in a turn. */
+const FOREGROUND_US = 1000
 const REST_MS = 1
 
 /** Does a piece, more of it until isOver() says so, and adds itself again when there is more to do. */
@@ -20,6 +22,7 @@ export class TurnShares {
   readonly #clock: Clock
   readonly #afterwards: () => void
   readonly #works: Work[] = []
+  readonly #foreground: Work[] = []
   readonly #resting: (() => void)[] = []
   readonly #wake = (): void => this.#resting.splice(0).forEach(again => again())
   #scheduled = false
@@ -34,6 +37,12 @@ export class TurnShares {
 
   add(work: Work): void {
     this.#works.push(work)
+    this.#schedule()
+  }
+
+  /** As add(), for ordinary commands that were suspended: they are as urgent as new requests. */
+  addForeground(work: Work): void {
+    this.#foreground.push(work)
     this.#schedule()
   }
 
@@ -62,12 +71,18 @@ export class TurnShares {
 
   #run(): void {
     this.#scheduled = false
-    const overUs = this.#clock.monotonicUs() + SHARE_US
+    this.#runSlice(this.#foreground, FOREGROUND_US)
+    this.#runSlice(this.#works, SHARE_US)
+    if (this.#foreground.length + this.#works.length > 0) this.#schedule()
+  }
+
+  #runSlice(works: Work[], us: number): void {
+    let left = works.length
+    if (left === 0) return
+    const overUs = this.#clock.monotonicUs() + us
     const isOver = (): boolean => this.#clock.monotonicUs() >= overUs
-    let left = this.#works.length
-    do this.#works.shift()!(isOver)
+    do works.shift()!(isOver)
     while (--left > 0 && !isOver())
     this.#afterwards()
-    if (this.#works.length > 0) this.#schedule()
   }
 }

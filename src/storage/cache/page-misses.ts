@@ -1,17 +1,11 @@
-// Reads that would wait for the disk: a command that may be run again is told to come back when the rows are in memory.
-// The executor arms it for a command and runs the command again after fetching what it missed (exec/cold-reads); the
-// store asks it at each read, and disarms it at the first change. Used by: store.ts, memory-rows.ts, page-tree.
-//
-// A fetch through another thread costs more than a read of what the kernel has in memory, and nobody can tell the two
-// apart beforehand. So one miss in PROBE_EVERY is read at once, and timed: when PROBES_QUICK of them in a row were
-// quick, the kernel has the data, and misses are read at once until one is slow.
-//
-// Reading what the kernel has costs the main thread some 20 µs a page all the same, and others wait for it: what is
-// read at once in a tick is bounded, and beyond that the command comes back for it as well, without a fetch.
+// Decides whether a read of the store may run on the main thread. If not, it throws a PageMiss, and the command is
+// retried once the records are fetched. The executor arms it for a command; the first change disarms it.
 //
 // Invariant: a PageMiss is thrown only while the running command has changed nothing.
 
+import { CorruptionError } from '../../base/errors.js'
 import type { Table } from '../row.js'
+import { KernelCache } from './kernel-cache.js'
 
 export interface RowRef {
   readonly table: Table
@@ -29,38 +23,39 @@ export class PageMiss {
   ) {}
 }
 
-/** A read of what the kernel has in memory takes less, unpacking included. */
-const QUICK_US = 150
-const PROBE_EVERY = 16
-const PROBES_QUICK = 4
-/** Reads at once before the next look whether they are still quick is worth a fetch again. */
-const QUICK_READS = 1024
-/** What reading a row at once takes, about. */
-const ROW_US = 20
-/** Reads at once in a tick take no longer, all clients together. */
-const AT_ONCE_US = 80
+/** Records that one attempt of a command reads from the kernel's cache before it yields: about a millisecond. */
+const DIRECT_READS_PER_RUN = 64
+/** The same for the range reads of all scans in one event-loop iteration. */
+const SCAN_READS_PER_TICK = 4
+const GATHERED_MAX = 128
 
 export class PageMisses {
+  readonly kernel = new KernelCache()
   #armed = false
   /** It may not miss, but rest(): what it reads is kept for it wherever it is left. */
   #mayRest = false
   /** What the running command has worked out so far, to find it here when it comes back. Only while armed. */
   kept: unknown = undefined
-  /** Misses thrown ever; rows read at once instead, ever. */
+  /** Misses that led to a fetch, ever; rows read at once instead, ever. */
   thrown = 0
   readAtOnce = 0
   #arrived: ReadonlySet<string> | undefined
   #ahead: readonly RowRef[] = NOTHING
   #load: (() => void) | undefined
-  /** Left for reads at once in this tick. */
-  #leftUs = AT_ONCE_US
-  #misses = 0
-  #quickProbes = 0
-  #quickReads = 0
+  #isScan = false
+  #runReadsLeft = 0
+  #scanReadsLeft = SCAN_READS_PER_TICK
+  /** The read that check() last allowed was not prefetched. */
+  #direct = false
 
-  /** @param arrived what was fetched for this command (nameOf each): read at once */
-  arm(arrived: ReadonlySet<string> | undefined, kept?: unknown): void {
+  /**
+   * @param arrived what was fetched for this command (nameOf each): read at once
+   * @param isScan whether its range reads are throttled
+   */
+  arm(arrived: ReadonlySet<string> | undefined, kept?: unknown, isScan = false): void {
     this.#armed = true
+    this.#isScan = isScan
+    this.#runReadsLeft = DIRECT_READS_PER_RUN
     this.kept = kept
     this.#arrived = arrived
   }
@@ -68,6 +63,11 @@ export class PageMisses {
   /** The running command may be run again, and has changed nothing. */
   get armed(): boolean {
     return this.#armed
+  }
+
+  /** The running command has missed before, so more of its data are probably cold. */
+  get retrying(): boolean {
+    return this.#armed && this.#arrived !== undefined
   }
 
   /** The running command has ended, or can no longer be retried: reads block from here on. */
@@ -95,11 +95,11 @@ export class PageMisses {
 
   /** A tick is over. */
   tickOver(): void {
-    this.#leftUs = AT_ONCE_US
+    this.#scanReadsLeft = SCAN_READS_PER_TICK
   }
 
   /** What will be wanted after the row that is read next. @param load as RowRef.load of that row itself */
-  expect(rows: readonly RowRef[], load: () => void): void {
+  expect(rows: readonly RowRef[], load?: () => void): void {
     this.#ahead = rows
     this.#load = load
   }
@@ -110,19 +110,42 @@ export class PageMisses {
     const load = this.#load
     this.#ahead = NOTHING
     this.#load = undefined
+    this.#direct = false
     if (this.#arrived?.has(nameOf({ table, key })) === true) return
-    const atOnce = this.#quickReads > 0
+    const atOnce = this.kernel.probablyHolds(table)
     if (atOnce) {
-      const rows = 1 + ahead.length
-      this.#quickReads = Math.max(0, this.#quickReads - rows)
-      this.readAtOnce += rows
-      this.#leftUs -= rows * ROW_US
-      if (this.#leftUs >= 0) return
-    } else if (++this.#misses % PROBE_EVERY === 0) {
-      this.readAtOnce++
-      return
-    } else this.thrown++
+      const left = this.#isScan && ahead.length > 0 ? (this.#scanReadsLeft -= 1 + ahead.length) : --this.#runReadsLeft
+      this.#direct = left >= 0
+      this.readAtOnce += this.#direct ? 1 : 1 + ahead.length
+      if (this.#direct) return
+    }
     throw new PageMiss([{ table, key, load }, ...ahead], atOnce)
+  }
+
+  /**
+   * Calls `read` for each index below `count` and combines their misses into one. Does nothing unless armed. Corrupt
+   * data are ignored: the command meets them itself if it needs them.
+   * @param read changes nothing; may return how many indexes it has covered
+   * @throws PageMiss
+   */
+  gather(count: number, read: (index: number) => number | void): void {
+    let missed: Map<string, RowRef> | undefined
+    let atOnce = true
+    for (let i = 0, step = 1; i < count && this.#armed; i += step) {
+      try {
+        step = read(i) ?? 1
+      } catch (error) {
+        if (error instanceof CorruptionError) return
+        if (!(error instanceof PageMiss) || error.rows.length === 0 || count === 1) throw error
+        const before = (missed ??= new Map()).size
+        for (const row of error.rows) missed.set(nameOf(row), row)
+        atOnce &&= error.atOnce
+        if (missed.size >= GATHERED_MAX) break
+        // Neighbours often share a page, and a throw is costly. The retry finds whatever is skipped.
+        step = missed.size === before ? 2 * step : 1
+      }
+    }
+    if (missed !== undefined && this.#armed) throw new PageMiss([...missed.values()], atOnce)
   }
 
   /**
@@ -138,15 +161,9 @@ export class PageMisses {
     return new PageMiss(NOTHING, true)
   }
 
-  /** A row was read at once, in so many microseconds. */
+  /** The read that check() allowed took so many microseconds. */
   timed(us: number): void {
-    if (us > QUICK_US) {
-      this.#quickProbes = 0
-      this.#quickReads = 0
-    } else if (this.#quickReads === 0 && ++this.#quickProbes >= PROBES_QUICK) {
-      this.#quickProbes = 0
-      this.#quickReads = QUICK_READS
-    }
+    if (this.#direct) this.kernel.read(us)
   }
 }
 

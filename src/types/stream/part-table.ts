@@ -14,6 +14,7 @@ import { LoadedParts } from './loaded-parts.js'
 import type { Part } from './loaded-parts.js'
 import { PartIndex } from './part-index.js'
 import { numberedPartKey, objectPartKey, PART, partPrefix } from './part-key.js'
+import { prefetchParts } from './part-prefetch.js'
 
 /** Rows read before others get their turn: about half a millisecond. */
 const READ_AT_ONCE = 128
@@ -248,6 +249,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     const sole = guesses ? this.#read(this.likelyId) : undefined
     if (sole !== undefined) this.#scanned(sole, loadsMax)
     else {
+      prefetchParts(this.home, PART[this.kind], this.#scannedUpTo, Math.min(this.#size, READ_AT_ONCE))
       let count = 0
       for (const { key, value } of rows.scan(Table.Parts, this.#prefix, this.#scannedUpTo)) {
         this.#scanned(this.decode(key, value), loadsMax)

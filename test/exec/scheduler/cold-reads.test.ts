@@ -72,17 +72,19 @@ t.test('what another client changed meanwhile is seen: the command runs when it 
   t.equal(harness.sink.records.length, 7, 'one record for each write')
 })
 
-t.test('nothing is missed in a transaction, and a client that goes is forgotten', async t => {
+t.test('a transaction waits once for all its keys, and a client that goes is forgotten', async t => {
   const { harness, fetches, client, other } = setUp(t)
   client.send('MULTI')
   client.send('GET', 'k1')
-  t.equal(client.ask('EXEC'), '+OK\r\n+QUEUED\r\n*1\r\n$7\r\nvalue 1\r\n')
-  t.equal(fetches.length, 0)
+  client.send('GET', 'k3')
+  t.equal(client.ask('EXEC'), '+OK\r\n+QUEUED\r\n+QUEUED\r\n')
+  await fetches[0].arrive()
+  t.equal(client.received(), '*2\r\n$7\r\nvalue 1\r\n$7\r\nvalue 3\r\n')
   other.send('GET', 'k2')
   harness.endTick()
-  t.equal(fetches.length, 1)
+  t.equal(fetches.length, 2)
   other.session.onClose()
-  await fetches[0].arrive()
+  await fetches[1].arrive()
   harness.endTick()
   t.equal(other.transport.sent, '')
   t.equal(harness.executor.runner.cold.waiting, 0)
@@ -160,10 +162,9 @@ t.test('what was to be brought in may be gone when its turn comes', async t => {
     harness.rows.fetch = () => new Promise<void>(resolve => void arrive.push(resolve))
     client.send('XRANGE', 'stream', '-', '+')
     harness.endTick()
-    // In a transaction, so that it does not wait itself.
-    other.send('MULTI')
-    other.send(...change)
-    other.ask('EXEC')
+    // Without a reply, so that it does not wait itself.
+    other.session.replyMode = 'skip'
+    other.ask(...change)
     other.received()
     const expected = other.ask('XLEN', 'stream')
     while (client.transport.sent === '') {

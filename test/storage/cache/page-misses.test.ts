@@ -25,13 +25,15 @@ function atOnce(misses: PageMisses): boolean | undefined {
   }
 }
 
-/** Until rows are read at once. */
-function quicken(misses: PageMisses): void {
-  for (let probes = 0; probes < 4;) {
-    if (missed(misses) !== undefined) continue
-    misses.timed(10)
-    probes++
-  }
+const usage = process.resourceUsage()
+usage.fsRead = usage.majorPageFault = 0
+process.resourceUsage = () => usage
+
+function cached(isScan = false): PageMisses {
+  const misses = new PageMisses()
+  misses.kernel.fetched(512)
+  misses.arm(undefined, undefined, isScan)
+  return misses
 }
 
 t.test('a row is missed, with what is expected behind it, until it has arrived', t => {
@@ -47,50 +49,62 @@ t.test('a row is missed, with what is expected behind it, until it has arrived',
   t.equal(missed(misses), undefined)
   misses.arm(new Set([nameOf({ table: Table.Blocks, key })]))
   t.ok(missed(misses), 'of another table')
-  t.equal(misses.thrown, 3)
   t.end()
 })
 
-t.test('while reads are quick, rows are read at once; a slow one ends that', t => {
+t.test('nothing is read directly while fetches reach the disk', async t => {
   const misses = new PageMisses()
   misses.arm(undefined)
-  let probes = 0
-  for (let i = 0; i < 1000 && probes < 4; i++) {
-    if (missed(misses) !== undefined) continue
-    probes++
+  const answers = new Set<boolean | undefined>()
+  for (let i = 0; i < 2000; i++) {
+    answers.add(atOnce(misses))
+    if (i % 200 === 0) usage.fsRead++
+    misses.kernel.fetched(1)
     misses.timed(10)
   }
-  t.equal(misses.thrown, 60, 'one in sixteen is tried')
-  for (let i = 0; i < 100; i++) {
-    if (missed(misses) !== undefined) t.fail('a quick read')
-    misses.timed(10)
-    misses.tickOver()
-  }
-  misses.timed(5000)
-  t.notOk(atOnce(misses), 'to be fetched')
-  const before = misses.thrown
-  for (let i = 0; i < 160; i++) if (missed(misses) === undefined) misses.timed(5000)
-  t.equal(misses.thrown - before, 150, 'slow probes change nothing')
-  t.end()
+  t.same([...answers], [false])
+  usage.fsRead = 0
 })
 
-t.test('what is read at once in a tick is bounded: beyond it commands come back, without a fetch', t => {
+t.test('direct reads end with a disk read or several slow reads, but not with one pause', async t => {
+  for (const [diskReads, slowReads, expected] of [
+    [0, 1, undefined],
+    [1, 1, false],
+    [0, 3, false],
+  ] as const) {
+    const misses = cached()
+    usage.fsRead = diskReads
+    for (let i = 0; i < slowReads; i++) {
+      t.equal(atOnce(misses), undefined)
+      misses.timed(5000)
+    }
+    t.equal(atOnce(misses), expected)
+    usage.fsRead = 0
+  }
+})
+
+t.test('direct reads are bounded per run, and those of scans per tick', async t => {
+  const misses = cached()
+  let reads = 0
+  while (atOnce(misses) === undefined) reads++
+  t.same([reads, atOnce(misses)], [64, true])
+  const scan = cached(true)
+  const range = (): boolean | undefined => (scan.expect([{ table: Table.Pages, key }]), atOnce(scan))
+  t.same([range(), range(), range(), atOnce(scan)], [undefined, undefined, true, undefined])
+  scan.tickOver()
+  t.equal(range(), undefined)
+})
+
+t.test('gather() combines misses, but throws none after a change', async t => {
   const misses = new PageMisses()
   misses.arm(undefined)
-  quicken(misses)
-  const fetched = misses.thrown
-  let atOnceReads = 0
-  while (atOnce(misses) === undefined) atOnceReads++
-  t.ok(atOnceReads > 0 && atOnceReads < 10, `${atOnceReads} rows`)
-  t.equal(atOnce(misses), true)
-  misses.tickOver()
-  t.equal(atOnce(misses), undefined)
-  misses.tickOver()
-  misses.expect(Array(20).fill({ table: Table.Pages, key }), () => undefined)
-  t.equal(missed(misses)?.length, 21, 'a whole range is not begun when it is too long')
-  t.equal(misses.thrown, fetched, 'nothing of this was a fetch')
-  misses.tickOver()
-  misses.arm(new Set([nameOf({ table: Table.Pages, key })]))
-  for (let i = 0; i < 20; i++) t.equal(missed(misses), undefined, 'what has arrived is always read')
-  t.end()
+  const read = (i: number): void => misses.check(Table.Pages, Buffer.from([i]))
+  let rows = 0
+  try {
+    misses.gather(10, read)
+  } catch (error) {
+    rows = (error as PageMiss).rows.length
+  }
+  t.equal(rows, 10)
+  t.doesNotThrow(() => misses.gather(10, i => (i === 5 ? misses.disarm() : read(i))))
 })

@@ -62,6 +62,7 @@ t.test('very many rows are read in parts by commands that can come back, and at 
   const again = new Groups(stream, COUNT)
   let rests = 0
   const look = (): unknown => {
+    rows.misses.kernel.probablyHolds = () => true
     rows.misses.arm(undefined)
     try {
       return again.get('g650')?.lastDeliveredId
@@ -83,6 +84,7 @@ t.test('very many rows are read in parts by commands that can come back, and at 
   const bytes = rows.cache.heldBytes - held
 
   const begun = new Groups(stream, COUNT)
+  rows.misses.kernel.probablyHolds = () => true
   rows.misses.arm(undefined)
   t.throws(() => begun.all(), PageMiss)
   rows.misses.disarm()
@@ -90,6 +92,7 @@ t.test('very many rows are read in parts by commands that can come back, and at 
   t.equal(rows.cache.heldBytes - held, 2 * bytes, 'none was read twice')
 
   const dropped = new Groups(stream, COUNT)
+  rows.misses.kernel.probablyHolds = () => true
   rows.misses.arm(undefined)
   t.throws(() => dropped.all(), PageMiss)
   rows.misses.disarm()

@@ -1,0 +1,61 @@
+// What consumer group commands read before their first change, so that cold pages are fetched off the main thread.
+// Everything here is a hint that changes nothing and may throw PageMiss.
+
+import { ID_MAX, nextId } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
+import { preloadClaims, preloadDelivery, preloadEntries, preloadLimit } from '../../types/stream/preload.js'
+import type { ConsumerGroup, Pending, Stream } from '../../types/stream/stream-api.js'
+import type { Database } from '../../keyspace/keyspace.js'
+import { claimable } from './stream-claim-read.js'
+import { ID_NEW } from './stream-read-options.js'
+import type { ReadOptions } from './stream-read-options.js'
+
+export interface StreamGroup {
+  readonly stream: Stream
+  readonly group: ConsumerGroup
+}
+
+/** Pending entries that are listed only to preload their stream entries. */
+const LISTED_MAX = 10_000
+
+/** Opens a group without counting a lookup or expiring the key. */
+export function openGroup(db: Database, key: string, name: string): StreamGroup | undefined {
+  const entry = db.held(key)
+  if (entry?.type !== 'stream') return undefined
+  const stream = entry.value as Stream
+  const group = stream.group(name)
+  return group && { stream, group }
+}
+
+/** For one stream of an XREADGROUP. @param id ID_NEW, or where the history begins */
+export function preloadRead({ stream, group }: StreamGroup, id: StreamId, options: ReadOptions, nowMs: number): void {
+  const consumer = group.consumer(options.consumer)
+  let count = likelyCount(stream, options)
+  if (id !== ID_NEW) {
+    const start = nextId(id)
+    if (start === undefined || consumer === undefined || consumer.pendingCount === 0) return
+    return void preloadEntriesOf(stream, group.pendingRange(start, ID_MAX, consumer), count)
+  }
+  const idleMsMin = options.claimIdleMs
+  if (idleMsMin !== undefined) {
+    if (stream.rows.misses.retrying) preloadEntriesOf(stream, group.oldestPending(nowMs - idleMsMin), count)
+    const claims = claimable(group, { nowMs, idleMsMin, max: preloadLimit(stream, count) })
+    preloadClaims(group, claims, consumer)
+    count -= claims.length
+  }
+  if (count > 0) preloadDelivery(stream, group, consumer, { count, noAck: options.noAck })
+}
+
+/** COUNT, MAXCOUNT and MAXSIZE as a number of entries. */
+function likelyCount(stream: Stream, { count, countMax = count, sizeMax }: ReadOptions): number {
+  const fitting = sizeMax === undefined ? count : Math.ceil((sizeMax * stream.length) / (stream.entryBytes + 1)) + 1
+  return Math.min(count, countMax, fitting)
+}
+
+/** Fetches the entries of the first `max` of `pending` together, rather than page by page. Returns their IDs. */
+export function preloadEntriesOf(stream: Stream, pending: Iterable<Pending>, max: number): StreamId[] {
+  const ids: StreamId[] = []
+  for (const { id } of pending) if (ids.push(id) >= Math.min(max, LISTED_MAX)) break
+  preloadEntries(stream, ids)
+  return ids
+}

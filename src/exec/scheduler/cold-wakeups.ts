@@ -1,0 +1,151 @@
+// Blocked stream readers that were woken but need cold data. The key's queue of readers is served once the data are
+// fetched. Meanwhile other commands on that key wait, so clients see the same order of events as without the delay.
+
+import { Flag } from '../../commands/table/spec.js'
+import type { TableRow } from '../../commands/table/table.js'
+import type { Request } from '../../resp/request.js'
+import { nameOf } from '../../storage/cache/page-misses.js'
+import type { PageMiss } from '../../storage/cache/page-misses.js'
+import type { StoreObject } from '../../storage/row.js'
+import type { BlockedClients, Waiter } from '../clients/blocked-clients.js'
+import type { ClientSession } from '../clients/session.js'
+import { namedKeys } from '../named-keys.js'
+import { fetchMissed, pinValue, RUNS_MAX } from './cold-reads.js'
+import type { ColdHost, ColdReads } from './cold-reads.js'
+import { callsOf } from './declared-keys.js'
+
+export interface WakeupHost extends ColdHost {
+  readonly blocked: BlockedClients<ClientSession>
+  readonly cold: ColdReads
+  background(work: () => void): void
+}
+
+interface Wakeup {
+  readonly database: number
+  readonly key: string
+  /** Keys are served in the order in which they became ready. */
+  readonly order: number
+  readonly arrived: Set<string>
+  readonly pinned: StoreObject[]
+  /** Scheduled when it ends. */
+  readonly followers: (() => void)[]
+  runs: number
+  state: 'waiting' | 'serving' | 'ended'
+}
+
+export class ColdWakeups {
+  readonly #host: WakeupHost
+  readonly #pending = new Map<string, Wakeup>()
+  #lastOrder = 0
+  #flushing = false
+
+  constructor(host: WakeupHost) {
+    this.#host = host
+  }
+
+  get size(): number {
+    return this.#pending.size
+  }
+
+  /** Before a woken client is served. False when it must wait, and the rest of the key's queue with it. */
+  begin({ database, wait }: Waiter<ClientSession>, key: string): boolean {
+    let own: Wakeup | undefined
+    if (this.#pending.size > 0) {
+      own = this.#pending.get(idOf(database, key))
+      if (own?.state === 'waiting') return false
+      for (const other of wait.keys) {
+        const earlier = this.#pending.get(idOf(database, other))
+        if (earlier === undefined || earlier.order >= (own?.order ?? Infinity)) continue
+        const wakeup = this.#suspend(database, key)
+        earlier.followers.push(() => this.#resume(wakeup))
+        return false
+      }
+    }
+    // Other waits can change further keys, which nothing would protect meanwhile.
+    const mayMiss = wait.kind === 'stream' && !this.#flushing && (own?.runs ?? 0) < RUNS_MAX
+    if (mayMiss) this.#host.keyspace.rows.misses.arm(own?.arrived)
+    return true
+  }
+
+  missed(database: number, key: string, miss: PageMiss): void {
+    const { keyspace, shares } = this.#host
+    const wakeup = this.#suspend(database, key)
+    wakeup.runs++
+    pinValue(keyspace.database(database), key, wakeup.pinned)
+    for (const row of miss.rows) wakeup.arrived.add(nameOf(row))
+    fetchMissed(keyspace, miss, () => shares.addForeground(() => this.#resume(wakeup)))
+  }
+
+  /** Before a command, while wake-ups are pending. True when it was suspended until one of them has ended. */
+  holdsBack(session: ClientSession, row: TableRow, request: Request): boolean {
+    const { cold } = this.#host
+    const conflict = this.#conflictOf(session, row, request)
+    if (conflict === undefined) return false
+    if (conflict === 'all' || !cold.mayRetry(session)) {
+      this.flush()
+      return false
+    }
+    conflict.followers.push(cold.postpone(session, row, request))
+    return true
+  }
+
+  /** Before a blocked client times out: what arrived in time is delivered. */
+  flushFor({ database, wait }: Waiter<ClientSession>): void {
+    if (this.#pending.size > 0 && wait.keys.some(key => this.#pending.has(idOf(database, key)))) this.flush()
+  }
+
+  /** Serves all pending keys now, with blocking reads. Between commands only. */
+  flush(): void {
+    this.#flushing = true
+    for (const wakeup of this.#pending.values()) this.#resume(wakeup)
+    this.#flushing = false
+  }
+
+  #conflictOf(session: ClientSession, row: TableRow, request: Request): Wakeup | 'all' | undefined {
+    for (const call of callsOf(this.#host.keyspace, session, row, request, Infinity)) {
+      const keys = namedKeys(call.row, call.request, call.db.index)
+      if (keys.length === 0 && (call.row.runsCommands || (call.row.flags & (Flag.Write | Flag.Admin)) !== 0))
+        return 'all'
+      for (const { database, name } of keys) {
+        const wakeup = this.#pending.get(idOf(database, name))
+        if (wakeup !== undefined) return wakeup
+      }
+    }
+    return undefined
+  }
+
+  #suspend(database: number, key: string): Wakeup {
+    const wakeup: Wakeup = this.#pending.get(idOf(database, key)) ?? {
+      database,
+      key,
+      order: ++this.#lastOrder,
+      arrived: new Set(),
+      pinned: [],
+      followers: [],
+      runs: 0,
+      state: 'waiting',
+    }
+    wakeup.state = 'waiting'
+    this.#pending.set(idOf(database, key), wakeup)
+    return wakeup
+  }
+
+  #resume(wakeup: Wakeup): void {
+    if (wakeup.state === 'ended') return
+    const host = this.#host
+    const { database, key } = wakeup
+    wakeup.state = 'serving'
+    host.blocked.touch(database, key)
+    // While the data are held the key stays ready, and is served after the next command.
+    if (host.blocked.hasReady && !host.held) host.background(() => undefined)
+    if (wakeup.state !== 'serving') return
+    wakeup.state = 'ended'
+    this.#pending.delete(idOf(database, key))
+    for (const object of wakeup.pinned) object.unpin()
+    for (const follower of wakeup.followers) host.shares.addForeground(follower)
+  }
+}
+
+function idOf(database: number, key: string): string {
+  return `${database}:${key}`
+}

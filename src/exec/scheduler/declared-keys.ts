@@ -1,0 +1,72 @@
+// The keys that a request declares, including those of the commands that EXEC runs. Transactions and scripts cannot be
+// retried once they have begun, so their keys are loaded beforehand.
+
+import { ReplyError } from '../../base/errors.js'
+import { Args } from '../../commands/table/args.js'
+import { keysOf } from '../../commands/table/table.js'
+import type { TableRow } from '../../commands/table/table.js'
+import type { Database, Keyspace } from '../../keyspace/keyspace.js'
+import type { Request } from '../../resp/request.js'
+import { preloadLikely } from '../../types/stream/preload.js'
+import type { Stream } from '../../types/stream/stream-api.js'
+import type { ClientSession } from '../clients/session.js'
+
+/** Commands of a transaction, and keys of a command, beyond which nothing is preloaded or pinned. */
+export const DECLARED_MAX = 1024
+
+export interface Call {
+  readonly row: TableRow
+  readonly request: Request
+  readonly db: Database
+}
+
+/** The request itself, or for EXEC the first `max` queued commands. */
+export function callsOf(
+  keyspace: Keyspace,
+  session: ClientSession,
+  row: TableRow,
+  request: Request,
+  max: number,
+): Call[] {
+  let db = keyspace.database(session.databaseIndex)
+  if (row.name !== 'exec' || session.multi === undefined) return [{ row, request, db }]
+  const calls: Call[] = []
+  for (const queued of session.multi.commands) {
+    if (queued.row.name === 'select') db = keyspace.databases[Number(queued.request.text(1))] ?? db
+    else if (calls.push({ row: queued.row, request: queued.request, db }) === max) break
+  }
+  return calls
+}
+
+/** @throws PageMiss */
+export function preloadDeclared(keyspace: Keyspace, session: ClientSession, row: TableRow, request: Request): void {
+  const { misses } = keyspace.rows
+  if (!misses.armed || session.multi?.aborted === true) return
+  const calls = callsOf(keyspace, session, row, request, DECLARED_MAX)
+  misses.gather(calls.length, i => preloadCall(keyspace, calls[i]))
+}
+
+function preloadCall(keyspace: Keyspace, { row, request, db }: Call): void {
+  const { spec } = row
+  const { misses } = keyspace.rows
+  // DEL, EXPIRE and the like mostly need only the key directory.
+  if (spec.group === 'generic' || !readsValue(row, request)) return
+  try {
+    if (spec.preload !== undefined) return spec.preload(db, spec.parse(new Args(request, row.argsAt)), keyspace.nowMs)
+    const positions = keysOf(spec, request) ?? []
+    misses.gather(Math.min(positions.length, DECLARED_MAX), i => {
+      const value = db.held(request.text(positions[i]))?.value
+      value?.preload?.()
+      if (value?.type === 'stream' && row.runsCommands) preloadLikely(value as Stream)
+    })
+  } catch (error) {
+    // The command reports it when it runs.
+    if (!(error instanceof ReplyError)) throw error
+  }
+}
+
+function readsValue({ spec, name }: TableRow, request: Request): boolean {
+  if (name !== 'set') return spec.keys.some(({ flags }) => flags[0] !== 'OW')
+  for (let i = 3; i < request.argc; i++) if (request.is(i, 'GET')) return true
+  return false
+}

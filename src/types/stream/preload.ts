@@ -1,0 +1,133 @@
+// Reads what a change to a consumer group will need, while the command can still be retried. These are hints: they
+// change nothing, and may throw PageMiss.
+
+import { compareIds, nextId } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
+import type { StreamIdList } from '../../base/stream-id-list.js'
+import type { Position } from '../../storage/btree/page-tree.js'
+import type { RecordPage } from '../../storage/pages/record-page.js'
+import type { Consumer } from './groups/consumer.js'
+import type { ConsumerGroup } from './groups/group.js'
+import type { ReferencePolicy } from './groups/references.js'
+import type { Pending } from './pel/pending.js'
+import type { Stream } from './stream.js'
+
+/** More would be evicted again before it is used. */
+const BYTES_MAX = 16 << 20
+const CACHE_SHARE_MAX = 1 / 4
+const GROUPS_MAX = 64
+/** For a script, whose group, consumer and count are unknown. */
+const GUESSED_PARTS_MAX = 8
+const GUESSED_ENTRIES = 16
+
+/** How many of `count` entries are worth preloading. */
+export function preloadLimit({ rows, length, entryBytes }: Stream, count: number): number {
+  const bytes = Math.min(BYTES_MAX, rows.cache.bytesMax * CACHE_SHARE_MAX)
+  return entryBytes <= bytes ? count : Math.min(count, Math.ceil((bytes * length) / entryBytes))
+}
+
+/** Before ConsumerGroup.deliver(). @param consumer undefined when it is new */
+export function preloadDelivery(
+  stream: Stream,
+  group: ConsumerGroup,
+  consumer: Consumer | undefined,
+  { count, noAck }: { readonly count: number; readonly noAck: boolean },
+): void {
+  const { lastDeliveredId } = group
+  if (compareIds(stream.lastId, lastDeliveredId) <= 0) return
+  const start = nextId(lastDeliveredId)!
+  const runs = stream.runsFrom(start, preloadLimit(stream, count))
+  if (runs.length === 0) return
+  // The group's read counters depend on these two.
+  void stream.firstId
+  if (compareIds(stream.maxDeletedId, start) >= 0) stream.countRange(start, stream.maxDeletedId)
+  const lastPendingId = noAck ? undefined : group.lastPendingId()
+  if (lastPendingId === undefined) return
+  if (compareIds(lastPendingId, start) < 0) return preloadOwned(consumer, start)
+  const ids = runs.flatMap(run => Array.from(run.singly(), entry => entry.firstId))
+  preloadPending(group, ids, consumer)
+}
+
+export function preloadEntries(stream: Stream, ids: readonly StreamId[]): void {
+  stream.rows.misses.gather(preloadLimit(stream, ids.length), i => void stream.has(ids[i]))
+}
+
+/** Before the pending entries `ids` are removed, released, created or given to `newOwner`. */
+export function preloadPending(group: ConsumerGroup, ids: readonly StreamId[], newOwner?: Consumer): void {
+  group.rows.misses.gather(ids.length, i => {
+    const pending = group.pending(ids[i])
+    // An ID below all others is missed without a read, but inserted into the first page.
+    if (pending === undefined) group.firstPendingId()
+    preloadTransfer(ids[i], pending?.owner, newOwner)
+  })
+}
+
+/** As preloadPending(), for entries that were already looked up. */
+export function preloadClaims(
+  group: ConsumerGroup,
+  claims: readonly { readonly row: Pending }[],
+  newOwner: Consumer | undefined,
+): void {
+  group.rows.misses.gather(claims.length, i => preloadTransfer(claims[i].row.id, claims[i].row.owner, newOwner))
+}
+
+function preloadTransfer(id: StreamId, from: Consumer | undefined, to: Consumer | undefined): void {
+  if (from === to) return
+  preloadOwned(from, id)
+  preloadOwned(to, id)
+}
+
+function preloadOwned(consumer: Consumer | undefined, id: StreamId): void {
+  // owned() would create a missing tree, which is a change.
+  if (consumer === undefined || consumer.pendingCount === 0) return
+  const owned = consumer.owned()
+  owned.page(owned.nodeFor(id)!)
+}
+
+/** Before ConsumerGroup.ackAll(). Entries that were delivered together cost one lookup. */
+export function preloadAcks(group: ConsumerGroup, ids: StreamIdList): void {
+  group.rows.misses.gather(ids.count, at => {
+    const found = group.locatePending(ids.at(at))
+    const owned = found?.row.owner?.owned().find(found.row.id)
+    if (found === undefined || owned === undefined) return 1
+    return runLength(owned, ids, at, runLength(found.place, ids, at, ids.count - at))
+  })
+}
+
+/** About how many IDs from `at` on, up to `max`, are the records from this position on. */
+function runLength(
+  { node, index }: Position<StreamId, RecordPage>,
+  ids: StreamIdList,
+  at: number,
+  max: number,
+): number {
+  const page = node.resident
+  if (page === undefined) return 1
+  let run = Math.min(max, page.count - index)
+  while (run > 1 && !ids.equalsAt(at + run - 1, page.bytes, page.keyOffsetAt(index + run - 1))) run >>= 1
+  return run
+}
+
+/** Before the entries `ids` are deleted. */
+export function preloadDeletion(stream: Stream, ids: readonly StreamId[], policy: ReferencePolicy): void {
+  const { misses } = stream.rows
+  misses.gather(preloadLimit(stream, ids.length), i => stream.preloadDelete(ids[i]))
+  if (policy !== 'drop' || stream.groupCount > GROUPS_MAX) return
+  misses.gather(stream.groupCount, i => preloadPending(stream.groups()[i], ids))
+}
+
+/** What a script is likely to need of a stream: both ends if it is cold, and where its groups read and acknowledge. */
+export function preloadLikely(stream: Stream): void {
+  const { misses } = stream.rows
+  if (misses.retrying) misses.gather(2, i => void (i === 0 ? stream.firstId : stream.last()))
+  if (stream.groupCount === 0 || stream.groupCount > GUESSED_PARTS_MAX) return
+  const groups = stream.groups()
+  misses.gather(groups.length, i => {
+    const group = groups[i]
+    preloadDelivery(stream, group, undefined, { count: GUESSED_ENTRIES, noAck: false })
+    const ends = group.pendingCount === 0 ? [] : [group.firstPendingId()!, group.lastPendingId()!]
+    if (group.consumerCount > GUESSED_PARTS_MAX) return
+    const consumers = group.consumers()
+    for (const id of ends) misses.gather(consumers.length, k => preloadOwned(consumers[k], id))
+  })
+}

@@ -1,0 +1,15 @@
+// Takes all values of an in-process server out of memory.
+
+import assert from 'node:assert'
+import type { MillraceServer } from '../../src/server/server.js'
+
+/** Checkpoints until no key is open. Returns how many keys were closed. */
+export async function unloadEverything({ keyspace, durability }: MillraceServer): Promise<number> {
+  const before = keyspace.openKeys
+  for (let checkpoints = 0; ; checkpoints++) {
+    keyspace.unloadAll()
+    if (keyspace.openKeys === 0) return before
+    assert(checkpoints < 20, `${keyspace.openKeys} keys do not unload`)
+    await durability.checkpoint()
+  }
+}
