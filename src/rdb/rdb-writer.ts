@@ -38,7 +38,8 @@ export class RdbWriter {
   /** Eight bytes, low one first. */
   int64(value: number | bigint): void {
     const at = this.#room(8)
-    this.#bytes.writeBigInt64LE(BigInt(value), at)
+    // As a double, the largest valid value rounds up to 2^63.
+    this.#bytes.writeBigInt64LE(value === 2 ** 63 ? 2n ** 63n - 1n : BigInt(value), at)
   }
 
   raw(bytes: Uint8Array): void {
