@@ -18,6 +18,14 @@ export class LargeMap<K, V extends NonNullable<unknown>> {
     return undefined
   }
 
+  *keys(): Generator<K, void, undefined> {
+    for (const shard of this.#shards) yield* shard.keys()
+  }
+
+  *[Symbol.iterator](): Generator<[K, V], void, undefined> {
+    for (const shard of this.#shards) yield* shard
+  }
+
   /** @param key must not be in the map */
   add(key: K, value: V): void {
     const last = this.#shards[this.#shards.length - 1]

@@ -34,8 +34,8 @@ export interface StoreReport {
   /** Rows that belong to nobody: space lost, nothing else. */
   readonly waste: readonly string[]
   /** Ids of objects, and of trees, that belong to a key or are retired. */
-  readonly owned: ReadonlySet<number>
-  readonly trees: ReadonlySet<number>
+  readonly owned: Pick<ReadonlySet<number>, 'has'>
+  readonly trees: Pick<ReadonlySet<number>, 'has'>
   readonly position: StorePosition
   readonly keys: number
   readonly pages: number
@@ -62,7 +62,8 @@ class StoreCheck {
   readonly #waste: string[] = []
   #databaseOf: (slot: number) => number | undefined = slot => slot
   #deadSlots = new Set<number>()
-  readonly #retired = new Set<number>()
+  /** Ascending. Not a Set, which holds at most 2^24 ids. */
+  readonly #retired: number[] = []
   #place = NOWHERE
   #keys = 0
   #pages = 0
@@ -93,9 +94,10 @@ class StoreCheck {
       for (const { key, value } of this.#environment.scanAll(Table.Directory)) this.#directoryRow(key, value)
     })
     this.#place = NOWHERE
-    inspection.attempt(() => this.#belongings(position.nextId))
-    const owned = new Set([...inspection.objects, ...this.#retired])
-    const trees = new Set([...inspection.trees.keys(), ...this.#retired])
+    const objects = new Float64Array(inspection.objects).sort()
+    inspection.attempt(() => this.#belongings(objects, position.nextId))
+    const owned = { has: (id: number) => has(objects, id) || has(this.#retired, id) }
+    const trees = { has: (id: number) => inspection.trees.get(id) !== undefined || has(this.#retired, id) }
     const [keys, pages] = [this.#keys, this.#pages]
     return { findings: this.#findings, waste: this.#waste, owned, trees, position, keys, pages }
   }
@@ -134,18 +136,17 @@ class StoreCheck {
   }
 
   /** Every row of heads, parts, blocks and pages must belong to a value that was met, or be retired. */
-  #belongings(nextId: number): void {
-    const objects = Float64Array.from(this.#inspection.objects).sort()
+  #belongings(objects: Float64Array, nextId: number): void {
     for (let i = 1; i < objects.length; i++) {
       if (objects[i] === objects[i - 1]) this.#inspection.found(`object ${objects[i]} belongs to two keys`)
     }
     const retired = this.#retired
-    for (const key of this.#environment.keys(Table.Retired)) retired.add(getU48(key, 0))
+    for (const key of this.#environment.keys(Table.Retired)) retired.push(getU48(key, 0))
     const unallocated = new Set<number>()
     for (const ids of [objects, this.#inspection.trees.keys(), retired]) {
       for (const id of ids) if (id >= nextId) unallocated.add(id)
     }
-    const known = (id: number) => has(objects, id) || retired.has(id)
+    const known = (id: number) => has(objects, id) || has(retired, id)
     for (const table of [Table.Heads, Table.Parts]) {
       for (const [id, rows] of this.#rowsById(table)) {
         if (id >= nextId) unallocated.add(id)
@@ -158,7 +159,7 @@ class StoreCheck {
         if (id >= nextId) unallocated.add(id)
         const size = this.#inspection.trees.get(id)
         const more = rows - (size?.[what] ?? 0)
-        if (more > 0 && !retired.has(id)) this.#waste.push(`${more} ${what} of tree ${id}, which nothing refers to`)
+        if (more > 0 && !has(retired, id)) this.#waste.push(`${more} ${what} of tree ${id}, which nothing refers to`)
       }
     }
     for (const id of Float64Array.from(unallocated).sort()) {
@@ -182,7 +183,7 @@ class StoreCheck {
   }
 }
 
-function has(sorted: Float64Array, id: number): boolean {
+function has(sorted: ArrayLike<number>, id: number): boolean {
   let low = 0
   let high = sorted.length
   while (low < high) {
