@@ -37,6 +37,8 @@ export class DirectoryMemory {
   allocatedBytes = 0
   /** Of the occupied cells. */
   usedBytes = 0
+  /** What existing keys would add by getting deadlines, which is never refused. */
+  promisedBytes = 0
   /** How much the rest of the process may still grow within its memory budget. */
   unusedBudgetBytes: () => number = () => 0
   system = systemMemory
@@ -106,6 +108,6 @@ export class DirectoryMemory {
     }
     // Capped by the directory's size, so that a budget larger than the machine does not forbid the first keys.
     const reserved = Math.min(MARGIN_BYTES + Math.max(0, this.unusedBudgetBytes()), 4 * this.allocatedBytes)
-    return this.system.availableBytes() - HEADROOM_BYTES_MIN - reserved
+    return this.system.availableBytes() - HEADROOM_BYTES_MIN - reserved - this.promisedBytes
   }
 }

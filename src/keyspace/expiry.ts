@@ -5,24 +5,25 @@
 import { CellArray } from './cell-array.js'
 import { CHUNK_BYTES } from './directory-memory.js'
 import type { DirectoryMemory } from './directory-memory.js'
-import { NO_RECORD, NOT_IN_HEAP } from './key-records.js'
+import { DEADLINE_BYTES, NO_RECORD, NOT_IN_HEAP } from './key-records.js'
 import type { Field, KeyRecords, RecordRef } from './key-records.js'
 
 /** Deadlines looked at for the mean time to live: an estimate is enough, as in Redis. */
 const MEAN_SAMPLES_MAX = 128
-/** An item is a double (Unix ms) and a reference. */
-const ITEM_BYTES = 12
+/** Offset of the reference in an item. */
 const REF = 8
-const ITEMS_PER_CHUNK = Math.floor(CHUNK_BYTES / ITEM_BYTES)
+const ITEMS_PER_CHUNK = Math.floor(CHUNK_BYTES / DEADLINE_BYTES)
 
 export class ExpiryHeap {
+  readonly #memory: DirectoryMemory
   readonly #items: CellArray
   readonly #records: KeyRecords
   readonly #field: Field
 
   /** @param field where a record holds its position in this heap */
   constructor(memory: DirectoryMemory, records: KeyRecords, field: Field) {
-    this.#items = new CellArray(memory, ITEM_BYTES)
+    this.#items = new CellArray(memory, DEADLINE_BYTES)
+    this.#memory = memory
     this.#records = records
     this.#field = field
   }
@@ -52,7 +53,9 @@ export class ExpiryHeap {
   set(ref: RecordRef, atMs: number): void {
     const position = this.#records.get(ref, this.#field)
     if (position === NOT_IN_HEAP) {
-      if (atMs !== 0) this.#siftUp(this.#items.push(), ref, atMs)
+      if (atMs === 0) return
+      this.#siftUp(this.#items.push(), ref, atMs)
+      this.#memory.promisedBytes -= DEADLINE_BYTES
     } else if (atMs !== 0) {
       this.#sift(position, ref, atMs)
     } else {
@@ -60,6 +63,7 @@ export class ExpiryHeap {
       const last = this.at(this.size - 1)
       const lastMs = this.#timeAt(this.size - 1)
       this.#items.pop()
+      this.#memory.promisedBytes += DEADLINE_BYTES
       if (last !== ref) this.#sift(position, last, lastMs)
     }
   }
@@ -135,5 +139,5 @@ export class ExpiryHeap {
 }
 
 function offsetOf(position: number): number {
-  return (position % ITEMS_PER_CHUNK) * ITEM_BYTES
+  return (position % ITEMS_PER_CHUNK) * DEADLINE_BYTES
 }

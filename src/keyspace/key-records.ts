@@ -20,6 +20,8 @@ export const enum Field {
   FieldExpiry = 16,
 }
 export const NOT_IN_HEAP = -1
+/** An item of an expiry heap: a double (Unix ms) and a reference. */
+export const DEADLINE_BYTES = 12
 
 const OBJECT_LOW = 20
 const OBJECT_HIGH = 24
@@ -156,6 +158,7 @@ export class KeyRecords {
     }
     cells.pop()
     this.size--
+    this.#memory.promisedBytes -= 2 * DEADLINE_BYTES
     while (chunkIds.length > cells.chunks.length) {
       const id = chunkIds.pop()!
       this.#chunks[id] = undefined
@@ -221,6 +224,7 @@ export class KeyRecords {
     view.setInt32(at + Field.FieldExpiry, NOT_IN_HEAP, true)
     view.setUint8(at + PADDING, recordBytes - NAME - nameBytes)
     this.size++
+    this.#memory.promisedBytes += 2 * DEADLINE_BYTES
     return (id << CELL_BITS) | cell
   }
 

@@ -1,17 +1,15 @@
 import t from 'tap'
+import { FakeClock } from '../../src/base/clock.js'
 import { MemoryRows } from '../support/memory-rows.js'
 import { Table } from '../../src/storage/row.js'
 import { decodeDirectoryRow } from '../../src/keyspace/directory-row.js'
-import { Deadline } from '../../src/keyspace/expiry.js'
-import { KeyEntry } from '../../src/keyspace/key-entry.js'
-import type { TypeSpec } from '../../src/types/key-value.js'
-import { Slot } from '../../src/keyspace/slot.js'
+import { Slot, SlotContext } from '../../src/keyspace/slot.js'
 import { StringValue, stringType } from '../../src/types/string/string-value.js'
 
 function setUp(text = 'content') {
   const rows = new MemoryRows()
   const value = StringValue.create(rows, text)
-  const entry = new KeyEntry(new Slot(2, rows), 'name', stringType, value)
+  const entry = new Slot(2, new SlotContext(rows, new FakeClock(0))).create('name', value)
   return { rows, value, entry }
 }
 
@@ -20,42 +18,27 @@ t.test('its row says name, type, object and expiry', async t => {
   t.equal(entry.table, Table.Directory)
   const plain = { name: 'name', typeCode: stringType.code, objectId: value.object.id, expireAtMs: 0 }
   t.match(decodeDirectoryRow(entry.rowKey(), entry.encodeRow()), plain)
-  entry.deadline = new Deadline(entry, 1_700_000_000_123)
+  entry.slot.setDeadline(entry, 1_700_000_000_123)
   t.match(decodeDirectoryRow(entry.rowKey(), entry.encodeRow()), { ...plain, expireAtMs: 1_700_000_000_123 })
 })
 
 t.test('a value is loaded at its first use, and only then', async t => {
   const { rows, value, entry } = setUp()
-  let loads = 0
-  const spec: TypeSpec = {
-    ...stringType,
-    load: (...args) => {
-      loads++
-      return stringType.load(...args)
-    },
-  }
   rows.flush()
-  const unloaded = new KeyEntry(entry.slot, 'name', spec, value.object.id)
-  t.equal(unloaded.objectId, value.object.id)
-  t.equal(unloaded.type, 'string')
-  t.equal(loads, 0)
-  t.equal((unloaded.value as StringValue).content(), 'content')
-  t.equal(unloaded.value, unloaded.value)
-  t.equal(loads, 1)
+  t.ok(entry.unloadValue())
+  t.same([entry.objectId, entry.type, entry.loaded], [value.object.id, 'string', false])
+  t.equal((entry.value as StringValue).content(), 'content')
+  t.equal(entry.value, entry.value)
 })
 
 t.test('dropping does not load what its type can drop unloaded', async t => {
-  const { entry, value } = setUp()
-  const dropped: number[] = []
-  const spec: TypeSpec = {
-    ...stringType,
-    load: () => t.fail('it was loaded') as never,
-    dropUnloaded: (_rows, objectId) => void dropped.push(objectId),
-  }
-  new KeyEntry(entry.slot, 'name', spec, value.object.id).dropValue()
-  t.same(dropped, [value.object.id])
+  const { rows, entry } = setUp()
+  rows.flush()
+  entry.unloadValue()
   entry.dropValue()
-  t.ok(value.object.droppedEpoch > 0)
+  t.equal(entry.loaded, false)
+  rows.flush()
+  t.equal(rows.rowCount(Table.Heads), 0)
 })
 
 t.test('access times are whole seconds', async t => {

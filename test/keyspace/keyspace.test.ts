@@ -248,6 +248,7 @@ t.test('agrees with a Map per database through flushes, evictions and reloads', 
     if (random.chance(0.4)) keyspace.lazyFreeSome(random.below(50))
     if (random.chance(0.3)) rows.flush()
     if (random.chance(0.3)) rows.flushAndEvict()
+    if (random.chance(0.5)) keyspace.unloadSome(random.below(20_000))
     if (random.chance(0.2)) {
       rows.flush()
       keyspace = open(rows, 3)
@@ -263,6 +264,7 @@ t.test('agrees with a Map per database through flushes, evictions and reloads', 
   rows.flush()
   t.equal(rows.rowCount(Table.Directory), 0, 'no row is left behind')
   t.equal(rows.rowCount(Table.Heads), 0)
+  t.equal(keyspace.openKeys, 0)
 })
 
 /** A stream of `groups` groups, the first of which has `consumers` consumers; every consumer has an entry pending. */

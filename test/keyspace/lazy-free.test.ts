@@ -1,17 +1,18 @@
 import t from 'tap'
+import { FakeClock } from '../../src/base/clock.js'
+import { Table } from '../../src/storage/row.js'
 import { MemoryRows } from '../support/memory-rows.js'
-import { KeyEntry } from '../../src/keyspace/key-entry.js'
+import type { KeyEntry } from '../../src/keyspace/key-entry.js'
 import { LazyFree } from '../../src/keyspace/lazy-free.js'
-import { Slot } from '../../src/keyspace/slot.js'
-import { StringValue, stringType } from '../../src/types/string/string-value.js'
+import { Slot, SlotContext } from '../../src/keyspace/slot.js'
+import { StringValue } from '../../src/types/string/string-value.js'
 
 function slotOf(rows: MemoryRows, number: number, keys: number): { slot: Slot; entries: KeyEntry[] } {
-  const slot = new Slot(number, rows)
+  const slot = new Slot(number, new SlotContext(rows, new FakeClock(0)))
   const entries: KeyEntry[] = []
   for (let i = 0; i < keys; i++) {
-    const entry = new KeyEntry(slot, `key ${i}`, stringType, StringValue.create(rows, `value ${i}`))
+    const entry = slot.create(`key ${i}`, StringValue.create(rows, `value ${i}`))
     rows.touch(entry)
-    slot.keys.insert(entry)
     entries.push(entry)
   }
   return { slot, entries }
@@ -34,10 +35,9 @@ t.test('flushed slots are worked off in slices, one after the other; rows and ob
   t.equal(lazyFree.some(100), false)
   t.same(emptied, [7, 8])
   t.equal(lazyFree.pending, 0)
-  for (const entry of [...first.entries, ...second.entries]) {
-    t.equal(entry.removed, true)
-    t.ok(entry.value.object.droppedEpoch > 0, 'its object is dropped')
-  }
+  t.ok([...first.entries, ...second.entries].every(entry => entry.removed))
+  rows.flush()
+  t.same([rows.rowCount(Table.Directory), rows.rowCount(Table.Heads)], [0, 0])
 })
 
 t.test('a slot without keys costs nothing and is told too', async t => {
@@ -45,7 +45,7 @@ t.test('a slot without keys costs nothing and is told too', async t => {
   const emptied: number[] = []
   const lazyFree = new LazyFree(slot => emptied.push(slot.number))
   t.equal(lazyFree.some(10), false)
-  lazyFree.add(new Slot(3, rows))
+  lazyFree.add(slotOf(rows, 3, 0).slot)
   t.equal(lazyFree.some(1), false)
   t.same(emptied, [3])
 })

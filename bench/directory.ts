@@ -1,0 +1,54 @@
+// Time to the first answer, and anonymous memory, after a clean stop with many expiring keys.
+// Usage: node --import tsx bench/directory.ts [keys]. Compares with the redis-server on the PATH.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Redis } from 'ioredis'
+import { Peer } from './peer.js'
+import { V16 } from './rows.js'
+import { encode, sendAll } from './wire-client.js'
+
+const BATCH_KEYS = 10_000
+const STARTS = 3
+const DAY_S = 86_400
+
+async function populate(peer: Peer, keys: number): Promise<void> {
+  const set = (i: number): Buffer => encode('SET', `key:${i}`, V16, 'EX', String(DAY_S + ((i * 7919) % DAY_S)))
+  for (let from = 0; from < keys; from += BATCH_KEYS) {
+    await sendAll(
+      peer.port,
+      Array.from({ length: Math.min(BATCH_KEYS, keys - from) }, (_, i) => set(from + i)),
+    )
+  }
+  if (peer.name === 'redis') await rewriteLog(peer)
+}
+
+/** Redis starts fastest from a log that is all snapshot. */
+async function rewriteLog(peer: Peer): Promise<void> {
+  const client = new Redis(peer.port, peer.host)
+  await client.bgrewriteaof()
+  while (/aof_rewrite_(in_progress|scheduled):1/.test(await client.info('persistence'))) await sleep(100)
+  client.disconnect()
+}
+
+const keys = Number(process.argv[2] ?? 10_000_000)
+process.stdout.write(
+  `| ${keys.toLocaleString('en')} expiring keys | ready, ms | CPU, s | RssAnon, MiB |\n|---|---|---|---|\n`,
+)
+for (const name of ['redis', 'millrace'] as const) {
+  const peer = new Peer(name, 'everysec', name === 'redis' ? ['--auto-aof-rewrite-percentage', '0'] : [])
+  try {
+    await peer.start()
+    await populate(peer, keys)
+    for (let start = 0; start < STARTS; start++) {
+      await peer.end('SIGTERM')
+      const figures = [
+        Math.round(await peer.start()),
+        peer.cpuSeconds().toFixed(2),
+        Math.round(peer.rssAnonBytes() / 2 ** 20),
+      ]
+      process.stdout.write(`| ${name} | ${figures.join(' | ')} |\n`)
+    }
+  } finally {
+    await peer.remove()
+  }
+}
