@@ -42,6 +42,7 @@ export class StoreObject {
   #dirtyRows = 0
   /** UNLOADED once it has left memory. */
   #pins = 0
+  #partPins = 0
   #parent: StoreObject | undefined
 
   /** @param parent the object that it is loaded and unloaded with, such as a group's stream */
@@ -62,19 +63,25 @@ export class StoreObject {
     return this.#pins === UNLOADED
   }
 
+  /** Whether its parts must stay loaded. */
   get pinned(): boolean {
-    return this.#pins > 0 || this.#parent?.pinned === true
+    return this.#partPins > 0 || this.#parent?.pinned === true
   }
 
-  /** Keeps a value and all its parts loaded until unpin(), for whoever refers to them between commands. */
-  pin(): void {
+  /**
+   * Keeps a value loaded until unpin() with the same argument.
+   * @param parts keeps its groups, consumers and producers too, for whoever refers to them between commands
+   */
+  pin(parts = true): void {
     assert(!this.unloaded, 'an unloaded value is not pinned')
     this.#pins++
+    if (parts) this.#partPins++
   }
 
-  unpin(): void {
+  unpin(parts = true): void {
     assert(this.#pins > 0, 'a pin is released once')
     this.#pins--
+    if (parts) this.#partPins--
   }
 
   /** Marks it unloaded if it is unloadable. The caller then releases its memory. */

@@ -2,6 +2,7 @@
 // values of keys walk their own trees and tell it (KeyValue.check, tree-check.ts); admin/store-check.ts asks.
 
 import { CorruptionError } from '../../base/errors.js'
+import { LargeMap } from '../../base/large-map.js'
 
 export interface TreeSize {
   readonly pages: number
@@ -12,7 +13,7 @@ export interface TreeSize {
 export class Inspection {
   /** Ids of objects, in the order met. */
   readonly objects: number[] = []
-  readonly trees = new Map<number, TreeSize>()
+  readonly trees = new LargeMap<number, TreeSize>()
   /** The value at hand awaits lazy freeing, so parts of it may be gone already. */
   beingDropped = false
   readonly #onFound: (what: string, recoverable: boolean) => void
@@ -45,8 +46,8 @@ export class Inspection {
   }
 
   ownsTree(id: number, size: TreeSize): void {
-    if (this.trees.has(id)) this.found(`tree ${id} belongs to two values`)
-    this.trees.set(id, size)
+    if (this.trees.get(id) !== undefined) this.found(`tree ${id} belongs to two values`)
+    else this.trees.add(id, size)
   }
 
   /** Does `work`; notes the damage it meets and says whether it met none. Other errors pass. */

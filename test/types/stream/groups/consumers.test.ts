@@ -65,6 +65,7 @@ t.test(
     }
     const contents = new GroupContents(rows, home.object, stored)
     const run = (): number | undefined => {
+      rows.misses.kernel.probablyHolds = () => true
       rows.misses.arm(undefined)
       try {
         return contents.consumers().size
@@ -82,6 +83,7 @@ t.test(
 
     const before = rows.cache.heldBytes
     const dropped = new GroupContents(rows, home.object, stored)
+    rows.misses.kernel.probablyHolds = () => true
     rows.misses.arm(undefined)
     t.throws(() => dropped.consumers())
     rows.misses.disarm()
