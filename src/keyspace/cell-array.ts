@@ -24,9 +24,14 @@ export class CellArray {
     this.cellsPerChunk = Math.max(1, Math.floor(CHUNK_BYTES / cellBytes))
   }
 
+  /** Whether the next push() allocates. */
+  get isFull(): boolean {
+    return this.length === this.#capacity
+  }
+
   /** Appends a cell with arbitrary contents and returns its index. May replace the first chunk. */
   push(): number {
-    if (this.length === this.#capacity) this.#grow()
+    if (this.isFull) this.#grow()
     this.#memory.usedBytes += this.cellBytes
     return this.length++
   }

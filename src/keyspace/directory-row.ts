@@ -98,8 +98,9 @@ export function isPlain({ key, keyFrom, keyTo, value, valueTo }: BorrowedRow): b
 export function plainExpiry(value: Buffer): number {
   if (value[DIRECTORY_VALUE.FLAGS] === 0) return 0
   const at = DIRECTORY_VALUE.REST
-  const high = ((value[at] << 24) >> 16) | value[at + 1]
-  return high * 2 ** 48 + getU48(value, at + 2)
+  const high = (value[at] << 24) | (value[at + 1] << 16) | (value[at + 2] << 8) | value[at + 3]
+  const low = (value[at + 4] << 24) | (value[at + 5] << 16) | (value[at + 6] << 8) | value[at + 7]
+  return high * 2 ** 32 + (low >>> 0)
 }
 
 /** As decodeDirectoryRow(). */

@@ -136,8 +136,21 @@ export class KeyDirectory {
     this.#setHead(bucket, ref)
   }
 
+  /** As #link() for each record. The buckets have a loop of their own, short enough for its cache misses to overlap. */
   #linkRun(first: RecordRef, count: number): void {
-    for (let i = 0; i < count; i++) this.#link(first + i)
+    const links = new Int32Array(count)
+    this.records.readRun(first, Field.Hash, links)
+    const { chunks, length } = this.#buckets
+    const mask = this.#mask
+    for (let i = 0; i < count; i++) {
+      // #bucketOf() without its unpredictable branch.
+      const bucket = links[i] & (mask >>> ((length - 1 - (links[i] & mask)) >>> 31))
+      const chunk = chunks[bucket >>> CHUNK_BITS]
+      const at = (bucket & CHUNK_MASK) * BUCKET_BYTES
+      links[i] = chunk.getInt32(at, true)
+      chunk.setInt32(at, first + i, true)
+    }
+    this.records.writeRun(first, Field.Next, links)
   }
 
   #linkChain(head: RecordRef): void {

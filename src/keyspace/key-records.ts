@@ -60,6 +60,8 @@ export class KeyRecords {
   /** By id. Id 0 is unused, so that no reference equals NO_RECORD. */
   readonly #chunks: (Chunk | undefined)[] = [undefined]
   readonly #freeIds: number[] = []
+  /** The record added last, unless one was removed since. The next one often fits right after it. */
+  #newest = NO_RECORD
 
   constructor(memory: DirectoryMemory) {
     this.#memory = memory
@@ -157,6 +159,7 @@ export class KeyRecords {
       }
     }
     cells.pop()
+    this.#newest = NO_RECORD
     this.size--
     this.#memory.promisedBytes -= 2 * DEADLINE_BYTES
     while (chunkIds.length > cells.chunks.length) {
@@ -196,6 +199,17 @@ export class KeyRecords {
     }
   }
 
+  /** Reads one field of all records of a run. */
+  readRun(first: RecordRef, field: Field, values: Int32Array): void {
+    const { view, recordBytes } = this.#chunkOf(first)
+    for (let i = 0; i < values.length; i++) values[i] = view.getInt32(i * recordBytes + field, true)
+  }
+
+  writeRun(first: RecordRef, field: Field, values: Int32Array): void {
+    const { view, recordBytes } = this.#chunkOf(first)
+    for (let i = 0; i < values.length; i++) view.setInt32(i * recordBytes + field, values[i], true)
+  }
+
   /** Frees all memory. The object must not be used afterwards. */
   dispose(): void {
     for (const { cells } of this.#classes.values()) cells.clear()
@@ -207,6 +221,28 @@ export class KeyRecords {
 
   #allocate(hash: number, nameBytes: number): RecordRef {
     const recordBytes = Math.max(RECORD_BYTES_MIN, (NAME + nameBytes + 3) & ~3)
+    const ref = (this.#newest = this.#cellAfterNewest(recordBytes) || this.#appendCell(recordBytes))
+    const { view } = this.#chunkOf(ref)
+    const at = (ref & CELL_MASK) * recordBytes
+    view.setInt32(at + Field.Hash, hash, true)
+    view.setInt32(at + Field.KeyExpiry, NOT_IN_HEAP, true)
+    view.setInt32(at + Field.FieldExpiry, NOT_IN_HEAP, true)
+    view.setUint8(at + PADDING, recordBytes - NAME - nameBytes)
+    this.size++
+    this.#memory.promisedBytes += 2 * DEADLINE_BYTES
+    return ref
+  }
+
+  #cellAfterNewest(recordBytes: number): RecordRef {
+    const chunk = this.#chunks[this.#newest >>> CELL_BITS]
+    if (chunk?.recordBytes !== recordBytes) return NO_RECORD
+    const { cells } = chunk.sizeClass
+    if (cells.isFull || (this.#newest & CELL_MASK) + 1 === cells.cellsPerChunk) return NO_RECORD
+    cells.push()
+    return this.#newest + 1
+  }
+
+  #appendCell(recordBytes: number): RecordRef {
     const sizeClass = this.#classes.get(recordBytes) ?? this.#addClass(recordBytes)
     const { cells, chunkIds } = sizeClass
     const index = cells.push()
@@ -217,15 +253,7 @@ export class KeyRecords {
     if (this.#chunks[id]?.view !== view) {
       this.#chunks[id] = { view, bytes: Buffer.from(view.buffer), recordBytes, sizeClass }
     }
-    const cell = index - number * cells.cellsPerChunk
-    const at = cell * recordBytes
-    view.setInt32(at + Field.Hash, hash, true)
-    view.setInt32(at + Field.KeyExpiry, NOT_IN_HEAP, true)
-    view.setInt32(at + Field.FieldExpiry, NOT_IN_HEAP, true)
-    view.setUint8(at + PADDING, recordBytes - NAME - nameBytes)
-    this.size++
-    this.#memory.promisedBytes += 2 * DEADLINE_BYTES
-    return (id << CELL_BITS) | cell
+    return (id << CELL_BITS) | (index - number * cells.cellsPerChunk)
   }
 
   #addClass(recordBytes: number): SizeClass {

@@ -7,7 +7,7 @@ export type Crc32c = (bytes: Uint8Array, from: number, to: number) => number
 
 const POLYNOMIAL = 0x82f63b78
 /** Slicing by four: table k holds the effect of a byte that is followed by k others. */
-const TABLES = makeTables()
+const [T0, T1, T2, T3] = makeTables()
 
 function makeTables(): Int32Array[] {
   const tables = [0, 1, 2, 3].map(() => new Int32Array(256))
@@ -27,14 +27,13 @@ function makeTables(): Int32Array[] {
 
 /** The same checksum in TypeScript: for a few bytes it is cheaper than a native call. */
 export const twinCrc32c: Crc32c = (bytes, from, to) => {
-  const [t0, t1, t2, t3] = TABLES
   let crc = -1
   let at = from
   for (; to - at >= 4; at += 4) {
     crc ^= bytes[at] | (bytes[at + 1] << 8) | (bytes[at + 2] << 16) | (bytes[at + 3] << 24)
-    crc = t3[crc & 255] ^ t2[(crc >>> 8) & 255] ^ t1[(crc >>> 16) & 255] ^ t0[crc >>> 24]
+    crc = T3[crc & 255] ^ T2[(crc >>> 8) & 255] ^ T1[(crc >>> 16) & 255] ^ T0[crc >>> 24]
   }
-  for (; at < to; at++) crc = (crc >>> 8) ^ t0[(crc ^ bytes[at]) & 255]
+  for (; at < to; at++) crc = (crc >>> 8) ^ T0[(crc ^ bytes[at]) & 255]
   return ~crc >>> 0
 }
 

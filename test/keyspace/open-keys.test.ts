@@ -85,6 +85,7 @@ t.test('startup, walks and lazy free leave no key open', async t => {
     deadlines,
   )
   t.equal(digestOfAll(keyspace), digestOfAll(before.keyspace))
+  t.ok(Array.from({ length: 3000 }, (_, i) => db.info(`k${i}`)).every(Boolean))
   t.ok(rdbFileOf(keyspace, 1e9).includes('v2999'))
   t.equal(db.scan(0n, 1e6).entries.length, 2998)
   t.ok(db.random(() => 0.5))

@@ -49,16 +49,37 @@ export class BorrowedRows {
    * The rows from `start` on (undefined: from the first) to before `end`.
    * @param damaged called with a copy of the key of a row whose checksum does not hold; throws
    */
-  *scan(start: Buffer | undefined, end: Buffer | undefined, damaged: (key: Buffer) => never): Iterable<BorrowedRow> {
-    const row = this.#row
-    for (const entry of this.#table.getRange({ start, end })) {
-      void entry
-      row.valueTo -= CRC_BYTES
-      if (row.valueTo < 0 || !isSound(row.value, row.valueTo)) {
-        damaged(Buffer.from(row.key.subarray(row.keyFrom, row.keyTo)))
-      }
-      yield row
-    }
+  scan(start: Buffer | undefined, end: Buffer | undefined, damaged: (key: Buffer) => never): Iterable<BorrowedRow> {
+    const range = this.#table.getRange({ start, end })
+    return { [Symbol.iterator]: () => new RowIterator(range[Symbol.iterator](), this.#row, damaged) }
+  }
+}
+
+/** Not a generator: resuming one for each row is a noticeable part of startup. */
+class RowIterator implements Iterator<BorrowedRow, undefined> {
+  readonly #cursor: Iterator<unknown>
+  readonly #result: { readonly done: false; readonly value: Writable }
+  readonly #damaged: (key: Buffer) => never
+
+  constructor(cursor: Iterator<unknown>, row: Writable, damaged: (key: Buffer) => never) {
+    this.#cursor = cursor
+    this.#result = { done: false, value: row }
+    this.#damaged = damaged
+  }
+
+  next(): IteratorResult<BorrowedRow, undefined> {
+    if (this.#cursor.next().done === true) return { done: true, value: undefined }
+    const row = this.#result.value
+    row.valueTo -= CRC_BYTES
+    if (row.valueTo >= 0 && isSound(row.value, row.valueTo)) return this.#result
+    const key = Buffer.from(row.key.subarray(row.keyFrom, row.keyTo))
+    this.return()
+    return this.#damaged(key)
+  }
+
+  return(): IteratorResult<BorrowedRow, undefined> {
+    this.#cursor.return?.()
+    return { done: true, value: undefined }
   }
 }
 
