@@ -139,6 +139,30 @@ for (const [name, commands, expected, before = []] of CASES) {
   })
 }
 
+await t.test('one fetch serves many deliveries of a backlog', async t => {
+  await run(client, ['COPY model s REPLACE'])
+  await makeCold()
+  const before = server.durability.figures().coldReadsFetched
+  t.ok((await run(client, times(80, () => `${READ} a COUNT 50 STREAMS s >`))).includes('7000-0'))
+  const fetches = server.durability.figures().coldReadsFetched - before
+  t.ok(fetches < 30, `${fetches} fetches`)
+  t.same(blocking, [])
+})
+
+await t.test('a long XINFO reply keeps its stream loaded until it ends', async t => {
+  await run(client, times(1100, i => `XGROUP CREATECONSUMER crowd g8 c${i}`))
+  const open = new Set<number>()
+  t.capture(ScanPace.prototype, 'scanned', () => {
+    server.keyspace.unloadAll()
+    if (Array.from(server.sessions()).some(session => session.streaming)) open.add(server.keyspace.openKeys)
+  })
+  await makeCold()
+  const replies = await run(client, ['XINFO CONSUMERS crowd g8', 'XINFO STREAM crowd FULL'])
+  t.equal(replies.split('c1099').length, 3)
+  t.same([...open], [1])
+  await t.resolves(unloadEverything(server))
+})
+
 await t.test('the counters notice blocking reads and scans', async t => {
   await makeCold()
   await run(client, [`EVAL "return redis.call('GET','text')" 0`, 'XRANGE model - + COUNT 500'])

@@ -135,8 +135,8 @@ function mayScan(row: TableRow): boolean {
 export function fetchMissed({ rows }: Keyspace, miss: PageMiss, done: () => void): void {
   if (miss.atOnce) return done()
   rows.misses.thrown++
-  void rows.fetch(miss.rows).then(() => {
-    rows.misses.kernel.fetched(miss.rows.length)
+  void rows.fetch(miss.rows.concat(miss.readAhead)).then(() => {
+    rows.misses.fetched(miss)
     done()
   })
 }

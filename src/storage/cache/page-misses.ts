@@ -20,6 +20,8 @@ export class PageMiss {
   constructor(
     readonly rows: readonly RowRef[],
     readonly atOnce: boolean,
+    /** Fetched with `rows` for later commands, into the kernel's cache only. */
+    readonly readAhead: readonly RowRef[] = NOTHING,
   ) {}
 }
 
@@ -28,6 +30,7 @@ const DIRECT_READS_PER_RUN = 64
 /** The same for the range reads of all scans in one event-loop iteration. */
 const SCAN_READS_PER_TICK = 4
 const GATHERED_MAX = 128
+const READ_AHEAD_MAX = 16_384
 
 export class PageMisses {
   readonly kernel = new KernelCache()
@@ -42,6 +45,8 @@ export class PageMisses {
   #arrived: ReadonlySet<string> | undefined
   #ahead: readonly RowRef[] = NOTHING
   #load: (() => void) | undefined
+  /** Names of records that were read ahead and not used yet. */
+  readonly #readAhead = new Set<string>()
   #isScan = false
   #runReadsLeft = 0
   #scanReadsLeft = SCAN_READS_PER_TICK
@@ -119,7 +124,15 @@ export class PageMisses {
       this.readAtOnce += this.#direct ? 1 : 1 + ahead.length
       if (this.#direct) return
     }
+    if (this.#readAhead.delete(nameOf({ table, key }))) return
     throw new PageMiss([{ table, key, load }, ...ahead], atOnce)
+  }
+
+  /** The fetch for `miss` has completed. */
+  fetched({ rows, readAhead }: PageMiss): void {
+    this.kernel.fetched(rows.length + readAhead.length)
+    if (this.#readAhead.size > READ_AHEAD_MAX) this.#readAhead.clear()
+    for (const row of readAhead) this.#readAhead.add(nameOf(row))
   }
 
   /**
@@ -130,6 +143,7 @@ export class PageMisses {
    */
   gather(count: number, read: (index: number) => number | void): void {
     let missed: Map<string, RowRef> | undefined
+    let readAhead = NOTHING
     let atOnce = true
     for (let i = 0, step = 1; i < count && this.#armed; i += step) {
       try {
@@ -139,13 +153,14 @@ export class PageMisses {
         if (!(error instanceof PageMiss) || error.rows.length === 0 || count === 1) throw error
         const before = (missed ??= new Map()).size
         for (const row of error.rows) missed.set(nameOf(row), row)
+        if (readAhead.length < GATHERED_MAX) readAhead = readAhead.concat(error.readAhead)
         atOnce &&= error.atOnce
         if (missed.size >= GATHERED_MAX) break
         // Neighbours often share a page, and a throw is costly. The retry finds whatever is skipped.
         step = missed.size === before ? 2 * step : 1
       }
     }
-    if (missed !== undefined && this.#armed) throw new PageMiss([...missed.values()], atOnce)
+    if (missed !== undefined && this.#armed) throw new PageMiss([...missed.values()], atOnce, readAhead)
   }
 
   /**
@@ -165,6 +180,21 @@ export class PageMisses {
   timed(us: number): void {
     if (this.#direct) this.kernel.read(us)
   }
+}
+
+/**
+ * What to throw in place of `error`, which a sequential read threw.
+ * @param readMore the same read, extended by what later commands will probably want
+ */
+export function withReadAhead(error: unknown, readMore: () => void): unknown {
+  if (!(error instanceof PageMiss) || error.atOnce) return error
+  try {
+    readMore()
+  } catch (wider) {
+    if (!(wider instanceof PageMiss)) throw wider
+    return new PageMiss(error.rows, false, wider.rows.slice(error.rows.length))
+  }
+  return error
 }
 
 export function nameOf({ table, key }: RowRef): string {

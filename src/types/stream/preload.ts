@@ -5,7 +5,9 @@ import { compareIds, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
 import type { Position } from '../../storage/btree/page-tree.js'
+import { withReadAhead } from '../../storage/cache/page-misses.js'
 import type { RecordPage } from '../../storage/pages/record-page.js'
+import type { EntryRun } from './entries/entry-run.js'
 import type { Consumer } from './groups/consumer.js'
 import type { ConsumerGroup } from './groups/group.js'
 import type { ReferencePolicy } from './groups/references.js'
@@ -36,7 +38,7 @@ export function preloadDelivery(
   const { lastDeliveredId } = group
   if (compareIds(stream.lastId, lastDeliveredId) <= 0) return
   const start = nextId(lastDeliveredId)!
-  const runs = stream.runsFrom(start, preloadLimit(stream, count))
+  const runs = readBacklog(stream, start, preloadLimit(stream, count))
   if (runs.length === 0) return
   // The group's read counters depend on these two.
   void stream.firstId
@@ -46,6 +48,15 @@ export function preloadDelivery(
   if (compareIds(lastPendingId, start) < 0) return preloadOwned(consumer, start)
   const ids = runs.flatMap(run => Array.from(run.singly(), entry => entry.firstId))
   preloadPending(group, ids, consumer)
+}
+
+/** A group reads its backlog in order, so one fetch can serve its next deliveries too. */
+function readBacklog(stream: Stream, start: StreamId, count: number): EntryRun[] {
+  try {
+    return stream.runsFrom(start, count)
+  } catch (error) {
+    throw withReadAhead(error, () => stream.runsFrom(start, stream.length))
+  }
 }
 
 export function preloadEntries(stream: Stream, ids: readonly StreamId[]): void {
