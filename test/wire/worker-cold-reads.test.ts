@@ -143,14 +143,24 @@ await t.test('one fetch serves many deliveries of a backlog', async t => {
   await run(client, ['COPY model s REPLACE'])
   await makeCold()
   const before = server.durability.figures().coldReadsFetched
-  t.ok((await run(client, times(80, () => `${READ} a COUNT 50 STREAMS s >`))).includes('7000-0'))
+  t.ok(
+    (
+      await run(
+        client,
+        times(80, () => `${READ} a COUNT 50 STREAMS s >`),
+      )
+    ).includes('7000-0'),
+  )
   const fetches = server.durability.figures().coldReadsFetched - before
   t.ok(fetches < 30, `${fetches} fetches`)
   t.same(blocking, [])
 })
 
 await t.test('a long XINFO reply keeps its stream loaded until it ends', async t => {
-  await run(client, times(1100, i => `XGROUP CREATECONSUMER crowd g8 c${i}`))
+  await run(
+    client,
+    times(1100, i => `XGROUP CREATECONSUMER crowd g8 c${i}`),
+  )
   const open = new Set<number>()
   t.capture(ScanPace.prototype, 'scanned', () => {
     server.keyspace.unloadAll()

@@ -93,12 +93,13 @@ export class ColdReads {
   }
 
   #suspend(session: ClientSession, row: TableRow, request: Request, { rows, lane, kept }: Suspension): Arrival {
-    const pinned: StoreObject[] = []
+    const before = session.cold
+    const hasYielded = lane === 'background' || (before !== undefined && before.attempts > before.runs)
+    const pins = new Pins()
     for (const call of callsOf(this.#host.keyspace, session, row, request, DECLARED_MAX)) {
       const positions = keysOf(call.row.spec, call.request) ?? []
-      for (const at of positions.slice(0, DECLARED_MAX)) pinValue(call.db, call.request.text(at), pinned)
+      for (const at of positions.slice(0, DECLARED_MAX)) pins.add(call.db, call.request.text(at), hasYielded)
     }
-    const before = session.cold
     const progressed = lane === 'background' && (row.spec.keys.length > 0 || row.runsCommands)
     const cold: ColdRead = {
       request: before?.request ?? request.detach(),
@@ -112,7 +113,7 @@ export class ColdReads {
     this.waiting++
     return new Arrival(this.#host, session, cold, rows, lane, () => {
       this.waiting--
-      for (const object of pinned) object.unpin()
+      pins.release()
     })
   }
 }
@@ -141,12 +142,24 @@ export function fetchMissed({ rows }: Keyspace, miss: PageMiss, done: () => void
   })
 }
 
-/** Keeps the key's value from unloading, if it is open, and adds it to `pinned`. */
-export function pinValue(db: Database, key: string, pinned: StoreObject[]): void {
-  const object = db.held(key)?.openValue?.object
-  if (object === undefined) return
-  object.pin()
-  pinned.push(object)
+/** Values that are kept from unloading. */
+export class Pins {
+  readonly #pinned: { readonly object: StoreObject; readonly parts: boolean }[] = []
+
+  /**
+   * Pins the key's value if it is open.
+   * @param parts also its groups and consumers; only for work that yields, or a busy stream would never unload any
+   */
+  add(db: Database, key: string, parts: boolean): void {
+    const object = db.held(key)?.openValue?.object
+    if (object === undefined) return
+    object.pin(parts)
+    this.#pinned.push({ object, parts })
+  }
+
+  release(): void {
+    for (const { object, parts } of this.#pinned.splice(0)) object.unpin(parts)
+  }
 }
 
 /** Rows that can be read without waiting for the disk, and the command that waits for them. */

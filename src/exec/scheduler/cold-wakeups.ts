@@ -6,11 +6,10 @@ import type { TableRow } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 import { nameOf } from '../../storage/cache/page-misses.js'
 import type { PageMiss } from '../../storage/cache/page-misses.js'
-import type { StoreObject } from '../../storage/row.js'
 import type { BlockedClients, Waiter } from '../clients/blocked-clients.js'
 import type { ClientSession } from '../clients/session.js'
 import { namedKeys } from '../named-keys.js'
-import { fetchMissed, pinValue, RUNS_MAX } from './cold-reads.js'
+import { fetchMissed, Pins, RUNS_MAX } from './cold-reads.js'
 import type { ColdHost, ColdReads } from './cold-reads.js'
 import { callsOf } from './declared-keys.js'
 
@@ -26,7 +25,7 @@ interface Wakeup {
   /** Keys are served in the order in which they became ready. */
   readonly order: number
   readonly arrived: Set<string>
-  readonly pinned: StoreObject[]
+  readonly pins: Pins
   /** Scheduled when it ends. */
   readonly followers: (() => void)[]
   runs: number
@@ -71,7 +70,7 @@ export class ColdWakeups {
     const { keyspace, shares } = this.#host
     const wakeup = this.#suspend(database, key)
     wakeup.runs++
-    pinValue(keyspace.database(database), key, wakeup.pinned)
+    wakeup.pins.add(keyspace.database(database), key, miss.rows.length === 0)
     for (const row of miss.rows) wakeup.arrived.add(nameOf(row))
     fetchMissed(keyspace, miss, () => shares.addForeground(() => this.#resume(wakeup)))
   }
@@ -120,7 +119,7 @@ export class ColdWakeups {
       key,
       order: ++this.#lastOrder,
       arrived: new Set(),
-      pinned: [],
+      pins: new Pins(),
       followers: [],
       runs: 0,
       state: 'waiting',
@@ -141,7 +140,7 @@ export class ColdWakeups {
     if (wakeup.state !== 'serving') return
     wakeup.state = 'ended'
     this.#pending.delete(idOf(database, key))
-    for (const object of wakeup.pinned) object.unpin()
+    wakeup.pins.release()
     for (const follower of wakeup.followers) host.shares.addForeground(follower)
   }
 }
