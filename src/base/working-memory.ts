@@ -5,7 +5,7 @@ import { getHeapStatistics } from 'node:v8'
 import { ReplyError, replyErrors } from './errors.js'
 import { availableMemory } from './process-limits.js'
 
-const UNCHECKED_BYTES = 4 * 1024 * 1024
+export const UNCHECKED_BYTES = 4 * 1024 * 1024
 /** Left for the young generation, which the heap's limit includes, and for other clients. */
 const RESERVE_BYTES = 64 * 1024 * 1024
 /** The share of free memory that one command may take. */
@@ -36,6 +36,11 @@ export function fitsInHeap(bytes: number): boolean {
 /** Whether buffers of `heldBytes` may grow further. They stop at about half of the memory that was free. */
 export function buffersMayGrow(heldBytes: number): boolean {
   return heldBytes + RESERVE_BYTES < availableMemory()
+}
+
+/** Whether `bytes` of new buffers would stay within that bound. */
+export function buffersFit(bytes: number): boolean {
+  return bytes <= UNCHECKED_BYTES || buffersMayGrow(2 * bytes)
 }
 
 /** Whether a table that clients fill (subscriptions, watched keys) may grow from `size` by `added` entries. */

@@ -1,7 +1,7 @@
 // What MULTI, EXEC, DISCARD, WATCH and UNWATCH do for the session whose command is running. EXEC runs its commands one
 // after another inside its own: one frozen clock, one journal record, and nobody is served in between.
 
-import { ReplyError } from '../base/errors.js'
+import { ReplyError, replyErrors } from '../base/errors.js'
 import { requireEntries } from '../base/working-memory.js'
 import { logDenial } from '../commands/acl/acl-log.js'
 import { Denied } from '../commands/acl/acl-selector.js'
@@ -103,7 +103,8 @@ export class Transactions implements Transaction {
     context.enterGroup()
     context.mayBlock = false
     for (const queued of multi.commands) {
-      if (this.#mayStillRun(queued, session)) this.#host.callInside(queued.row, session, queued.request)
+      if (session.reply.exhaustsMemory()) session.reply.error(replyErrors.noMemory)
+      else if (this.#mayStillRun(queued, session)) this.#host.callInside(queued.row, session, queued.request)
     }
     context.leaveGroup()
     // Commands inside may have failed; EXEC has not.

@@ -153,6 +153,8 @@ export class OutputPieces {
       this.#at = copyIntoView(bytes, from, to, this.#chunk, this.#view, this.#at)
       return
     }
+    // The reference keeps the bytes in memory after the cache has dropped them.
+    this.beforeGrowth(length)
     this.#closePiece()
     this.#pieces.push(length === bytes.length ? bytes : bytes.subarray(from, to))
     this.#pieceBytes += length

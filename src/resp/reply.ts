@@ -51,4 +51,12 @@ export interface Reply {
   readonly position: number
   /** Takes back everything written since `position`. Used when a command fails in mid-reply. */
   truncate(position: number): void
+  /** See replyBeforeChange(); absent where replies take no memory. */
+  refusable?(write: () => void): void
+}
+
+/** Writes the long reply of a write command that has changed nothing yet. @throws ReplyError OOM */
+export function replyBeforeChange(reply: Reply, write: () => void): void {
+  if (reply.refusable === undefined) write()
+  else reply.refusable(write)
 }

@@ -4,8 +4,10 @@ import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import t, { type Test } from 'tap'
 import { TEXT_BYTES_MAX } from '../../src/exec/request-size.js'
+import { startInProcess } from '../support/in-process.js'
 import { RespClient } from '../support/resp-client.js'
 import { startServer, type StartOptions } from '../support/start-server.js'
+import { tempDir } from '../support/temp-dir.js'
 
 const OK = '+OK\r\n'
 const LONG_ONLY = { skip: process.env.LONG ? false : 'needs LONG=1 and 8 GB of memory', timeout: 3_600_000 }
@@ -58,6 +60,37 @@ t.test('replies larger than memory', async t => {
   await client.text('CONFIG', 'SET', 'client-output-buffer-limit', 'normal 1000000 0 0')
   await t.rejects(run('SRANDMEMBER s -999999999'), /closed/, 'an output limit disconnects, as in Redis')
   t.equal(await (await connect()).text('INCR', 'n'), ':2\r\n')
+})
+
+t.test('a write whose reply exceeds the free memory changes nothing', async t => {
+  const client = await (await startInProcess(t, tempDir(t))).connect()
+  const fill = `for i = 1, 120 do local x = i .. ('x'):rep(100000)
+    redis.call('RPUSH', 'l', x) redis.call('SADD', 's', x) redis.call('ZADD', 'z', i, x) end`
+  await client.text('EVAL', fill, 0)
+  t.capture(process, 'constrainedMemory', () => 1)
+  const pops = `LPOP l 200; RPOP l 119; LMPOP 1 l LEFT COUNT 200; SPOP s 200; ZPOPMIN z 200; ZMPOP 1 z MAX COUNT 200`
+  for (const line of pops.split('; ')) {
+    const replies = await client.lines([line, `EVAL return(redis.call(unpack(ARGV))) 0 ${line}`, 'MULTI', line, 'EXEC'])
+    t.same(
+      replies.map(reply => reply.includes('-OOM')),
+      [true, true, false, false, true],
+      line,
+    )
+  }
+  await client.text('SETRANGE', 'v', 900_000, 'x')
+  t.equal((await client.lines([`MGET${' v'.repeat(20)}`]))[0].slice(0, 4), '-OOM', 'values sent by reference count')
+  t.same(await client.lines(['LLEN l', 'SCARD s', 'ZCARD z']), Array(3).fill(':120\r\n'))
+  const replies = await client.lines(['MULTI', ...Array<string>(120).fill('LPOP l'), 'EXEC', 'LLEN l'])
+  const refused = replies[121].split('-OOM').length - 1
+  t.ok(refused > 0 && refused < 120, 'many short replies add up')
+  t.equal(replies[122], `:${refused}\r\n`)
+})
+
+t.test('a request of more than 2^24 arguments', LONG_ONLY, async t => {
+  const { client, connect } = await start(t)
+  client.send(`*${2 ** 24 + 1}\r\n${'$0\r\n\r\n'.repeat(2 ** 24)}`)
+  t.match(String(await client.closed()), 'Protocol error: more than 16777216 arguments')
+  t.equal(await (await connect()).text('SET', 'a', 1), OK)
 })
 
 t.test('results and requests larger than the heap', async t => {

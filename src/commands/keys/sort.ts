@@ -5,6 +5,7 @@ import { constants } from 'node:buffer'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { readDouble } from '../../base/numbers.js'
 import { WorkingMemory, SCORED_BYTES, STRING_BYTES } from '../../base/working-memory.js'
+import { replyBeforeChange } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import type { KeyEntry } from '../../keyspace/keyspace.js'
@@ -239,10 +240,12 @@ function run(ctx: CommandContext, options: SortOptions): void {
     return ctx.reply.integer(values.length)
   }
   ctx.reply.array(values.length)
-  for (const value of values) {
-    if (value === undefined) ctx.reply.nullBulk()
-    else ctx.reply.latin1(value)
-  }
+  replyBeforeChange(ctx.reply, () => {
+    for (const value of values) {
+      if (value === undefined) ctx.reply.nullBulk()
+      else ctx.reply.latin1(value)
+    }
+  })
 }
 
 /** The key behind the last STORE that is an option, not the argument of one. */

@@ -1,6 +1,7 @@
 // LPOP, RPOP, LMPOP, and what they share with those that wait.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
+import { replyBeforeChange } from '../../resp/reply.js'
 import type { Reply } from '../../resp/reply.js'
 import type { ListValue } from '../../types/list/list-value.js'
 import type { Args } from '../table/args.js'
@@ -27,7 +28,7 @@ export function popSome(ctx: CommandContext, key: string, list: ListValue, end: 
   const count = Math.min(max, list.count)
   const from = end === 'left' ? 0 : list.count - count
   ctx.reply.array(count)
-  writeRange(ctx.reply, list, from, from + count, end === 'right')
+  replyBeforeChange(ctx.reply, () => writeRange(ctx.reply, list, from, from + count, end === 'right'))
   removeElements(ctx, key, list, from, from + count, popEvent(end))
   return count
 }

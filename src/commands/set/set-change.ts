@@ -3,6 +3,7 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { randomBelow, randomRanks } from '../../base/random.js'
 import { WorkingMemory, NUMBER_BYTES, STRING_BYTES } from '../../base/working-memory.js'
+import { replyBeforeChange } from '../../resp/reply.js'
 import type { SetValue } from '../../types/set/set-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -119,6 +120,7 @@ function popOne(ctx: CommandContext, key: string): void {
   const set = setToWrite(ctx, key)
   if (set === undefined) return ctx.reply.nullBulk()
   const member = set.at(randomBelow(set.count))
+  ctx.reserveEffects(key.length + member.length)
   set.remove(member)
   ctx.reply.latin1(member)
   ctx.effect('SREM', key, member)
@@ -131,7 +133,7 @@ function popSome(ctx: CommandContext, key: string, count: number): void {
   const size = set.count
   if (count >= size) {
     ctx.reply.set(size)
-    set.each(member => ctx.reply.latin1(member))
+    replyBeforeChange(ctx.reply, () => set.each(member => ctx.reply.latin1(member)))
     ctx.db.remove(key)
     ctx.effect('DEL', key)
     ctx.touched(key)
@@ -144,10 +146,8 @@ function popSome(ctx: CommandContext, key: string, count: number): void {
   const headerBytes = Math.ceil(count / MEMBERS_PER_EFFECT) * (key.length + 64)
   ctx.reserveEffects(members.reduce((bytes, member) => bytes + member.length + 16, headerBytes))
   ctx.reply.set(count)
-  for (const member of members) {
-    set.remove(member)
-    ctx.reply.latin1(member)
-  }
+  replyBeforeChange(ctx.reply, () => members.forEach(member => ctx.reply.latin1(member)))
+  for (const member of members) set.remove(member)
   journalRemoval(ctx, key, members)
   settleRemoval(ctx, key, set, 's', 'spop')
 }

@@ -2,6 +2,7 @@
 // that takes the same. Uses: zset-remove (removal), blocking-timeout.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
+import { replyBeforeChange } from '../../resp/reply.js'
 import type { Reply } from '../../resp/reply.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
@@ -31,10 +32,10 @@ function take(
   const size = zset.count
   const taken = Math.min(count, size)
   if (end === 'min') {
-    zset.each(visit, 0, taken)
+    replyBeforeChange(ctx.reply, () => zset.each(visit, 0, taken))
     removeRanks(ctx, key, zset, 0, taken, 'zpopmin')
   } else {
-    zset.eachDown(visit, size - taken, size)
+    replyBeforeChange(ctx.reply, () => zset.eachDown(visit, size - taken, size))
     removeRanks(ctx, key, zset, size - taken, size, 'zpopmax')
   }
 }

@@ -1,5 +1,5 @@
-// The reply writer of a client: counts error replies for INFO errorstats, and fails a read whose reply would exhaust
-// memory.
+// The reply writer of a client: counts error replies for INFO errorstats, and fails a command whose reply would
+// exhaust memory.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { buffersMayGrow } from '../../base/working-memory.js'
@@ -14,6 +14,9 @@ export class ClientReply extends ReplyWriter {
   readonly #mayFail: () => boolean
   #uncheckedBytes = 0
   #writingError = false
+  #refusable = false
+  /** The output's length when exhaustsMemory() last found room. */
+  #checkedBytes = 0
 
   /** @param mayFail whether a ReplyError may be thrown at the code that is writing */
   constructor(counter: { countError(text: string): void }, mayFail: () => boolean = () => false) {
@@ -30,12 +33,33 @@ export class ClientReply extends ReplyWriter {
     this.#writingError = false
   }
 
+  refusable(write: () => void): void {
+    this.#refusable = true
+    try {
+      write()
+    } finally {
+      this.#refusable = false
+    }
+  }
+
+  /** Whether the output so far leaves too little memory to run another command of the same transaction. */
+  exhaustsMemory(): boolean {
+    const { pendingBytes } = this
+    this.#checkedBytes = Math.min(this.#checkedBytes, pendingBytes)
+    if (pendingBytes - this.#checkedBytes < BYTES_PER_CHECK) return false
+    // Later than a single reply is refused, so that one long read does not fail the writes after it.
+    if (!buffersMayGrow(pendingBytes / 4)) return true
+    this.#checkedBytes = pendingBytes
+    return false
+  }
+
   protected override beforeGrowth(bytes: number): void {
     if (this.pendingBytes < BYTES_PER_CHECK || this.#writingError) return
     this.#uncheckedBytes += bytes
     if (this.#uncheckedBytes < BYTES_PER_CHECK) return
     // The count stays after a refusal, so that the next command of a transaction is checked at once.
-    if (this.#mayFail() && !buffersMayGrow(this.pendingBytes)) throw new ReplyError(replyErrors.noMemory)
+    const mayFail = this.#refusable || this.#mayFail()
+    if (mayFail && !buffersMayGrow(this.pendingBytes)) throw new ReplyError(replyErrors.noMemory)
     this.#uncheckedBytes = 0
   }
 }
