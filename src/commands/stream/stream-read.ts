@@ -25,6 +25,7 @@ import {
   refuseBlockInScript,
 } from './stream-read-options.js'
 import type { ReadOptions } from './stream-read-options.js'
+import { requireRangeFits, requireReadFits } from './stream-reply-size.js'
 
 export const xlen = defineCommand<string>({
   name: 'xlen',
@@ -101,6 +102,7 @@ function runRange(ctx: CommandContext, { key, start, end, count }: RangeOptions,
       return ctx.stream(entriesReply(stream, range, reverse))
     }
   }
+  if (!ctx.mayStream) requireRangeFits(stream, start, end, count)
   writeEntries(ctx.reply, [...(reverse ? stream.rangeReverse(start, end, count) : stream.range(start, end, count))])
 }
 
@@ -238,6 +240,7 @@ function sourceOf(key: string, stream: Stream | undefined, id: StreamId): ReadSo
 
 /** Replies with the entries that are there. False, and nothing written, when no stream has any. */
 function serveRead(ctx: CommandContext, sources: readonly ReadSource[], options: ReadOptions): boolean {
+  requireReadFits(ctx, options, sources)
   const replies: StreamReply[] = []
   const { count } = options
   const budget = budgetOf(options)

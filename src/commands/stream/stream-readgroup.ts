@@ -31,6 +31,7 @@ import {
   refuseBlockInScript,
 } from './stream-read-options.js'
 import type { ReadOptions } from './stream-read-options.js'
+import { requireReadFits } from './stream-reply-size.js'
 
 function parseReadGroup(a: Args): ReadOptions {
   const options = parseRead(a, true)
@@ -227,6 +228,7 @@ function longHistory(ctx: CommandContext, stream: Stream, rows: readonly Pending
 
 /** Replies with what is there for all streams; false, and nothing written, when there is nothing. */
 function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): boolean {
+  requireReadFits(ctx, options, targets)
   const replies: StreamReply[] = []
   const budget = budgetOf(options)
   try {

@@ -1,0 +1,62 @@
+// Refuses a stream read that cannot be streamed (in a transaction or script, or with a budget) when its entries would
+// not fit in memory together. Sizes are estimated from the mean entry, before anything is read or changed.
+
+import { ReplyError, replyErrors } from '../../base/errors.js'
+import { ID_MAX, nextId } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
+import { buffersFit, UNCHECKED_BYTES } from '../../base/working-memory.js'
+import type { ConsumerGroup, Stream } from '../../types/stream/stream-api.js'
+import type { CommandContext } from '../table/context.js'
+import { ID_NEW } from './stream-read-options.js'
+import type { ReadOptions } from './stream-read-options.js'
+
+type Source =
+  | { readonly stream: Stream | undefined; readonly after: StreamId }
+  | { readonly stream: Stream; readonly group: ConsumerGroup; readonly id: StreamId }
+
+/** @throws ReplyError OOM */
+export function requireRangeFits(stream: Stream, start: StreamId, end: StreamId, count: number): void {
+  if (bytesOf(stream, count) <= UNCHECKED_BYTES) return
+  const entries = stream.length - stream.rank(start) - countAfter(stream, end)
+  if (!buffersFit(bytesOf(stream, Math.min(count, entries)))) throw new ReplyError(replyErrors.noMemory)
+}
+
+/** For all streams of an XREAD or XREADGROUP together. @throws ReplyError OOM */
+export function requireReadFits(ctx: CommandContext, options: ReadOptions, sources: readonly Source[]): void {
+  const { countMax, sizeMax, claimIdleMs } = options
+  if (ctx.replaying || (ctx.mayStream && (countMax ?? sizeMax ?? claimIdleMs) === undefined)) return
+  const count = Math.min(options.count, countMax ?? Infinity)
+  let bytes = 0
+  for (const { stream } of sources) bytes += bytesOf(stream, count)
+  // Counting may read pages, so the upper bound comes first.
+  if (Math.min(bytes, sizeMax ?? Infinity) <= UNCHECKED_BYTES) return
+  bytes = 0
+  let left = countMax ?? Infinity
+  for (const source of sources) {
+    const entries = countOf(source, options.consumer, Math.min(count, left))
+    bytes += bytesOf(source.stream, entries)
+    left -= entries
+  }
+  if (!buffersFit(Math.min(bytes, sizeMax ?? Infinity))) throw new ReplyError(replyErrors.noMemory)
+}
+
+function countOf(source: Source, consumerName: string, max: number): number {
+  if ('after' in source) return Math.min(countAfter(source.stream, source.after), max)
+  const { stream, group, id } = source
+  if (id === ID_NEW) return Math.min(countAfter(stream, group.lastDeliveredId), max)
+  const consumer = group.consumer(consumerName)
+  if (consumer === undefined) return 0
+  const pending = group.pendingRange(nextId(id)!, ID_MAX, consumer)[Symbol.iterator]()
+  let count = 0
+  while (count < max && pending.next().done !== true) count++
+  return count
+}
+
+function countAfter(stream: Stream | undefined, id: StreamId): number {
+  const next = nextId(id)
+  return stream === undefined || next === undefined ? 0 : stream.length - stream.rank(next)
+}
+
+function bytesOf(stream: Stream | undefined, entries: number): number {
+  return stream === undefined || stream.length === 0 ? 0 : stream.entryBytes * Math.min(entries / stream.length, 1)
+}

@@ -1,0 +1,23 @@
+// Stream reads that must be built in memory are refused, unchanged, when they would not fit.
+
+import t from 'tap'
+import { startInProcess } from '../support/in-process.js'
+import { tempDir } from '../support/temp-dir.js'
+
+t.test('reads in a transaction without free memory', async t => {
+  const client = await (await startInProcess(t, tempDir(t))).connect()
+  await client.text('EVAL', "for i = 1, 60 do redis.call('XADD', 's', i, 'f', ('x'):rep(100000)) end", 0)
+  await client.lines(['XADD a 1 f v', 'XGROUP CREATE a g 0', 'XGROUP CREATE s g 0'])
+  t.capture(process, 'constrainedMemory', () => 1)
+  const headOf = async (line: string) => (await client.lines(['MULTI', line, 'EXEC']))[2].slice(4, 8).trim()
+  const read = 'XREADGROUP GROUP g c'
+  for (const line of ['XRANGE s - +', 'XREVRANGE s + -', 'XREAD STREAMS s 0', `${read} NOACK STREAMS a s > >`]) {
+    t.equal(await headOf(line), '-OOM', line)
+  }
+  for (const line of ['XRANGE s 7 7', 'XREAD STREAMS s 59', 'XREAD MAXSIZE 9 STREAMS s 0', `${read} STREAMS a s > 0`]) {
+    t.match(await headOf(line), line.startsWith(read) ? '*2' : '*1', line)
+  }
+  t.match((await client.lines([`${read} STREAMS s >`]))[0].slice(0, 30), '*60', 'a streamed reply has no limit')
+  t.equal(await headOf(`${read} STREAMS s 0`), '-OOM')
+  t.equal(await headOf(`${read} STREAMS s 58`), '*1')
+})
