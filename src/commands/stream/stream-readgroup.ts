@@ -33,6 +33,7 @@ import {
   refuseBlockInScript,
 } from './stream-read-options.js'
 import type { ReadOptions } from './stream-read-options.js'
+import { requireReadFits } from './stream-reply-size.js'
 
 function parseReadGroup(a: Args): ReadOptions {
   const options = parseRead(a, true)
@@ -234,6 +235,7 @@ function longHistory(ctx: CommandContext, stream: Stream, rows: readonly Pending
 /** Replies with what is there for all streams; false, and nothing written, when there is nothing. */
 function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): boolean {
   ctx.keyspace.rows.misses.gather(targets.length, i => preloadRead(targets[i], targets[i].id, options, ctx.nowMs))
+  requireReadFits(ctx, options, targets)
   const replies: StreamReply[] = []
   const budget = budgetOf(options)
   try {
