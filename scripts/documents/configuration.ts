@@ -65,7 +65,7 @@ function rowsOf(rows: Rows, text: (option: Option) => string): string {
 }
 
 function shown(rows: Rows): [string, Option][] {
-  return Object.entries(rows).filter(([, option]) => !option.hidden)
+  return Object.entries(rows).filter(([, option]) => !option.hidden || option.documented === true)
 }
 
 function names(name: string, option: Option): string {

@@ -34,6 +34,8 @@ export interface Option<V = unknown> {
   readonly protected: boolean
   /** CONFIG GET shows it only when it is asked for by its exact name. */
   readonly hidden: boolean
+  /** Listed in the documentation although it is hidden. */
+  readonly documented?: boolean
   readonly aliases: readonly string[]
   /** Repeating the directive in a file adds to it (save). */
   readonly accumulates: boolean
@@ -176,10 +178,10 @@ const memoryOptions = {
     yesNo(),
     true,
     'Whether V8, the allocator and background threads are tuned for the server; see design/runtime.md.',
-    FIXED,
+    { ...FIXED, hidden: true, documented: true },
   ),
-  'heap-side-by-side': option(yesNo(), true, 'Accepted for compatibility; has no effect.', FIXED),
-  'huge-pages': option(yesNo(), true, 'Accepted for compatibility; has no effect.', FIXED),
+  'heap-side-by-side': option(yesNo(), true, 'Accepted for compatibility; has no effect.'),
+  'huge-pages': option(yesNo(), true, 'Accepted for compatibility; has no effect.'),
 }
 
 const durability = {

@@ -6,11 +6,14 @@ const GROW_BELOW = 0.78
 const TRIM_ABOVE = 0.82
 const SHRINK_ABOVE = 0.87
 const COLLECT_ABOVE = 0.93
+const SHRINK_HEAP_ABOVE = 0.95
 /** Growth since a collection that makes another one worthwhile. */
-const COLLECT_GROWTH = 1.04
+const COLLECT_GROWTH = 1.025
 const COLLECT_GROWTH_OVER_BUDGET = 1.25
 /** Unloaded data is freed by the next collection, so a correction needs time to show. */
 const SHRINK_PAUSE_MS = 500
+/** Freed memory is often kept for reuse, so a usage that has stopped rising needs no further correction. */
+const SHRINK_GROWTH = 1.01
 const GROW_PAUSE_MS = 2000
 const SHRINK_FACTOR = 0.88
 const GROW_FACTOR = 1.05
@@ -27,7 +30,7 @@ export interface FeedbackHost {
   /** Starts returning the allocator's free memory. */
   trim(): void
   /** Collects garbage and returns free memory before it returns. */
-  collect(): void
+  collect(shrinkHeap: boolean): void
 }
 
 export class BudgetFeedback {
@@ -37,6 +40,7 @@ export class BudgetFeedback {
   readonly #host: FeedbackHost
   #scaleMin = SCALE_MIN
   #shrinkAtMs = 0
+  #shrinkAbove = SHRINK_ABOVE
   #growAtMs = 0
   #trimAtMs = 0
   /** The lowest usage since the last forced collection. */
@@ -69,7 +73,9 @@ export class BudgetFeedback {
   }
 
   #adjustScale(nowMs: number, usage: number, isFull: boolean): void {
-    if (usage > SHRINK_ABOVE && nowMs >= this.#shrinkAtMs) {
+    if (usage < TRIM_ABOVE) this.#shrinkAbove = SHRINK_ABOVE
+    if (usage > this.#shrinkAbove && nowMs >= this.#shrinkAtMs) {
+      this.#shrinkAbove = Math.min(usage * SHRINK_GROWTH, COLLECT_ABOVE)
       this.scale = Math.max(this.scale * SHRINK_FACTOR, this.#scaleMin)
       this.#shrinkAtMs = nowMs + SHRINK_PAUSE_MS
     }
@@ -86,7 +92,8 @@ export class BudgetFeedback {
   }
 
   #collect(nowMs: number): void {
-    this.#host.collect()
+    this.#host.collect(false)
+    if (this.#host.usage() > SHRINK_HEAP_ABOVE) this.#host.collect(true)
     this.collections++
     this.#lowUsage = this.#host.usage()
     this.#retryMs = Math.min(this.#retryMs * 2, RETRY_MS_MAX)

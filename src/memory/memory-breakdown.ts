@@ -15,11 +15,14 @@ export interface AccountedMemory {
   readonly openValues: number
   readonly clients: number
   readonly lua: number
+  /** V8 may keep the pages of its largest heap for reuse. */
+  readonly peakHeap: number
 }
 
 export class MemoryBreakdown {
   readonly #clock: Clock
   #nativeBytes = 0
+  #freeBytes = 0
   #measureAtUs = 0
 
   constructor(clock: Clock) {
@@ -27,9 +30,11 @@ export class MemoryBreakdown {
   }
 
   /** INFO fields: the measured figure, then its parts. */
-  fields({ directory, cache, openValues, clients, lua }: AccountedMemory): Record<string, number> {
+  fields({ directory, cache, openValues, clients, lua, peakHeap }: AccountedMemory): Record<string, number> {
     const anonymous = anonymousBytes()
     const { arrayBuffers } = process.memoryUsage()
+    const heap = getHeapStatistics().total_physical_size
+    this.#askAllocator(arrayBuffers)
     const objects = directory + cache + openValues + clients
     let rest = Math.max(anonymous - lua - objects, 0)
     // Memory that is allocated but was never written is not resident.
@@ -45,17 +50,19 @@ export class MemoryBreakdown {
       anon_open_values: openValues,
       anon_clients: clients,
       anon_lua: lua,
-      anon_javascript: take(getHeapStatistics().total_physical_size + arrayBuffers - objects),
-      anon_native: take(this.#native(arrayBuffers)),
-      anon_fragmentation: take(rest),
+      anon_javascript: take(heap + arrayBuffers - objects),
+      anon_native: take(this.#nativeBytes),
+      anon_free: take(this.#freeBytes + Math.max(peakHeap - heap, 0)),
+      anon_other: take(rest),
     }
   }
 
-  #native(bufferBytes: number): number {
+  #askAllocator(bufferBytes: number): void {
     const fromUs = this.#clock.monotonicUs()
-    if (fromUs < this.#measureAtUs) return this.#nativeBytes
-    this.#nativeBytes = addon.allocatedBytes() - bufferBytes
+    if (fromUs < this.#measureAtUs) return
+    const { usedBytes, freeBytes } = addon.allocatorUsage()
+    this.#freeBytes = freeBytes
+    this.#nativeBytes = usedBytes - bufferBytes
     this.#measureAtUs = fromUs + (this.#clock.monotonicUs() - fromUs) / ALLOCATOR_TIME_SHARE
-    return this.#nativeBytes
   }
 }

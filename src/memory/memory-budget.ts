@@ -32,13 +32,17 @@ export interface BudgetHost {
   /** False while the store is being replaced or a script is running. */
   mayUnload(): boolean
   trim(): void
-  collect(): void
+  collect(shrinkHeap: boolean): void
 }
 
 export class MemoryBudget {
   /** Whether the memory of the process is the server's to control. */
   measuresProcess = false
   plan: BudgetPlan
+  peakHeapBytes = 0
+  /** The plan that writers are held to. A lower limit in the middle of a checkpoint would stop them until its end. */
+  #writersPlan: BudgetPlan
+  #cleanedCheckpoints = 0
   readonly #host: BudgetHost
   readonly #feedback: BudgetFeedback
   readonly #heapLimitBytes = heapLimitBytes()
@@ -54,16 +58,20 @@ export class MemoryBudget {
     this.#host = host
     this.#feedback = new BudgetFeedback({
       usage: () => this.#usage(),
-      heapUsage: () => heapUsedBytes() / this.#heapLimitBytes,
+      heapUsage: () => {
+        const bytes = heapUsedBytes()
+        this.peakHeapBytes = Math.max(this.peakHeapBytes, bytes)
+        return bytes / this.#heapLimitBytes
+      },
       trim: () => host.trim(),
-      collect: () => {
+      collect: shrinkHeap => {
         // Deleted values stay reachable until their checkpoint.
         host.store().wantCheckpoint()
-        host.collect()
+        host.collect(shrinkHeap)
       },
     })
     this.#restartFeedback()
-    this.plan = this.#newPlan(0)
+    this.plan = this.#writersPlan = this.#newPlan(0)
   }
 
   get forcedCollections(): number {
@@ -97,8 +105,9 @@ export class MemoryBudget {
     const store = this.#host.store()
     const isStuck = this.#excessBytes > 0 && !this.#unload()
     this.#lastDataBytes = this.#dataBytes
-    const { dataBytes, openBytes } = this.plan
-    store.checkMemory(isStuck ? this.#excessBytes / (Math.min(dataBytes, openBytes) * OVERFLOW_SHARE) : 0)
+    const plan = this.#writersPlan
+    const roomBytes = Math.min(plan.dataBytes, plan.openBytes) * OVERFLOW_SHARE
+    store.checkMemory(isStuck ? Math.max(this.#excessOver(plan), 0) / roomBytes : 0)
     return !isStuck && this.#excessBytes > 0
   }
 
@@ -108,8 +117,12 @@ export class MemoryBudget {
   }
 
   get #excessBytes(): number {
+    return this.#excessOver(this.plan)
+  }
+
+  #excessOver(plan: BudgetPlan): number {
     const { bytesUsed, heldBytes } = this.#host.store().cache
-    return Math.max(bytesUsed + heldBytes - this.plan.dataBytes, heldBytes - this.plan.openBytes)
+    return Math.max(bytesUsed + heldBytes - plan.dataBytes, heldBytes - plan.openBytes)
   }
 
   /** False when too little could go. */
@@ -160,7 +173,10 @@ export class MemoryBudget {
 
   #applyPlan(): void {
     const plan = (this.plan = this.#newPlan(this.#host.keyspace().directoryBytes))
-    this.#host.store().limitMemory(plan)
+    const store = this.#host.store()
+    if (!store.checkpointRunning || store.cleanedCheckpoints !== this.#cleanedCheckpoints) this.#writersPlan = plan
+    this.#cleanedCheckpoints = store.cleanedCheckpoints
+    store.limitMemory({ ...plan, pinnedBytes: this.#writersPlan.pinnedBytes })
     limitGarbage(plan.garbageBytes)
   }
 }

@@ -30,7 +30,7 @@ export interface Addon
   socketAddress(fd: number, ofPeer: 0 | 1): string
   standBack(threadId: number): number
   trimHeap(): number
-  allocatedBytes(): number
+  allocatorUsage(): { usedBytes: number; freeBytes: number }
   trimHeapSome(bytesMax: number, usMax: number): number
   trimHeapEnds(freeBytesMax: number, mappedBytesMin: number): number
   boundLmdbErrors(): number

@@ -3,7 +3,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
-type Collect = (only?: { type: 'minor' }) => void
+type Collect = (only?: { type: 'minor' } | { type: 'major'; flavor: 'last-resort' }) => void
 
 let collect: Collect | undefined
 
@@ -25,6 +25,12 @@ export function collectGarbage(): void {
 export function collectAndFree(): void {
   collectGarbage()
   collectYoung()
+}
+
+/** Slower, and also releases the empty pages that newer versions of V8 keep. Older ones ignore the flavor. */
+export function collectAndShrink(): void {
+  collect ??= door()
+  collect({ type: 'major', flavor: 'last-resort' })
 }
 
 /** Of new objects alone. */

@@ -18,7 +18,7 @@ import { IdleMemory } from '../memory/idle-memory.js'
 import type { Latency } from '../metrics/latency.js'
 import { MemoryBudget } from '../memory/memory-budget.js'
 import { MemoryBreakdown } from '../memory/memory-breakdown.js'
-import { collectAndFree } from '../runtime/collector.js'
+import { collectAndFree, collectAndShrink } from '../runtime/collector.js'
 import { trimHeap } from '../runtime/heap-trim.js'
 import { MemoryGuard } from '../memory/memory-guard.js'
 import type { SessionRegistry } from '../exec/clients/session-registry.js'
@@ -109,8 +109,9 @@ export class MemoryControl {
       exemptBytes: () => this.#clientBytes() + host.scripts().memoryBytes,
       mayUnload: () => !host.executor().held && !host.executor().runner.running && !host.executor().runner.dead,
       trim: () => this.#idle.trimSoon(),
-      collect: () => {
-        collectAndFree()
+      collect: shrinkHeap => {
+        if (shrinkHeap) collectAndShrink()
+        else collectAndFree()
         trimHeap()
       },
     })
@@ -209,6 +210,7 @@ export class MemoryControl {
       ...this.#breakdown.fields({
         directory: keyspace.directoryBytes,
         cache: cache.bytesUsed,
+        peakHeap: this.budget.peakHeapBytes,
         openValues: cache.heldBytes,
         clients: this.#clientBytes(),
         lua: host.scripts().memoryBytes,

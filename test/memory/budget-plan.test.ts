@@ -28,7 +28,10 @@ function feedback() {
 }
 
 t.test('the default is half of the memory, between the minimum and 1 GiB', async t => {
-  t.same([300, 1000, 64_000].map(mib => defaultMemoryBudget(mib * MIB) / MIB), [256, 500, 1024])
+  t.same(
+    [300, 1000, 64_000].map(mib => defaultMemoryBudget(mib * MIB) / MIB),
+    [256, 500, 1024],
+  )
 })
 
 t.test('the parts fit the budget and the heap', async t => {

@@ -56,7 +56,7 @@ t.test('memory stays within the budget as the number of streams grows', async t 
   assertWithinBudget('reading')
   const fields = await info()
   t.ok(fields.open_keys < STREAMS / 2, `${fields.open_keys} keys are open`)
-  const parts = Object.keys(fields).filter(name => name.startsWith('anon_') && name !== 'anon_fragmentation')
+  const parts = Object.keys(fields).filter(name => name.startsWith('anon_') && name !== 'anon_other')
   const explained = parts.reduce((sum, name) => sum + fields[name], 0) / fields.used_memory_anon
   t.ok(Math.abs(explained - 1) < 0.15, `INFO explains ${explained.toFixed(2)} of the memory`)
   t.match(await client.text('MEMORY', 'STATS'), /used\.memory\.anon.*anon\.open\.values/s)

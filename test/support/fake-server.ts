@@ -90,6 +90,7 @@ export class FakeServer {
     figures: () => ({
       journalBytes: 12,
       dirtyBytes: 34,
+      cacheLimitBytes: 256 << 20,
       cachedBytes: 56,
       coldReadsFetched: 0,
       coldReadsAtOnce: 0,

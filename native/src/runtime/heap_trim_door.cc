@@ -56,21 +56,27 @@ napi_value TrimHeapSome(napi_env env, napi_callback_info info) {
   return Number(env, pass.Some(static_cast<uint64_t>(bytes), static_cast<uint64_t>(us)) ? 1 : 0);
 }
 
-// allocatedBytes(): what malloc has handed out, in all threads; 0 where it does not tell. Walks the free lists.
-napi_value AllocatedBytes(napi_env env, napi_callback_info) {
+// allocatorUsage(): { usedBytes, freeBytes } of malloc in all threads; zeros where it does not tell
+napi_value AllocatorUsage(napi_env env, napi_callback_info) {
+  size_t used_bytes = 0;
+  size_t free_bytes = 0;
 #if defined(__GLIBC__) && (__GLIBC__ > 2 || __GLIBC_MINOR__ >= 33)
   const struct mallinfo2 info = mallinfo2();
-  return Number(env, static_cast<int64_t>(info.uordblks + info.hblkhd));
-#else
-  return Number(env, 0);
+  used_bytes = info.uordblks + info.hblkhd;
+  free_bytes = info.fordblks;
 #endif
+  napi_value usage = nullptr;
+  if (napi_create_object(env, &usage) != napi_ok) return nullptr;
+  napi_set_named_property(env, usage, "usedBytes", Number(env, static_cast<int64_t>(used_bytes)));
+  napi_set_named_property(env, usage, "freeBytes", Number(env, static_cast<int64_t>(free_bytes)));
+  return usage;
 }
 
 }  // namespace
 
 bool ExportHeapTrim(napi_env env, napi_value exports) {
   return Export(env, exports, "trimHeap", TrimHeap) && Export(env, exports, "trimHeapSome", TrimHeapSome) &&
-         Export(env, exports, "trimHeapEnds", TrimHeapEnds) && Export(env, exports, "allocatedBytes", AllocatedBytes);
+         Export(env, exports, "trimHeapEnds", TrimHeapEnds) && Export(env, exports, "allocatorUsage", AllocatorUsage);
 }
 
 }  // namespace millrace

@@ -17,8 +17,8 @@ const nothing = (): undefined => undefined
 
 /** Engine and code, about. */
 const BASE_BYTES = 60 * 1024 * 1024
-/** What a key costs beside its name and value: directory entry, slot and row. */
-const KEY_BYTES = 165
+/** What a key costs in the directory beside its name, at most. */
+const KEY_BYTES = 64
 
 function parseUsage(args: Args): string {
   const key = args.key()

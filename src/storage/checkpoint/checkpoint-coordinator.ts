@@ -49,6 +49,8 @@ const DISK_POLL_MS = 200
 const MIB = 1 << 20
 /** The share of their memory limit at which changes start a checkpoint. */
 const DUE_RATIO = 0.8
+/** Early, so that most of the overflow's room is left for the writes during the checkpoint. */
+const DUE_OVERFLOW = 0.2
 
 export class CheckpointCoordinator {
   readonly triggers: CheckpointTriggers = {
@@ -144,7 +146,7 @@ export class CheckpointCoordinator {
       throttle.update(false)
     } else if (checkpoints.running) throttle.update(throttle.isAhead(ratio))
     else {
-      if (ratio >= DUE_RATIO) checkpoints.want()
+      if (ratio >= (this.overflow >= DUE_OVERFLOW ? DUE_OVERFLOW : DUE_RATIO)) checkpoints.want()
       // A huge argument fills the room by itself while it is staged, and should not stop other clients.
       throttle.update(ratio >= 1 && (staging.holders === 0 || this.overflow >= 1))
     }
