@@ -10,6 +10,9 @@ const RUNTIME_BYTES = 96 * MIB
 const DATA_SHARE = 0.5
 const TRANSACTION_SHARE = 0.27
 const GARBAGE_SHARE = 0.15
+/** What LMDB may keep for good: little enough for the budget to be lowered to a quarter at run time. */
+const RETAINED_SHARE = 0.1
+const RETAINED_BYTES_MIN = 100 * MIB
 /** Shares of the loaded data. */
 const CACHE_SHARE = 0.55
 const PINNED_SHARE = 0.9
@@ -76,6 +79,7 @@ export function planBudget(settings: BudgetSettings, conditions: BudgetCondition
     openBytes,
     pinnedBytes: Math.floor(Math.min(Math.max(data * PINNED_SHARE, explicitDirty), pinnedMax)),
     transactionBytes: Math.floor(Math.max(transaction, explicitDirty)),
+    retainedBytes: Math.max(memoryBudget * RETAINED_SHARE, RETAINED_BYTES_MIN, explicitDirty),
     garbageBytes: Math.floor((totalBytes - RUNTIME_BYTES) * GARBAGE_SHARE),
   }
 }

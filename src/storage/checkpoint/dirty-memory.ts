@@ -8,14 +8,18 @@ import type { ObjectIds } from './object-ids.js'
 export interface DirtyLimits {
   /** Memory that changes may keep from being unloaded, those in the running checkpoint included. */
   readonly pinnedBytes: number
-  /** LMDB's dirty pages in one transaction. It keeps them for reuse until it is closed. */
+  /** LMDB's dirty pages in one transaction. */
   readonly transactionBytes: number
+  /** Of those, the pages outside large values. LMDB keeps them for reuse until it is closed. */
+  readonly retainedBytes?: number
   /** In place of the cache's size, for the trigger that keeps changes within the cache. */
   readonly cacheTriggerBytes?: number
 }
 
 /** The objects around a dirty record or a deletion marker. */
 const RECORD_OVERHEAD_BYTES = 400
+/** What small records may leave empty in their pages, per byte. */
+const PAGE_SLACK = 0.6
 /** Of the pinned memory, for one checkpoint. The rest is for the writes that arrive while it runs. */
 const CHECKPOINT_SHARE = 0.7
 
@@ -60,9 +64,13 @@ export class DirtyMemory {
    * @param loadedBytes all data in memory, of which the changes are a part
    */
   transactionRatio(journaledBytes: number, treeBytes: readonly number[], loadedBytes = Infinity): number {
-    let bytes = Math.min(this.#recordBytes(journaledBytes), loadedBytes)
-    for (let i = 0; i < TABLE_COUNT; i++) bytes += Math.min(this.#scattered[i] * LMDB_PAGE_BYTES, treeBytes[i])
-    return bytes / this.limits.transactionBytes
+    const records = Math.min(this.#recordBytes(journaledBytes), loadedBytes)
+    let copied = 0
+    for (let i = 0; i < TABLE_COUNT; i++) copied += Math.min(this.#scattered[i] * LMDB_PAGE_BYTES, treeBytes[i])
+    const slack = Math.min(journaledBytes, records) * PAGE_SLACK
+    const small = Math.min(records + slack, this.#dirty.count * LMDB_PAGE_BYTES)
+    const { transactionBytes, retainedBytes = Infinity } = this.limits
+    return Math.max((copied + Math.max(records, small)) / transactionBytes, (copied + small) / retainedBytes)
   }
 
   #recordBytes(journaledBytes: number): number {
