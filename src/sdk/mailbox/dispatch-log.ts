@@ -2,7 +2,7 @@
 // One partition is one shard, for ever. Offsets of a partition only grow.
 
 import type { Dispatch, DispatchRecord } from './dispatch-record.js'
-import { KeyHashRefused, LogLost } from './mailbox-error.js'
+import { CorruptEntry, KeyHashRefused, LogLost } from './mailbox-error.js'
 
 export interface LogBounds {
   /** The first offset that was ever possible. */
@@ -26,6 +26,43 @@ export interface DispatchLog {
   /** At most `count` records behind `afterOffset` (undefined: from the beginning), ascending. */
   read(partition: number, afterOffset: number | undefined, count: number): Promise<DispatchRecord[]>
   bounds(partition: number): Promise<LogBounds>
+}
+
+/** A read met an entry that is not a dispatch record. */
+export class CorruptLogEntry extends CorruptEntry {
+  override readonly next = "keep a copy of the entry, then let onRefused return 'skip'"
+
+  constructor(
+    message: string,
+    readonly logOffset: number,
+    /** How many records of that read came before it. */
+    readonly index: number,
+  ) {
+    super(message)
+  }
+
+  override get name(): string {
+    return 'CorruptEntry'
+  }
+}
+
+/** With `corruption`, it stands for an entry that cannot be decoded, and has no id and no recipients. */
+export type LogRecord = DispatchRecord & { readonly corruption?: CorruptEntry }
+
+/** As `log.read`, but a batch ends before a corrupt entry, which then comes as a batch of its own. */
+export async function readPastCorruption(
+  log: DispatchLog,
+  partition: number,
+  afterOffset: number | undefined,
+  count: number,
+): Promise<LogRecord[]> {
+  try {
+    return await log.read(partition, afterOffset, count)
+  } catch (error) {
+    if (!(error instanceof CorruptLogEntry)) throw error
+    if (error.index > 0) return readPastCorruption(log, partition, afterOffset, error.index)
+    return [{ logOffset: error.logOffset, dispatchId: '', committedAtMs: 0, recipients: [], corruption: error }]
+  }
 }
 
 /**

@@ -63,7 +63,7 @@ export class BadToken extends MailboxError {
 /** Stored retention data contradict each other or cannot be read. */
 export class CorruptEntry extends MailboxError {
   readonly code = 'CORRUPT_ENTRY'
-  readonly next = 'replay the dispatch log with rebuildUser()'
+  readonly next: string = 'replay the dispatch log with rebuildUser()'
 }
 
 /** The mailbox is being rebuilt, or a rebuild was interrupted. */

@@ -13,12 +13,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Clock } from '../../base/clock.js'
 import { checkedDispatch, groupOf } from './dispatch-record.js'
 import type { DispatchRecord } from './dispatch-record.js'
-import { areConsecutive, checkRetained } from './dispatch-log.js'
-import type { DispatchLog } from './dispatch-log.js'
+import { areConsecutive, checkRetained, readPastCorruption } from './dispatch-log.js'
+import type { DispatchLog, LogRecord } from './dispatch-log.js'
 import { checkedEvents } from './event-group.js'
 import { LANES, laneOf } from './lane.js'
 import type { LaneWatermark } from './lane.js'
-import { Fenced, MailboxError, ShardNotOpen, WatermarkGap, WrongShard } from './mailbox-error.js'
+import { Fenced, MailboxError, Malformed, ShardNotOpen, WatermarkGap, WrongShard } from './mailbox-error.js'
 import type { Mailbox } from './mailbox-backend.js'
 import { mailboxSeq } from './mailbox-seq.js'
 import { DedupWindow } from './dedup-window.js'
@@ -82,6 +82,10 @@ export class Materializer {
   #collectedUpTo: number | undefined
 
   constructor(mailbox: Mailbox, log: DispatchLog, options: MaterializerOptions) {
+    for (const name of ['batch', 'chunk'] as const) {
+      const size = options[name]
+      if (size !== undefined && !(size >= 1)) throw new Malformed(`${name} must be at least 1, not ${size}`)
+    }
     this.#mailbox = mailbox
     this.#log = log
     this.#options = options
@@ -119,7 +123,7 @@ export class Materializer {
     const { shard, batch = 256 } = this.#options
     if (this.#ownership === undefined) throw new ShardNotOpen(`shard ${shard}: open() comes first`)
     const after = this.#position
-    const records = await this.#log.read(shard, after, batch)
+    const records = await readPastCorruption(this.#log, shard, after, batch)
     await this.#at('read')
     if (records.length === 0 ? checksWhenIdle : !areConsecutive(records, after)) await this.#checkLog(after)
     if (records.length === 0) {
@@ -226,7 +230,8 @@ export class Materializer {
     return recipients.length === 1 && this.#isHome(recipients[0].user) && this.#faultOf(record) === undefined
   }
 
-  #faultOf(record: DispatchRecord): MailboxError | undefined {
+  #faultOf(record: LogRecord): MailboxError | undefined {
+    if (record.corruption) return record.corruption
     try {
       checkedDispatch(record)
       for (const recipient of record.recipients) checkedEvents(this.#groupOf(record, recipient))

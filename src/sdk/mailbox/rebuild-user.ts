@@ -1,7 +1,7 @@
 // Mends a damaged mailbox from the dispatch log. Used by: services, after CorruptEntry or UnknownFormat.
 // Readers are held off from the moment the mailbox is emptied until it is complete again, across crashes too.
 
-import { areConsecutive, checkRetained } from './dispatch-log.js'
+import { areConsecutive, checkRetained, readPastCorruption } from './dispatch-log.js'
 import type { DispatchLog } from './dispatch-log.js'
 import { groupOf } from './dispatch-record.js'
 import { checkedEvents, copyOfEvent, DAY_S } from './event-group.js'
@@ -91,7 +91,8 @@ class UserReplay {
   async readUpTo(last: number): Promise<void> {
     const { shard, user, epoch } = this.place
     while (this.after < last) {
-      const records = await this.log.read(shard, this.after < 0 ? undefined : this.after, BATCH)
+      // Log entries never change, so a corrupt one below the watermark was skipped by the materializer too.
+      const records = await readPastCorruption(this.log, shard, this.after < 0 ? undefined : this.after, BATCH)
       if (records.length === 0) throw new LogLost(`shard ${shard}: the log ends at ${this.after}, ${last} is wanted`)
       if (!areConsecutive(records, this.after)) checkRetained(shard, await this.log.bounds(shard), this.after)
       for (const record of records) {

@@ -4,7 +4,7 @@
 import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
-import { checkedPartition } from './dispatch-log.js'
+import { checkedPartition, CorruptLogEntry } from './dispatch-log.js'
 import type { Destination, DispatchLog, LogBounds } from './dispatch-log.js'
 import { checkedDispatch, decodeRecipients, encodeRecipients } from './dispatch-record.js'
 import type { Dispatch, DispatchRecord } from './dispatch-record.js'
@@ -38,7 +38,7 @@ export class StreamDispatchLog implements DispatchLog {
   async read(partition: number, afterOffset: number | undefined, count: number): Promise<DispatchRecord[]> {
     const from = `${(afterOffset ?? ORIGIN - 1) + 1}-0`
     const reply = await this.#connection.send('XRANGE', this.streamKey(partition), from, '+', 'COUNT', count)
-    return (reply as Entry[]).map(entry => recordOf(entry, partition))
+    return recordsOf(reply as Entry[], partition)
   }
 
   /**
@@ -52,7 +52,7 @@ export class StreamDispatchLog implements DispatchLog {
       const waitMs = this.#connection.safeBlockMs(leftMs)
       const words = ['COUNT', count, 'BLOCK', waitMs, 'STREAMS', key, id]
       const reply = await this.#connection.send<[Buffer, Entry[]][] | null>('XREAD', words)
-      if (reply !== null) return reply[0][1].map(entry => recordOf(entry, partition))
+      if (reply !== null) return recordsOf(reply[0][1], partition)
       if (waitMs === leftMs) return []
       if (blockMs > 0) leftMs -= waitMs
     }
@@ -66,7 +66,7 @@ export class StreamDispatchLog implements DispatchLog {
     const next = Number.parseInt(String(info.get('last-generated-id'))) + 1
     const lastDeleted = Number.parseInt(String(info.get('max-deleted-entry-id')))
     const first = info.get('first-entry') as Entry | null
-    const oldest = first === null ? next : offsetOf(first, partition)
+    const oldest = first === null ? next : Number.parseInt(String(first[0]))
     return { origin: ORIGIN, oldest, next, ...(lastDeleted > oldest && { lastDeleted }) }
   }
 
@@ -84,6 +84,17 @@ function offsetOf([id]: Entry, partition: number): number {
   const found = /^(\d+)-0$/.exec(id.toString('latin1'))
   if (found === null) throw new CorruptEntry(`partition ${partition}: entry ${id.toString('latin1')} is no record`)
   return Number(found[1])
+}
+
+function recordsOf(entries: readonly Entry[], partition: number): DispatchRecord[] {
+  return entries.map((entry, index) => {
+    try {
+      return recordOf(entry, partition)
+    } catch (error) {
+      if (!(error instanceof CorruptEntry)) throw error
+      throw new CorruptLogEntry(error.message, Number.parseInt(String(entry[0])), index)
+    }
+  })
 }
 
 function recordOf(entry: Entry, partition: number): DispatchRecord {

@@ -69,6 +69,15 @@ await onEachDeployment(t, 'connections', async (t, deployment) => {
     t.match(await own.text('INFO', 'server'), `tcp_port:${deployment.ports[0]}`)
   })
 
+  await t.test('closing fails the requests that wait for the connection', async t => {
+    for (const ioredis of [5, 6] as const) {
+      const own = Connection.open(deployment.client({ ioredis }))
+      const failed = t.rejects(own.send('GET', 'k'), /Connection is closed/)
+      own.close()
+      await failed
+    }
+  })
+
   await t.test('requests fail while the servers are down', async t => {
     const own = Connection.open(deployment.client())
     t.teardown(() => own.close())
