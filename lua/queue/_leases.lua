@@ -20,7 +20,8 @@ local function returnExpired(idle, consuming, msgs, deliveries, cutoff, limit)
   if #uids == 0 then return 0 end
   local times, counts = {}, {}
   for _, uid in ipairs(uids) do
-    local at = enqueuedUs(msgs, uid)
+    -- A corrupt record goes to the front, where the next fetch reports it.
+    local at = enqueuedUs(msgs, uid) or (redis.call('HEXISTS', msgs, uid) == 1 and '0')
     if at then
       local n = #times
       times[n + 1], times[n + 2] = at, uid

@@ -12,6 +12,8 @@ export interface OpenOptions {
   readonly blockMs?: number
   /** Connect at the first request instead of now. */
   readonly lazyConnect?: boolean
+  /** The database, in place of the target's `db` option. */
+  readonly db?: number
 }
 
 /** The text that ioredis itself uses. */
@@ -35,14 +37,24 @@ export function closeClient(client: Redis | Cluster): void {
   rejectUnsent(client)
 }
 
+/** The database that a client has switched to with `select()`; undefined while it is on that of its options. */
+export function selectedDb(target: RedisTarget | undefined): number | undefined {
+  if (!isRedisClient(target)) return undefined
+  // During a reconnection ioredis keeps the selection in `prevCondition`.
+  const { prevCondition, condition, options } = target as Redis & { prevCondition?: Redis['condition'] }
+  const db = (prevCondition ?? condition)?.select
+  return db === options.db ? undefined : db
+}
+
 function unconnected(target: RedisOptions | string): Redis {
   if (typeof target === 'string') return new Redis(target, { lazyConnect: true })
   return new Redis({ ...target, replyMapping: 'legacy', lazyConnect: true })
 }
 
-function openRedis(source: Redis, { blockMs = 0, lazyConnect = false }: OpenOptions): Redis {
+function openRedis(source: Redis, { blockMs = 0, lazyConnect = false, db = source.options.db }: OpenOptions): Redis {
   const redis = source.duplicate({
     ...nodeOptions(source.options, blockMs),
+    db,
     lazyConnect,
     enableOfflineQueue: true,
     retryStrategy: reconnectMs,
@@ -97,6 +109,7 @@ function reconnectMs(attempt: number): number {
   return doubledMs(attempt, RECONNECT_FIRST_MS, RECONNECT_MAX_MS)
 }
 
+/** ioredis has no public call for this, and a request that was merely rejected would still be sent later. */
 function rejectUnsent(client: Redis | Cluster): void {
   rejectAll((client as unknown as { offlineQueue: RequestQueue }).offlineQueue)
 }

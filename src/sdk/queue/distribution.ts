@@ -222,6 +222,7 @@ export class Distribution {
     const own = this.#window.after(from, limit)
     if (own.length > 0) return { messages: own, through: own[own.length - 1].uid }
     const read = await this.host.backend.read(this.host.storage, from, limit)
+    for (const { error } of read.corrupt ?? []) this.host.failed(error)
     if (read.through > from) this.#lastUid = Math.max(this.#lastUid, read.through)
     // The other queues want the same messages next.
     for (const message of read.messages) this.#window.add(message)

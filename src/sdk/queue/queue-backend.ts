@@ -70,7 +70,21 @@ export interface Receipt {
   readonly isUnseen?: boolean
 }
 
+/** A record that cannot be decoded. */
+export interface CorruptRecord {
+  readonly uid: number
+  readonly error: Error
+}
+
+export interface ReadResult {
+  readonly messages: StoredMessage[]
+  readonly through: number
+  readonly corrupt?: readonly CorruptRecord[]
+}
+
 export interface FetchResult {
+  /** Leased like the messages; the caller settles them. */
+  readonly corrupt?: readonly (CorruptRecord & Receipt)[]
   readonly messages: DeliveredMessage[]
   /** Leases that had passed. */
   readonly returned: number
@@ -131,7 +145,7 @@ export interface QueueBackend {
   /** Forgets what `store` keeps of a producer. */
   forgetProducer(storage: string, producer: string): Promise<void>
   /** Messages with uids in (after, through], `through` at most after + limit unless expired ones are skipped. */
-  read(storage: string, after: number, limit: number): Promise<{ messages: StoredMessage[]; through: number }>
+  read(storage: string, after: number, limit: number): Promise<ReadResult>
   /** The largest uid given. */
   lastUid(storage: string): Promise<number>
   messageCount(storage: string): Promise<number>

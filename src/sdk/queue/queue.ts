@@ -49,6 +49,7 @@ export interface QueueHost {
   handlerFailed(queue: string, delivery: Delivery, error: Error): void
   exhausted(queue: string, delivery: Delivery): void
   callbackFailed(error: Error): void
+  corrupt(error: Error): void
   /** Runs a request; tells and rethrows its failure. */
   request<T>(run: () => Promise<T>): Promise<T>
 }
@@ -185,8 +186,14 @@ export class MessageQueue {
   async #fetch(count: number): Promise<FetchedBatch> {
     const { backend, storage } = this.host
     const result = await this.host.request(() => backend.fetch(storage, this.name, count))
-    const { messages, returned, leaseMs = this.leaseMs, dueInMs = Infinity } = result
+    const { messages, corrupt = [], returned, leaseMs = this.leaseMs, dueInMs = Infinity } = result
     this.host.fetched(this.name, messages.length, returned)
+    if (corrupt.length > 0) {
+      for (const { error } of corrupt) this.host.corrupt(error)
+      // If the drop fails, the lease brings them back for another attempt.
+      const dropped = await this.#settle('drop', corrupt).catch(() => undefined)
+      if (dropped !== undefined && messages.length === 0) return this.#fetch(count)
+    }
     const deliveries = messages.map(
       message => new Delivery(message, (step, receipt) => this.#groups[step].add(receipt)),
     )

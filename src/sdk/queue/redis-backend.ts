@@ -8,13 +8,14 @@
 import { Connection } from '../client/connection.js'
 import { LuaScripts } from '../client/lua-scripts.js'
 import type { ScriptArgument, ScriptCall } from '../client/lua-scripts.js'
-import { openClient } from '../client/open-client.js'
+import { openClient, selectedDb } from '../client/open-client.js'
 import type { RedisTarget } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
 import type { ExpirationPolicy } from './expiration.js'
 import { NEVER, policyFrom, policyText } from './expiration.js'
 import { queuedRecord, storedRecord } from './message-record.js'
 import type {
+  CorruptRecord,
   DeliveredMessage,
   EnqueueBatch,
   EnqueueResult,
@@ -24,6 +25,7 @@ import type {
   QueueExpiry,
   QueueInfo,
   QueueSettings,
+  ReadResult,
   Receipt,
   SettleOutcome,
   SettleStep,
@@ -67,6 +69,9 @@ export class RedisBackend implements QueueBackend {
   constructor(where: RedisTarget) {
     this.#redis = Connection.open(where)
     this.#channels = new WakeChannels(() => openClient(this.#redis.client))
+    // Following the selection would hide the storages that such a program already has.
+    const db = selectedDb(where)
+    if (db !== undefined) process.emitWarning(`RedisBackend ignores select(${db}); set the client's db option instead`)
   }
 
   async declareStorage(storage: string): Promise<boolean> {
@@ -115,7 +120,7 @@ export class RedisBackend implements QueueBackend {
     await this.#call('forgetProducer', redis => redis.text<number>('HDEL', storageKeys(storage).meta, `p:${producer}`))
   }
 
-  async read(storage: string, after: number, limit: number): Promise<{ messages: StoredMessage[]; through: number }> {
+  async read(storage: string, after: number, limit: number): Promise<ReadResult> {
     const { msgs } = storageKeys(storage)
     const last = await this.lastUid(storage)
     const through = Math.min(last, after + limit)
@@ -123,10 +128,16 @@ export class RedisBackend implements QueueBackend {
     const uids = Array.from({ length: through - after }, (_, i) => after + 1 + i)
     const records = await this.#call('read', redis => recordsOf(redis, msgs, uids.map(String)))
     const messages: StoredMessage[] = []
+    const corrupt: CorruptRecord[] = []
     records.forEach((record, i) => {
       if (record === null) return
-      messages.push({ uid: uids[i], ...storedRecord(`message ${uids[i]} of ${msgs}`, record) })
+      try {
+        messages.push({ uid: uids[i], ...storedRecord(`message ${uids[i]} of ${msgs}`, record) })
+      } catch (error) {
+        corrupt.push({ uid: uids[i], error: error as Error })
+      }
     })
+    if (corrupt.length > 0) return { messages, through, corrupt }
     // A slice of nothing but expired messages: go on where the oldest one is, however far that lies.
     if (messages.length === 0) return this.#readFromOldest(storage, through, last, limit)
     return { messages, through }
@@ -202,12 +213,17 @@ export class RedisBackend implements QueueBackend {
     const answer = await this.#run('fetch', 'fetch', keys, [queue, count, RETURNED_PER_FETCH])
     const [time, returned, leaseMs, dueInMs, ...rest] = answer as [Buffer, number, number, number, ...(Buffer | null)[]]
     const messages: DeliveredMessage[] = []
+    const corrupt: (CorruptRecord & Receipt)[] = []
     for (let i = 0; i < rest.length; i += 3) {
       const record = rest[i + 1]
       if (record === null) continue
-      messages.push(delivered(msgs, Number(rest[i]), Number(time), record, Number(rest[i + 2]) + 1))
+      try {
+        messages.push(delivered(msgs, Number(rest[i]), Number(time), record, (Number(rest[i + 2]) || 0) + 1))
+      } catch (error) {
+        corrupt.push({ uid: Number(rest[i]), receiptUs: Number(time), error: error as Error })
+      }
     }
-    return { messages, returned, leaseMs, dueInMs: dueInMs < 0 ? undefined : dueInMs }
+    return { messages, corrupt, returned, leaseMs, dueInMs: dueInMs < 0 ? undefined : dueInMs }
   }
 
   async settle(storage: string, queue: string, step: SettleStep, receipts: readonly Receipt[]) {
@@ -271,11 +287,15 @@ export class RedisBackend implements QueueBackend {
     const records = await this.#call('list', redis => recordsOf(redis, keys.msgs, uids))
     const earlier = await this.#call('list', redis => recordsOf(redis, keys.deliveries, uids))
     const current = state === 'idle' ? 0 : 1
-    return records.flatMap((record, i) =>
-      record === null
-        ? []
-        : [delivered(keys.msgs, Number(uids[i]), Number(members[2 * i + 1]), record, Number(earlier[i]) + current)],
-    )
+    return records.flatMap((record, i) => {
+      if (record === null) return []
+      try {
+        return [delivered(keys.msgs, Number(uids[i]), Number(members[2 * i + 1]), record, Number(earlier[i]) + current)]
+      } catch {
+        // A corrupt record is reported when it is fetched.
+        return []
+      }
+    })
   }
 
   async subscribe(storage: string, queue: string | undefined, wake: (wake: Wake) => void) {

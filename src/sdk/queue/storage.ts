@@ -19,7 +19,7 @@ import { checkChoice } from './option-checks.js'
 import { Publisher } from './publisher.js'
 import type { QueueBackend, QueueInfo, QueueSettings, StoredMessage } from './queue-backend.js'
 import type { Refusal } from './queue-errors.js'
-import { QueueMissingError, StorageFailure } from './queue-errors.js'
+import { isTransient, QueueMissingError, StorageFailure } from './queue-errors.js'
 import { checkName } from './queue-keys.js'
 import { QUEUE_METRICS } from './queue-metrics.js'
 import type { QueueHost } from './queue.js'
@@ -132,7 +132,8 @@ export class MessageStorage extends Events<StorageEvents> {
   /** Stored messages from `after` on, oldest first, to the last one there is; for replay and inspection. */
   async *messages({ after = 0, signal }: { after?: number; signal?: AbortSignal } = {}) {
     for (let at = after; !signal?.aborted;) {
-      const { messages, through } = await this.#request(() => this.#backend.read(this.name, at, READ_SLICE))
+      const { messages, through, corrupt } = await this.#request(() => this.#backend.read(this.name, at, READ_SLICE))
+      for (const { error } of corrupt ?? []) this.emit('error', error)
       yield* messages
       if (through === at) return
       at = through
@@ -204,10 +205,18 @@ export class MessageStorage extends Events<StorageEvents> {
     const policy = await this.policy()
     const done = { stored: 0, queued: 0 }
     if (policy.kind === 'never') return done
+    let damage: unknown
     for (const { name: queue } of await this.queues()) {
       for (let cursor: number | undefined = 0; cursor !== undefined && !signal?.aborted;) {
         const at: number = cursor
-        const slice = await this.#request(() => this.#backend.expireQueue(this.name, queue, policy, at, SLICE))
+        const slice = await this.#request(() => this.#backend.expireQueue(this.name, queue, policy, at, SLICE)).catch(
+          (error: unknown) => {
+            if (isTransient(error)) throw error
+            // One damaged queue must not let the others and the storage grow.
+            damage ??= error
+            return { removed: 0, next: undefined }
+          },
+        )
         this.#expired(queue, slice.removed, 0)
         done.queued += slice.removed
         cursor = slice.next
@@ -219,6 +228,7 @@ export class MessageStorage extends Events<StorageEvents> {
       done.stored += slice.removed
       removed = slice.removed
     }
+    if (damage !== undefined) throw damage
     return done
   }
 
@@ -294,6 +304,7 @@ export class MessageStorage extends Events<StorageEvents> {
       },
       exhausted: (queue, delivery) => this.emit('exhausted', { queue, delivery }),
       callbackFailed: error => this.emit('error', error),
+      corrupt: error => this.emit('error', error),
       request: run => this.#request(run),
     }
   }

@@ -163,6 +163,40 @@ const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> 
       return reads.calls.length === 0
     })
   },
+  'a corrupt record is reported and holds up no other message': async (t, deployment) => {
+    const client = deployment.client()
+    const { storage, queue } = await open(t, client, 'corrupt')
+    const errors = new Set<string>()
+    storage.on('error', ({ message }) => errors.add(message.split(' does')[0]))
+    const [stored, { msgs, consuming }] = [storageKeys('corrupt').msgs, queueKeys('corrupt', 'q')]
+    await storage.publishMany([...'abcdef'])
+    await client.hset(stored, 2, 'junk')
+    await storage.distribute()
+    await reaches(queue, 'idle', 5)
+    await client.hset(msgs, 1, '', 4, '1 x\ne')
+    t.equal((await queue.list('idle')).length, 3)
+    t.same([texts(await queue.fetch(1)), texts(await queue.fetch(9))], [['c'], ['d', 'f']])
+    await client.hset(msgs, 2, 'corrupted under a lease')
+    await client.zadd(consuming, 0, 2)
+    t.same(await queue.fetch(), [])
+    t.same(await queue.counts(), { total: 5, idle: 0, consuming: 2, confirmed: 0, dropped: 3 })
+    t.same([...errors], [`message 2 of ${stored}`, ...[1, 4, 2].map(uid => `message ${uid} of ${msgs}`)])
+    let replayed = ''
+    for await (const { body } of storage.messages()) replayed += body
+    t.equal(replayed, 'acdef')
+  },
+  'a damaged queue does not stop expiration elsewhere': async (t, deployment) => {
+    const client = deployment.client()
+    const opened = await open(t, client, 'expiring')
+    const { storage, queue } = opened
+    await storage.declareQueue('damaged')
+    await client.hset(queueKeys('expiring', 'damaged').counter, 'wrong', 'type')
+    await storage.publish('a')
+    await enqueue(opened, 0, 1)
+    await storage.setPolicy({ kind: 'last', count: 0 })
+    await t.rejects(storage.expire(), /WRONGTYPE/)
+    t.same([(await queue.counts()).total, await storage.messageCount()], [0, 0])
+  },
   'keys written by version 0.1.0 keep working': async (t, deployment) => {
     const client = deployment.client()
     for (const line of textOf('test/sdk/queue/keys-0.1.0.jsonl').trim().split('\n')) {
