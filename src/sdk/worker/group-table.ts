@@ -69,7 +69,7 @@ export function groupTable(streams: readonly StreamFigures[], rates: ReadonlyMap
 }
 
 function aligned(rows: readonly (readonly string[])[]): string {
-  const widths = HEAD.map((_, column) => Math.max(...rows.map(row => row[column].length)))
+  const widths = HEAD.map((_, column) => rows.reduce((width, row) => Math.max(width, row[column].length), 0))
   return rows
     .map(row => {
       const cells = row.map((cell, i) => (i < FIRST_NUMBER ? cell.padEnd(widths[i]) : cell.padStart(widths[i])))

@@ -1,5 +1,6 @@
 // The JSON in which RedisAuthority stores job descriptions and results.
 
+import { isUtf8 } from 'node:buffer'
 import { inspect } from 'node:util'
 import { copyBytes } from '../client/bytes.js'
 import type { Payload } from '../client/bytes.js'
@@ -11,6 +12,20 @@ export function fieldValue(name: string, value: unknown): string | Buffer {
   const hasText = typeof value.toString === 'function' && value.toString !== Object.prototype.toString
   if (hasText && !Array.isArray(value) && !ArrayBuffer.isView(value)) return String(value)
   return copyBytes(value as Payload, `the field '${name}'`)
+}
+
+/** A job id or version as text. Decoding bytes that are not UTF-8 would give different jobs the same id. */
+export function idText(id: string | Buffer): string {
+  return typeof id === 'string' || isUtf8(id) ? id.toString() : `\ufffd${id.toString('hex')}`
+}
+
+/** When the job was completed; NaN for a record that cannot be read. */
+export function completedAtMs(record: string): number {
+  try {
+    return Number((JSON.parse(record) as { atMs: number }).atMs)
+  } catch {
+    return NaN
+  }
 }
 
 /** Reads `<entry id> <fields as JSON>`. A description that cannot be read is left out, so the job can be reported. */

@@ -112,7 +112,7 @@ export class JobRunner {
     if (fresh.length === 0) return
     let done: readonly boolean[]
     try {
-      done = await this.#areDone(fresh.map(({ job }) => job.id))
+      done = await this.#bounded(this.#areDone(fresh.map(({ job }) => job.id)))
     } catch (error) {
       this.host.failed(error)
       // No new delivery: an outage of the authority must not use up a job's attempts.
@@ -230,6 +230,16 @@ export class JobRunner {
     return (await authority.areDone?.(jobIds)) ?? Promise.all(jobIds.map(jobId => authority.isDone(jobId)))
   }
 
+  /** A call of the authority that hangs would hold a slot, or the read loop, just as a handler does. */
+  #bounded<T>(call: T | Promise<T>): Promise<T> {
+    const { handlerTimeoutMs, idleMs } = this.host.settings
+    if (handlerTimeoutMs === Infinity) return Promise.resolve(call)
+    return withTimeout(call, Math.max(handlerTimeoutMs, idleMs), false).catch((error: unknown) => {
+      if (!(error instanceof HandlerTimeoutError)) throw error
+      throw new Error(`the authority did not answer within ${error.timeoutMs} ms`)
+    })
+  }
+
   #skip(held: HeldJob): void {
     const { job } = held
     this.#release(held)
@@ -267,7 +277,7 @@ export class JobRunner {
         if (entries.length === 0) return this.#release(held)
         held.offered = false
       }
-      if ((await this.#areDone([job.id]))[0]) return this.#skip(held)
+      if ((await this.#bounded(this.#areDone([job.id])))[0]) return this.#skip(held)
     } catch (error) {
       this.host.failed(error)
       return this.#tryLater(held, this.#backoffMs(1), () => this.#look([held]))
@@ -282,7 +292,7 @@ export class JobRunner {
     const beganUs = clock.monotonicUs()
     try {
       held.outcome ??= { result: await withTimeout(handler(job), handlerTimeoutMs, false) }
-      await authority.markDone(job.id, held.outcome.result)
+      await this.#bounded(authority.markDone(job.id, held.outcome.result))
     } catch (thrown) {
       const error = asError(thrown)
       if (error instanceof HandlerTimeoutError) held.abort.abort(error)
@@ -303,7 +313,7 @@ export class JobRunner {
 
   #unregister(job: Job): Promise<void> | undefined {
     const id = registeredId(job)
-    return id === job.id ? undefined : this.host.settings.authority.unregister?.(id)
+    return id === job.id ? undefined : this.#bounded(this.host.settings.authority.unregister?.(id))
   }
 
   /** The default backoff stands in for a callback that fails. */
@@ -339,7 +349,7 @@ export class JobRunner {
     const { job } = held
     const reason = why.slice(0, REASON_LENGTH_MAX)
     try {
-      await settings.authority.markDead?.(job.id, reason)
+      await this.#bounded(settings.authority.markDead?.(job.id, reason))
       await this.#unregister(job)
       const letterId = await group.deadLetter(settings.deadLetters, {
         id: job.entryId,

@@ -3,6 +3,7 @@
 import { pairsOf } from '../client/replies.js'
 import type { JobFields } from './authority.js'
 import { versionedJobId } from './authority.js'
+import { idText } from './job-records.js'
 import { JOB_FIELD, VERSION_FIELD } from './redis-authority.js'
 import type { Entry } from './stream-group.js'
 
@@ -59,8 +60,8 @@ export function jobIdOfEntry(entry: Pick<Entry, 'id' | 'words'>, version: string
   let [job, own] = [entry.id, version]
   for (let i = 0; i + 1 < words.length; i += 2) {
     const name = words[i].toString()
-    if (name === JOB_FIELD) job = words[i + 1].toString()
-    else if (name === VERSION_FIELD) own = words[i + 1].toString()
+    if (name === JOB_FIELD) job = idText(words[i + 1])
+    else if (name === VERSION_FIELD) own = idText(words[i + 1])
   }
   return versionedJobId(job, own)
 }

@@ -19,7 +19,7 @@ import type { RedisClient } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
 import type { CompletionAuthority, UnfinishedJob } from './authority.js'
 import { versionedJobId } from './authority.js'
-import { completionRecord, fieldValue, parseJob } from './job-records.js'
+import { completedAtMs, completionRecord, fieldValue, idText, parseJob } from './job-records.js'
 import { withoutKeyPrefix } from './key-prefix.js'
 import { WORKER_SCRIPTS } from './worker-scripts.js'
 
@@ -73,11 +73,13 @@ export class RedisAuthority implements CompletionAuthority {
    * @throws UsageError when the id is that of an unfinished job of another stream, or a field is not text or bytes
    */
   async dispatch({ stream, jobId, version, fields }: DispatchOptions): Promise<string | undefined> {
+    if (jobId === undefined || jobId === null) throw new UsageError('dispatch needs a jobId')
     const given = { ...fields, [JOB_FIELD]: jobId, ...(version === undefined ? {} : { [VERSION_FIELD]: version }) }
     const pairs = Object.entries(given).map(([name, value]) => [name, fieldValue(name, value)] as const)
     if (pairs.length > FIELDS_MAX) throw new UsageError(`a job has at most ${FIELDS_MAX} fields, not ${pairs.length}`)
     const all = Object.fromEntries(pairs)
-    const args = [versionedJobId(jobId, all[VERSION_FIELD]?.toString()), JSON.stringify(all), ...pairs.flat()]
+    const fullId = versionedJobId(idText(all[JOB_FIELD]), VERSION_FIELD in all ? idText(all[VERSION_FIELD]) : undefined)
+    const args = [fullId, JSON.stringify(all), ...pairs.flat()]
     const keys = [this.#jobs, this.#done, this.#dead, stream, this.#streams]
     const [status, id] = (await WORKER_SCRIPTS.run(this.#connection, 'authority-dispatch', keys, args)) as [
       number,
@@ -176,7 +178,7 @@ export class RedisAuthority implements CompletionAuthority {
         'COUNT',
         SCAN_COUNT,
       )
-      const old = pairs.filter((_, i) => i % 2 === 0 && (JSON.parse(pairs[i + 1]) as { atMs: number }).atMs < beforeMs)
+      const old = pairs.filter((_, i) => i % 2 === 0 && completedAtMs(pairs[i + 1]) < beforeMs)
       if (old.length > 0) pruned += await this.#connection.send<number>('HDEL', this.#done, old)
       if (next === '0') break
       cursor = next

@@ -7,7 +7,9 @@
 
 import { Connection } from '../client/connection.js'
 import type { ScriptArgument } from '../client/lua-scripts.js'
+import { selectedDb } from '../client/open-client.js'
 import type { RedisTarget } from '../client/redis-client.js'
+import { pairsOf } from '../client/replies.js'
 import { findIds } from './find-ids.js'
 import { isUnscriptable, WORKER_SCRIPTS } from './worker-scripts.js'
 import type { WorkerScript } from './worker-scripts.js'
@@ -54,8 +56,9 @@ export class StreamGroup {
     blockMs: number,
   ) {
     if (!readClaims) this.#readClaims = false
-    this.redis = Connection.open(where)
-    this.#reader = Connection.open(where, { blockMs })
+    const db = selectedDb(where)
+    this.redis = Connection.open(where, { db })
+    this.#reader = Connection.open(where, { blockMs, db })
     this.#reader.onDisconnect(() => (this.#readerId = undefined))
   }
 
@@ -71,8 +74,15 @@ export class StreamGroup {
       return true
     } catch (error) {
       if ((error as Error).message.startsWith('BUSYGROUP')) return false
+      // A full server refuses the command even when the group exists, and needs its workers most.
+      if (/^OOM|^MISCONF/.test((error as Error).message) && (await this.#exists())) return false
       throw error
     }
+  }
+
+  async #exists(): Promise<boolean> {
+    const groups = await this.redis.text<unknown[][]>('XINFO', 'GROUPS', this.stream).catch(() => [])
+    return groups.some(fields => new Map(pairsOf(fields)).get('name') === this.group)
   }
 
   /** Delivers from `position` on again. What is pending stays pending. */

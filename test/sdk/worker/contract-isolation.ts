@@ -32,6 +32,7 @@ export const isolationCases: Cases = {
     await at.add('hangs', 'b')
     const { heard } = await at.start({
       handlerTimeoutMs: 20,
+      idleMs: 60_000,
       deliveriesMax: 2,
       handler: async job => job.id === 'b' || new Promise(() => undefined),
     })
