@@ -96,13 +96,14 @@ t.test('a cache under allkeys-lru keeps to its limit, and what is gone is gone a
   const limit = (await usedMemory(ask)) + 300_000
   await ask('CONFIG', 'SET', 'maxmemory', limit)
   for (let i = 0; i < 3000; i++) {
-    await ask('SET', `k${i}`, 'v'.repeat(100))
+    // Only names count for good: values are unloaded.
+    await ask('SET', `k${i}`.padEnd(200), 'v'.repeat(100))
     if (i % 500 === 0) t.ok((await usedMemory(ask)) < limit + 4096)
   }
   const evicted = Number(/evicted_keys:(\d+)/.exec(await ask('INFO', 'stats'))![1])
   const size = server.keyspace.database(0).size
   t.equal(evicted + size, 3000)
-  t.ok(size > 300 && size < 1500, `${size} keys are left`)
+  t.ok(size > 100 && size < 1500, `${size} keys are left`)
   const names = [...server.keyspace.database(0).keys()].map(entry => entry.name).sort()
   client.close()
   await server.close({ save: false })
