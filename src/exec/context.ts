@@ -6,6 +6,7 @@
 // were found expired, deliveries made), and never journals the request itself.
 
 import { assert } from '../base/assert.js'
+import { ReplyError } from '../base/errors.js'
 import type { StreamId } from '../base/stream-id.js'
 import type { CommandContext, Transaction, Wait } from '../commands/table/context.js'
 import type { LongReply } from '../commands/shared/long-reply.js'
@@ -72,6 +73,8 @@ export class ExecContext implements CommandContext {
   #commandDirty = 0
   #explicitEffects = 0
   #silent = false
+  /** Journal space promised to the running command, which side effects must leave to it. */
+  #reservedBytes = 0
 
   constructor(parts: ContextParts, transaction: Transaction) {
     this.#parts = parts
@@ -88,6 +91,7 @@ export class ExecContext implements CommandContext {
     this.#commandDirty = 0
     this.#explicitEffects = 0
     this.#silent = false
+    this.#reservedBytes = 0
   }
 
   /** Commands that follow belong to the running one, until leaveGroup(). */
@@ -117,11 +121,13 @@ export class ExecContext implements CommandContext {
       if (request.large !== undefined) this.#addArguments(this.db.index, argumentsOf(request))
       else this.#sink.add(this.db.index, request.buffer, request.from, request.to)
     }
+    this.#reservedBytes = 0
     if (this.#recordOpen && this.#depth === 0) this.closeRecord()
   }
 
   /** Closes the record, if one is open. */
   closeRecord(): void {
+    this.#reservedBytes = 0
     if (!this.#recordOpen) return
     this.#recordOpen = false
     this.#sink.end()
@@ -151,6 +157,19 @@ export class ExecContext implements CommandContext {
 
   reserveEffects(bytes: number): void {
     if (!this.replaying) this.#sink.reserve?.(bytes)
+    this.#reservedBytes += bytes
+  }
+
+  /** False when there is no room, and then until the command ends: a key that it found alive must stay so. */
+  reserveSideEffect(bytes: number): boolean {
+    try {
+      this.#sink.reserve?.(this.#reservedBytes + bytes)
+      return true
+    } catch (error) {
+      if (!(error instanceof ReplyError)) throw error
+      this.#reservedBytes = Infinity
+      return false
+    }
   }
 
   /** Before a write command: makes room in the journal for its request. @throws ReplyError as reserveEffects() */

@@ -1,6 +1,7 @@
 // Keys and fields that go without a command that names them: their time has come, or memory is short. Each becomes an
 // effect of its own in the journal, and is told to whoever watches. Used by: executor, eviction.
 
+import { bulkBytesMax } from '../base/bulk.js'
 import type { Database } from '../keyspace/keyspace.js'
 import type { ExecContext } from './context.js'
 import type { ServerStats } from '../metrics/stats.js'
@@ -19,6 +20,13 @@ export class Removals {
   constructor(host: RemovalHost, stats: ServerStats) {
     this.#host = host
     this.#stats = stats
+  }
+
+  /** See KeyspaceHooks.reserveExpiry. */
+  reserve(key: string, fields: readonly string[] = []): boolean {
+    return this.#host.context.reserveSideEffect(
+      fields.reduce((bytes, field) => bytes + bulkBytesMax(field), key.length),
+    )
   }
 
   expired(db: Database, key: string): void {

@@ -90,8 +90,7 @@ export class Database {
     if (entry === undefined) return undefined
     entry.referenced = true
     if (entry.deadline !== undefined && this.#isDue(entry.deadline)) {
-      if (!this.#keyspace.expiryHeld) this.#expire(entry)
-      return undefined
+      if (this.#keyspace.expiryHeld || this.#expire(entry)) return undefined
     }
     if (entry.fieldDeadline === undefined) return entry
     return this.#expireFields(entry, Infinity) ? entry : undefined
@@ -260,7 +259,7 @@ export class Database {
       const { expiries } = this.#slot.directory
       if (!this.#isDue(expiries.soonestMs)) return { removed, more: false }
       if (removed === max) return { removed, more: true }
-      this.#expire(this.#slot.entryAt(expiries.at(0)))
+      if (!this.#expire(this.#slot.entryAt(expiries.at(0)))) return { removed, more: false }
       removed++
     }
   }
@@ -344,6 +343,7 @@ export class Database {
     if (deadline === undefined || !this.#isFieldDue(deadline)) return true
     const hash = entry.value as HashValue
     const due = hash.dueFields(this.#keyspace.nowMs, max)
+    if (this.#keyspace.hooks.reserveExpiry?.(entry.name, due) === false) return true
     for (const field of due) hash.remove(field)
     const emptied = hash.count === 0
     if (emptied) {
@@ -363,10 +363,13 @@ export class Database {
     this.#slot.setFieldDeadline(entry, atMs)
   }
 
-  #expire(entry: KeyEntry): void {
+  /** False when the key has to stay for now. */
+  #expire(entry: KeyEntry): boolean {
+    if (this.#keyspace.hooks.reserveExpiry?.(entry.name) === false) return false
     this.#removeEntry(entry)
     this.#dropValue(entry)
     this.#keyspace.hooks.onExpired(this, entry.name)
+    return true
   }
 
   #removeEntry(entry: KeyEntry): void {

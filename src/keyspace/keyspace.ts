@@ -29,6 +29,8 @@ export type { KeyInfo } from './key-info.js'
 const PLAUSIBLE_DATABASES = 1 << 24
 
 export interface KeyspaceHooks {
+  /** Makes room to journal the expiry of a key, or of its fields. On false they stay alive, as they would at replay. */
+  reserveExpiry?(key: string, fields?: readonly string[]): boolean
   /** A key was found expired and has been removed: journal a DEL, notify 'expired', count it. */
   onExpired(db: Database, key: string): void
   /**

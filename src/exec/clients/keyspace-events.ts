@@ -26,6 +26,7 @@ export function keyspaceHooks(
   notify: (kind: string, event: string, key: string, db: Database) => void,
 ): KeyspaceHooks {
   return {
+    reserveExpiry: (key, fields) => removals.reserve(key, fields),
     onExpired: (db, key) => removals.expired(db, key),
     onFieldsExpired: (db, key, fields, emptied) => removals.fieldsExpired(db, key, fields, emptied),
     ...(letters.includes('n') && { onCreated: (db: Database, key: string) => notify('n', 'new', key, db) }),

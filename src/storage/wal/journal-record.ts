@@ -25,7 +25,7 @@ const BUFFER_BYTES_START = 1 << 20
 const BUFFER_BYTES_KEPT_MAX = 16 << 20
 /** A segment is read into one Buffer, which must stay below 2 GiB with its header and preallocated tail. */
 const RECORD_BYTES_MAX = 2032 << 20
-/** Writes are refused beyond this. The rest of a record is for effects that cannot be refused, such as expiry. */
+/** Writes are refused beyond this. The rest of a record is for effects that cannot be refused, such as eviction. */
 export const EFFECTS_BYTES_MAX = 2000 << 20
 export const EFFECTS_TOO_LARGE = 'ERR the writes of one command, transaction or script may not exceed 2000 MiB'
 /** Allocated beyond a reservation, for headers, settings and rewritten arguments. */
