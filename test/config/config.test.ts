@@ -201,7 +201,7 @@ t.test('defaults, names and errors are those of redis-server', { skip: findRedis
       ([name]) =>
         !/^(page-cache|checkpoint|journal|maxmemory-evict-grouped|set-max-listpack|tls-)/.test(name) &&
         !/^(heap-side|huge-pages|reply-stall|scan-share|string-row|stream-(capacity|exact|group|idmp))/.test(name) &&
-        !/^(runtime-tuning|max-disk|disk-)/.test(name) &&
+        !/^(memory-budget|runtime-tuning|max-disk|disk-)/.test(name) &&
         !/^(bind|dir|oom-score-adj|databases)$/.test(name),
     )
     .flatMap(([name]) => [

@@ -20,4 +20,9 @@ t.test('reads in a transaction without free memory', async t => {
   t.match((await client.lines([`${read} STREAMS s >`]))[0].slice(0, 30), '*60', 'a streamed reply has no limit')
   t.equal(await headOf(`${read} STREAMS s 0`), '-OOM')
   t.equal(await headOf(`${read} STREAMS s 58`), '*1')
+  const ids = Array.from({ length: 60 }, (_, i) => i + 1).join(' ')
+  const claims = ['XAUTOCLAIM s g d 0 0', `XCLAIM s g d 0 ${ids}`, `${read} CLAIM 0 STREAMS s >`]
+  for (const line of [...claims, 'XINFO STREAM s FULL COUNT 0']) t.equal(await headOf(line), '-OOM', line)
+  t.equal(await headOf('XPENDING s g - + 1 d'), '*0', 'a refused claim takes nothing')
+  for (const line of ['XAUTOCLAIM s g d 3600000 0', 'XAUTOCLAIM s g d 0 59']) t.equal(await headOf(line), '*3', line)
 })

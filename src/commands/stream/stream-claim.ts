@@ -17,6 +17,7 @@ import { ClaimOutcome } from './stream-outcomes.js'
 import { openGroup, preloadEntriesOf } from './stream-preload.js'
 import type { StreamGroup } from './stream-preload.js'
 import { useConsumer } from './stream-readgroup.js'
+import { requireClaimFits } from './stream-reply-size.js'
 
 interface ClaimOptions {
   key: string
@@ -97,6 +98,7 @@ function runClaim(ctx: CommandContext, options: ClaimOptions): void {
   const { key } = options
   const { stream, group } = groupAt(ctx, key, options.group)
   const claim = granted(options.claim)
+  if (!ctx.replaying) requireClaimFits(stream, claim.ids.length, () => claim.ids)
   preloadClaim({ stream, group }, options)
   const outcome = new ClaimOutcome(ctx, key, options, claim.ids.length)
   const lastIdMoves = compareIds(claim.lastId, group.lastDeliveredId) > 0
@@ -237,8 +239,14 @@ function preloadSearch(
   preloadEntriesOf(stream, group.pendingRange(start, idle[count - 1] ?? ID_MAX), count * ROWS_PER_ENTRY)
 }
 
+function requireFits({ stream, group }: StreamGroup, options: AutoClaimOptions, nowMs: number): void {
+  const count = Math.min(options.count, group.pendingCount)
+  requireClaimFits(stream, count, () => group.pendingIdleRange(options.start, ID_MAX, nowMs - options.minIdleMs))
+}
+
 function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
   const { stream, group } = groupAt(ctx, options.key, options.group)
+  if (!ctx.replaying) requireFits({ stream, group }, options, ctx.nowMs)
   const { claims, deletedIds, next } = lookFor({ stream, group }, options, ctx.nowMs)
   const outcome = new ClaimOutcome(ctx, options.key, options, claims.length + deletedIds.length)
   const { consumer, created } = useConsumer(ctx, options.key, group, options.consumer)
@@ -279,7 +287,9 @@ export const xautoclaim = defineCommand<AutoClaimOptions>({
   parse: parseAutoClaim,
   preload(db, options, nowMs) {
     const found = openGroup(db, options.key, options.group)
-    if (found !== undefined) lookFor(found, options, nowMs)
+    if (found === undefined) return
+    requireFits(found, options, nowMs)
+    lookFor(found, options, nowMs)
   },
   run: runAutoClaim,
 })

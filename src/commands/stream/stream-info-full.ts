@@ -13,6 +13,7 @@ import { writeEntries } from './stream-arguments.js'
 import { factsOf, NEVER, writeProgress } from './stream-info-progress.js'
 import type { InfoFacts } from './stream-info-progress.js'
 import { entriesReply, isLong, mayBeLong } from './stream-read.js'
+import { requireRangeFits } from './stream-reply-size.js'
 
 /** Groups, consumers and pending entries that are told of at once; more of them are told a piece at a time. */
 export const LISTED_AT_ONCE = 1000
@@ -49,6 +50,7 @@ export function writeInFull(ctx: CommandContext, stream: Stream, count: number, 
     reply.array(range.to)
     rest.push(entriesReply(stream, range))
   } else {
+    requireRangeFits(stream, ID_MIN, ID_MAX, count)
     writeEntries(reply, [...stream.range(ID_MIN, ID_MAX, count)])
   }
   const writeHead = (out: Reply): void => {

@@ -2,7 +2,7 @@
 // not fit in memory together. Sizes are estimated from the mean entry, before anything is read or changed.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { ID_MAX, nextId } from '../../base/stream-id.js'
+import { ID_MAX, ID_MIN, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { buffersFit, UNCHECKED_BYTES } from '../../base/working-memory.js'
 import type { ConsumerGroup, Stream } from '../../types/stream/stream-api.js'
@@ -21,6 +21,16 @@ export function requireRangeFits(stream: Stream, start: StreamId, end: StreamId,
   if (!buffersFit(bytesOf(stream, Math.min(count, entries)))) throw new ReplyError(replyErrors.noMemory)
 }
 
+/**
+ * For a claim, which holds its entries even with JUSTID.
+ * @param candidates what it may take, listed only when `count` entries would be large
+ * @throws ReplyError OOM
+ */
+export function requireClaimFits(stream: Stream, count: number, candidates: () => Iterable<unknown>): void {
+  if (bytesOf(stream, count) <= UNCHECKED_BYTES || buffersFit(bytesOf(stream, count))) return
+  if (!buffersFit(bytesOf(stream, countUpTo(candidates(), count)))) throw new ReplyError(replyErrors.noMemory)
+}
+
 /** For all streams of an XREAD or XREADGROUP together. @throws ReplyError OOM */
 export function requireReadFits(ctx: CommandContext, options: ReadOptions, sources: readonly Source[]): void {
   const { countMax, sizeMax, claimIdleMs } = options
@@ -33,22 +43,30 @@ export function requireReadFits(ctx: CommandContext, options: ReadOptions, sourc
   bytes = 0
   let left = countMax ?? Infinity
   for (const source of sources) {
-    const entries = countOf(source, options.consumer, Math.min(count, left))
+    const entries = countOf(source, options, ctx.nowMs, Math.min(count, left))
     bytes += bytesOf(source.stream, entries)
     left -= entries
   }
   if (!buffersFit(Math.min(bytes, sizeMax ?? Infinity))) throw new ReplyError(replyErrors.noMemory)
 }
 
-function countOf(source: Source, consumerName: string, max: number): number {
+function countOf(source: Source, options: ReadOptions, nowMs: number, max: number): number {
   if ('after' in source) return Math.min(countAfter(source.stream, source.after), max)
   const { stream, group, id } = source
-  if (id === ID_NEW) return Math.min(countAfter(stream, group.lastDeliveredId), max)
-  const consumer = group.consumer(consumerName)
+  if (id === ID_NEW) {
+    const { claimIdleMs } = options
+    const idle = claimIdleMs === undefined ? [] : group.pendingIdleRange(ID_MIN, ID_MAX, nowMs - claimIdleMs)
+    return Math.min(countUpTo(idle, max) + countAfter(stream, group.lastDeliveredId), max)
+  }
+  const consumer = group.consumer(options.consumer)
   if (consumer === undefined) return 0
-  const pending = group.pendingRange(nextId(id)!, ID_MAX, consumer)[Symbol.iterator]()
+  return countUpTo(group.pendingRange(nextId(id)!, ID_MAX, consumer), max)
+}
+
+function countUpTo(items: Iterable<unknown>, max: number): number {
+  const iterator = items[Symbol.iterator]()
   let count = 0
-  while (count < max && pending.next().done !== true) count++
+  while (count < max && iterator.next().done !== true) count++
   return count
 }
 
