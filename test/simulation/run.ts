@@ -20,6 +20,7 @@ const { values } = parseArgs({
     seed: { type: 'string', default: '1' },
     unload: { type: 'boolean' },
     trace: { type: 'boolean' },
+    'always-verify': { type: 'boolean' },
     'no-verify': { type: 'boolean' },
   },
 })
@@ -65,7 +66,7 @@ for (; counts.crashes < crashes; seed++) {
     crashes: CRASHES_PER_SEED,
     dir,
     loop,
-    verify: values['no-verify'] !== true,
+    verifyShare: values['no-verify'] === true ? 0 : values['always-verify'] === true ? 1 : 0.75,
     unload: values.unload === true,
     note,
   }).run()

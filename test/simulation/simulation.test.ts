@@ -68,9 +68,10 @@ for (const { fix, row, finding } of [
   { fix: 'tree-id', row: 'Consumer(Group)?', finding: /in use before it was given out/ },
   { fix: 'producer-release', row: 'Producer', finding: /has lost its idempotent IDs/ },
 ]) {
-  const args = ['--crashes', '5000']
+  const args = ['--crashes', '5000', '--seed', '18']
   t.test(`with the ${fix} fix reverted, the verifying mode fails`, async t => {
-    t.match(simulate(args, fix).stderr, new RegExp(`${row} \\w+ changed after the checkpoint's snapshot point`))
+    const { stderr } = simulate([...args, '--always-verify'], fix)
+    t.match(stderr, new RegExp(`${row} \\w+ changed after the checkpoint's snapshot point`))
   })
   const skip = process.env.LONG === undefined && 'runs in test:long'
   t.test(`with the ${fix} fix reverted, check fails without the verifying mode`, { skip }, async t => {

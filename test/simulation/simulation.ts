@@ -19,8 +19,8 @@ export interface SimulationOptions {
   readonly crashes: number
   readonly dir: string
   readonly loop: EventLoop
-  /** False leaves all detection to the comparisons and to `check`. */
-  readonly verify: boolean
+  /** The share of runs in verifying mode. 0 leaves all detection to the comparisons and to `check`. */
+  readonly verifyShare: number
   /** Checkpoints and unloads all values between any two requests. */
   readonly unload: boolean
   /** Told of everything that happens. */
@@ -87,7 +87,7 @@ export class Simulation {
   async #start(): Promise<void> {
     const rng = this.#rng
     // Eager encoding flushes buffered state, which could hide a fault: some runs go without.
-    process.env.MILLRACE_VERIFY_CHECKPOINTS = rng.chance(0.75) && this.#options.verify ? '1' : '0'
+    process.env.MILLRACE_VERIFY_CHECKPOINTS = rng.chance(this.#options.verifyShare) ? '1' : '0'
     this.#rates = {
       checkpoint: rng.pick([0.03, 0.2, 1]),
       step: rng.pick([0.1, 0.4, 0.8]),
@@ -220,6 +220,8 @@ export class Simulation {
     if (!stalls && !subject.blocked) return this.#finish(exchange)
     this.#options.note(stalls ? 'stalled reply' : 'blocked client')
     this.#waiting.push(exchange)
+    // A blocked command has no reply to wait for, but the consumer it created must be journaled before a crash.
+    await this.#loop.turn()
   }
 
   /** Holds back a command's cold read while other things happen. */
