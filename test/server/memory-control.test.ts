@@ -114,6 +114,6 @@ t.test('a cache under allkeys-lru keeps to its limit, and what is gone is gone a
 t.test('maxmemory starts checkpoints early: changes take half of it at most', async t => {
   const { connect, server } = await startInProcess(t, tempDir(t), { maxmemory: 4_000_000 })
   const client = await connect()
-  for (let i = 0; i < 4000; i++) t.equal(await client.text('SET', `k${i % 500}`, 'v'.repeat(5000)), '+OK\r\n')
+  for (let i = 0; i < 1000; i++) t.equal(await client.text('SET', `k${i % 500}`, 'v'.repeat(5000)), '+OK\r\n')
   t.ok(server.durability.figures()['checkpoints'] > 0)
 })

@@ -100,14 +100,17 @@ export class RespClient {
   }
 
   #serve(): void {
-    while (this.#waiting.length > 0) {
+    // One splice at the end: shift() copies a long array each time.
+    let served = 0
+    while (served < this.#waiting.length) {
       const end = replyEnd(this.#received, 0)
       if (end < 0) break
       const reply = Buffer.from(this.#received.subarray(0, end))
       this.#received = this.#received.subarray(end)
       this.#at += end
-      this.#waiting.shift()!.resolve(reply)
+      this.#waiting[served++].resolve(reply)
     }
+    if (served > 0) this.#waiting.splice(0, served)
     if (this.#ended) for (const { reject } of this.#waiting.splice(0)) reject(new Error('connection closed'))
   }
 
