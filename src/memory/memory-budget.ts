@@ -16,6 +16,8 @@ const IDLE_POLL_MS = 100
 /** Unloaded in one step, beyond what was loaded since the step before. */
 const STEP_BYTES = 512 * 1024
 const UNLOAD_CALLS_MAX = 16
+/** Cached items examined in one step. When most are dirty, a full pass every few commands would dominate the CPU. */
+const SHED_ITEMS_MAX = 1024
 /** Data that cannot be unloaded may exceed its limit by this share before writers wait. */
 const OVERFLOW_SHARE = 0.15
 /** Below this share of the budget, exempt memory is not worth a walk over the clients. */
@@ -130,10 +132,11 @@ export class MemoryBudget {
     const { cache } = this.#host.store()
     let left = Math.min(this.#excessBytes, STEP_BYTES + Math.max(this.#dataBytes - this.#lastDataBytes, 0))
     // Pages above the cache's own limit go first: closing a large value would drop its hot pages too.
-    if (cache.bytesUsed > cache.bytesMax) left -= cache.shed(Math.min(left, cache.bytesUsed - cache.bytesMax))
+    const overLimit = cache.bytesUsed - cache.bytesMax
+    if (overLimit > 0) left -= cache.shed(Math.min(left, overLimit), SHED_ITEMS_MAX)
     for (let calls = 0; left > 0 && calls < UNLOAD_CALLS_MAX; calls++) {
       const freed = this.#host.keyspace().unloadSome(left) || cache.unloadParts(left)
-      if (freed <= 0) return cache.shed(left) >= left
+      if (freed <= 0) return cache.shed(left, SHED_ITEMS_MAX) >= left
       left -= freed
     }
     return true

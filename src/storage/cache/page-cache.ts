@@ -169,15 +169,17 @@ export class ClockCache implements PageCache {
   /**
    * Evicts until so many bytes are free, or nothing clean is left; whatever the budget is. Between commands only: it
    * ends the tick. Returns the bytes freed.
+   * @param stepsMax bounds the search, for callers that try again soon
    */
-  shed(bytes: number): number {
+  shed(bytes: number, stepsMax = Infinity): number {
     if (!this.#maySomeGo) return 0
     this.tick++
     // What stays of an item that goes is held from then on.
     const before = this.bytesUsed + this.heldBytes
-    this.#evict(2 * this.#items.length + 2, () => before - this.bytesUsed - this.heldBytes < bytes)
+    const allSteps = 2 * this.#items.length + 2
+    this.#evict(Math.min(stepsMax, allSteps), () => before - this.bytesUsed - this.heldBytes < bytes)
     const freed = before - this.bytesUsed - this.heldBytes
-    this.#maySomeGo = freed >= bytes
+    this.#maySomeGo = freed >= bytes || stepsMax < allSteps
     return freed
   }
 

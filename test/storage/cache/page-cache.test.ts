@@ -139,3 +139,16 @@ t.test('once all was found dirty, an admission asks only a few to go', async t =
   for (let i = 0; i < 50; i++) cache.admit(dirty())
   t.ok(asked() - before <= 50 * 4, `${asked() - before} were asked`)
 })
+
+t.test('a bounded shed examines few items, and the next one resumes behind them', async t => {
+  const cache = new ClockCache(1e9)
+  const items = Array.from({ length: 1000 }, (_, i) => Object.assign(new Item(100), { dirty: i < 999 }))
+  for (const item of items) cache.admit(item)
+  let freed = 0
+  for (let call = 0; call < 21; call++) {
+    for (const item of items) item.asked = 0
+    freed += cache.shed(100, 100)
+    t.ok(items.filter(item => item.asked > 0).length <= 100)
+  }
+  t.equal(freed, 100)
+})
