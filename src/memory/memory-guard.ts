@@ -65,10 +65,12 @@ export class MemoryGuard {
   #exceededSinceUs = 0
   #exceededUs = 0
   /**
-   * What clients were told of evictions since the last look: it takes memory until it is sent, and counting that would
+   * What clients were told of recent evictions: it takes memory until it is sent, and counting that would
    * evict key upon key.
    */
   #toldBytes = 0
+  /** The part of it that the last poll saw. The rest survives the next poll, which may run before it is sent. */
+  #polledToldBytes = 0
 
   constructor(host: MemoryHost) {
     this.#host = host
@@ -227,7 +229,8 @@ export class MemoryGuard {
   #look(): void {
     this.#host.clients.noteAll()
     this.#luaBytes = this.#host.luaBytes()
-    this.#toldBytes = 0
+    this.#toldBytes -= this.#polledToldBytes
+    this.#polledToldBytes = this.#toldBytes
     const used = this.#used()
     if (used > this.peakBytes) this.peakBytes = used
     if (this.#bytesMax > 0 && used > this.#bytesMax) this.#goOn()

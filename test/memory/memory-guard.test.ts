@@ -138,6 +138,10 @@ t.test('what clients are told of an eviction evicts no more, also while it waits
   harness.endTick()
   client.send('get', 'k3')
   t.equal(size(), 19, 'neither in the same tick nor while the journal is being written')
+  // Setting a limit polls the clients' memory, as the timer does.
+  memory.clientsMax = 0
+  client.send('get', 'k4')
+  t.equal(size(), 19, 'nor when a poll comes before it is sent')
 })
 
 t.test('when the policy finds nothing, it is as with noeviction', async t => {
