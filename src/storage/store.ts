@@ -230,6 +230,8 @@ export class Store implements Rows {
   }
 
   withdraw(row: Row): boolean {
+    // It stands in for touch(): the command is changing something and must not be retried.
+    this.misses.disarm()
     return this.#dirty.withdraw(row)
   }
 

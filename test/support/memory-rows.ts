@@ -67,6 +67,7 @@ export class MemoryRows implements Rows {
   }
 
   withdraw(row: Row): boolean {
+    this.misses.disarm()
     if (row.capturedEpoch !== NEVER_STORED || row.dirtyEpoch !== this.epoch) return false
     this.#dirty.splice(this.#dirty.indexOf(row), 1)
     markClean(row)
