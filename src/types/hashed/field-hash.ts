@@ -2,7 +2,7 @@
 // each tree, so that nobody can prepare names that share a place, and stored with it: the order on the disk depends on
 // it. The function is frozen with it (docs/format/hash.md).
 
-import { KeyBuffer } from '../../storage/pages/key-buffer.js'
+import { KeyBuffer, putWord } from '../../storage/pages/key-buffer.js'
 
 export const SEED_BYTES = 8
 /** Bytes of the hash before the name in a tree's key. */
@@ -13,14 +13,25 @@ const LOW_SPAN = 2 ** (32 - LOW_BITS_DROPPED)
 /** Above every place. */
 export const PLACE_END = 2 ** 53
 
+/** A clustered hash takes its top bits from the name without this many final bytes. */
+const SUFFIX_BYTES = 2
+const CLUSTER_MASK = ~0xff
+
 const keys = new KeyBuffer()
 
 export class FieldHash {
   readonly #a: number
   readonly #b: number
 
-  /** @param seed SEED_BYTES bytes */
-  constructor(seed: Buffer) {
+  /**
+   * @param seed SEED_BYTES bytes
+   * @param clustered names that differ only at the end are adjacent, so that a run of sequential IDs changes one page
+   * instead of one page each
+   */
+  constructor(
+    readonly seed: Buffer,
+    readonly clustered = false,
+  ) {
     this.#a = seed.readInt32BE(0)
     this.#b = seed.readInt32BE(4)
   }
@@ -31,7 +42,9 @@ export class FieldHash {
     const key = keys.ofLength(HASH_BYTES + length)
     let a = this.#a
     let b = this.#b
+    let stem = a ^ b
     for (let i = 0; i < length; i++) {
+      if (i === length - SUFFIX_BYTES) stem = a ^ b
       const c = field.charCodeAt(i)
       key[HASH_BYTES + i] = c
       a = Math.imul(a ^ c, 0x01000193)
@@ -40,8 +53,9 @@ export class FieldHash {
     }
     a = mixed(a ^ b)
     b = mixed(b + a)
-    key.writeInt32BE(a, 0)
-    key.writeInt32BE(b, 4)
+    if (this.clustered) a = (mixed(stem) & CLUSTER_MASK) | (a & ~CLUSTER_MASK)
+    putWord(key, 0, a)
+    putWord(key, 4, b)
     return key
   }
 }

@@ -25,6 +25,8 @@ import type { Content, Fields } from './fields.js'
 export type VisitField = (field: string, value: Content) => void
 
 const CODEC = itemCodec(PAGE_KIND.fields)
+/** Follows the seed of a clustered hash. No root begins with this byte. */
+const CLUSTERED = Buffer.from([0x80])
 const number = Buffer.alloc(8)
 
 export class FieldTree implements Fields, Trees {
@@ -35,31 +37,26 @@ export class FieldTree implements Fields, Trees {
   #lastField: string | undefined
   #last: Position<Buffer, ItemPage> | undefined
 
-  private constructor(
-    rows: Rows,
-    owner: StoreObject,
-    readonly seed: Buffer,
-    touchHead: () => void,
-    root?: Buffer,
-  ) {
-    this.#hash = new FieldHash(seed)
+  private constructor(rows: Rows, owner: StoreObject, hash: FieldHash, touchHead: () => void, root?: Buffer) {
+    this.#hash = hash
     this.#pages = new OrderedPages(rows, owner, CODEC, touchHead, root)
   }
 
   /** A new, empty tree. @param touchHead called before every change of what encode() gives */
   static create(rows: Rows, owner: StoreObject, touchHead: () => void): FieldTree {
-    return new FieldTree(rows, owner, randomBytes(SEED_BYTES), touchHead)
+    return new FieldTree(rows, owner, new FieldHash(randomBytes(SEED_BYTES), true), touchHead)
   }
 
   /** @param bytes what encode() gave. @throws CorruptionError */
   static decode(rows: Rows, owner: StoreObject, touchHead: () => void, bytes: Buffer): FieldTree {
     if (bytes.length < SEED_BYTES) throw new CorruptionError(`head of object ${owner.id} is cut off`)
-    return new FieldTree(rows, owner, bytes.subarray(0, SEED_BYTES), touchHead, bytes.subarray(SEED_BYTES))
+    const hash = new FieldHash(bytes.subarray(0, SEED_BYTES), bytes[SEED_BYTES] === CLUSTERED[0])
+    return new FieldTree(rows, owner, hash, touchHead, bytes.subarray(hash.clustered ? SEED_BYTES + 1 : SEED_BYTES))
   }
 
   /** A new tree with the fields of `other`, page by page. */
   static copyOf(other: FieldTree, rows: Rows, owner: StoreObject, touchHead: () => void): FieldTree {
-    const copy = new FieldTree(rows, owner, other.seed, touchHead)
+    const copy = new FieldTree(rows, owner, other.#hash, touchHead)
     copyPages(CODEC, other.#pages, copy.#pages)
     return copy
   }
@@ -186,7 +183,9 @@ export class FieldTree implements Fields, Trees {
   }
 
   encode(): Buffer {
-    return Buffer.concat([this.seed, this.#pages.encodeRoot()])
+    const { seed, clustered } = this.#hash
+    const root = this.#pages.encodeRoot()
+    return Buffer.concat(clustered ? [seed, CLUSTERED, root] : [seed, root])
   }
 
   /** The pages leave the cache; the tree is not used afterwards. */

@@ -44,6 +44,6 @@ t.test('the head of a large one holds both roots', async t => {
   const reader = new ByteReader(row.subarray(2), 'a head')
   const [byMember, byScore] = [reader.sized(), reader.sized()]
   reader.end()
-  t.equal(byMember[SEED_BYTES + 1], PAGE_KIND.fields, 'behind the seed and the version')
+  t.equal(byMember[SEED_BYTES + 2], PAGE_KIND.fields, 'behind the seed, the hash marker and the version')
   t.equal(byScore[1], PAGE_KIND.scores, 'behind the version')
 })
