@@ -19,6 +19,7 @@ export class SinkReply implements Reply {
   ok(): void {}
   integer(): void {}
   bulk(): void {}
+  slice(): void {}
   latin1(): void {}
   nullBulk(): void {}
   nullArray(): void {}

@@ -139,6 +139,12 @@ export class OutputPieces {
     this.#at = putLineEnd(this.#chunk, this.#at + bytes.length)
   }
 
+  /** A copy of bytes[from, to), CR LF. */
+  protected sliceBody(bytes: Buffer, from: number, to: number): void {
+    this.#room(to - from + 2)
+    this.#at = putLineEnd(this.#chunk, copyIntoView(bytes, from, to, this.#chunk, this.#view, this.#at))
+  }
+
   /** As a bulk string. */
   streamId(id: StreamId): void {
     this.#room(ID_BULK_BYTES_MAX)

@@ -47,6 +47,11 @@ export class ReplyWriter extends OutputPieces implements Reply {
     this.bytesBody(bytes)
   }
 
+  slice(bytes: Buffer, from: number, to: number): void {
+    this.header(DOLLAR, to - from)
+    this.sliceBody(bytes, from, to)
+  }
+
   latin1(text: string): void {
     this.header(DOLLAR, text.length)
     this.textBody(text)

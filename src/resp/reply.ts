@@ -11,6 +11,8 @@ export interface Reply {
   error(text: string): void
   integer(value: number | bigint): void
   bulk(bytes: Uint8Array): void
+  /** A bulk string copied from bytes[from, to). */
+  slice(bytes: Buffer, from: number, to: number): void
   /** A bulk string from a latin1 string: one byte per character. */
   latin1(text: string): void
   /** Bulk null ('$-1' or '_'). */

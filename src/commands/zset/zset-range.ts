@@ -101,6 +101,12 @@ function runRange(ctx: CommandContext, options: RangeOptions): void {
   if (read !== undefined) {
     return ctx.stream(new ReadReply(read, out => (member, score) => replyMember(out, member, score, withScores)))
   }
+  const copy = (bytes: Buffer, start: number, end: number, score: number): void => {
+    if (withScores && reply.protocol === 3) reply.array(2)
+    reply.slice(bytes, start, end)
+    if (withScores) reply.double(score)
+  }
+  if (zset.eachInPlace(from, to, isDescending, copy)) return
   const visit = (member: string, score: number) => replyMember(reply, member, score, withScores)
   if (isDescending) zset.eachDown(visit, from, to)
   else zset.each(visit, from, to)

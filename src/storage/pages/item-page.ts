@@ -188,6 +188,19 @@ export class ItemPage implements Page<Buffer> {
     return bytes.subarray(value, value + valueLength(bytes, at))
   }
 
+  /** With keyStart() and keyEnd(), reads keys without allocating. Valid until the page changes. */
+  get bytes(): Buffer {
+    return this.#bytes
+  }
+
+  keyStart(index: number): number {
+    return keyOffset(this.#bytes, this.#offset(index))
+  }
+
+  keyEnd(index: number): number {
+    return valueOffset(this.#bytes, this.#offset(index))
+  }
+
   /** True when the item's value is `value`. */
   holds(index: number, value: Content): boolean {
     return valueIs(this.#bytes, this.#offset(index), value)
@@ -257,15 +270,22 @@ export class ItemPage implements Page<Buffer> {
   }
 
   splitOff(at: number): ItemPage {
-    const right = new ItemPage(NO_BYTES, this.count - at)
-    right.#take(this, at)
+    // The new page borrows these bytes only until it has copied its own items.
+    const right = new ItemPage(this.#bytes, 0)
+    right.#places = this.#places.slice(at * WORDS, this.count * WORDS)
+    right.count = this.count - at
+    const { bodyBytes } = this
     this.removeRange(at, this.count)
+    right.#wasted = right.#used - (bodyBytes - this.bodyBytes)
+    right.#rewrite(0)
+    right.#setPrefixes()
+    this.#setPrefixes()
     this.#rewrite(0)
     return right
   }
 
   absorb(next: ItemPage): void {
-    this.#take(next, 0)
+    for (let i = 0; i < next.count; i++) this.insert(this.count, next.keyAt(i), next.valueAt(i))
   }
 
   indexAtBytes(bytes: number): number {
@@ -447,11 +467,6 @@ export class ItemPage implements Page<Buffer> {
       this.#places[i * WORDS + OFFSET] = at
       at = itemEnd(bytes, at)
     }
-  }
-
-  /** Adds copies of items [from, count) of `other` behind its own. */
-  #take(other: ItemPage, from: number): void {
-    for (let i = from; i < other.count; i++) this.insert(this.count, other.keyAt(i), other.valueAt(i))
   }
 }
 

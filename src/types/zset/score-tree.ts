@@ -28,7 +28,9 @@ import { copyPages } from '../stream/tree-copy.js'
 import { Leftovers } from './leftovers.js'
 import { keyAboveScore, memberIn, scoreIn, scoreKey, SCORE_BYTES } from './score-key.js'
 import { ZSET_FORM } from './scored-members.js'
-import type { ScoredMembers, VisitMember, ZsetForm } from './scored-members.js'
+import type { ScoredMembers, VisitMember, VisitMemberBytes, ZsetForm } from './scored-members.js'
+
+type ShowItem<V> = (page: ItemPage, index: number, visit: V) => void
 
 const CODEC = itemCodec(PAGE_KIND.scores)
 const NO_BYTES = Buffer.alloc(0)
@@ -120,7 +122,7 @@ export class ScoreTree implements ScoredMembers, Trees {
       if (this.#leftovers?.mayHave(score) !== true) visit(member, score)
     })
     for (const page of wholePages(this.#byScore)) {
-      for (let i = 0; i < page.count; i++) visit(memberIn(page.keyAt(i)), scoreAt(page, i))
+      for (let i = 0; i < page.count; i++) visit(memberAt(page, i), scoreAt(page, i))
     }
   }
 
@@ -131,7 +133,7 @@ export class ScoreTree implements ScoredMembers, Trees {
       each: (page, { what }) => {
         if (!byMemberWhole) return
         for (let i = 0; i < page.count; i++) {
-          const score = this.#byMember.get(memberIn(page.keyAt(i)))
+          const score = this.#byMember.get(memberAt(page, i))
           if (score === undefined || !Object.is(scoreFrom(score), scoreAt(page, i))) {
             inspection.found(`${what} has a member with another score than the tree by member at item ${i}`)
           }
@@ -194,7 +196,7 @@ export class ScoreTree implements ScoredMembers, Trees {
   countBelowScore(score: number, orEqual: boolean): number {
     // Nothing is read for the ends of the whole.
     if (score === Infinity && orEqual) return this.count
-    return this.#byScore.rank(orEqual ? keyAboveScore(score) : scoreKey(score))
+    return this.#byScore.rank(orEqual ? keyAboveScore(score, oldKeys) : scoreKey(score, '', oldKeys))
   }
 
   countBelowMember(member: string, orEqual: boolean): number {
@@ -205,6 +207,20 @@ export class ScoreTree implements ScoredMembers, Trees {
   }
 
   each(from: number, to: number, visit: VisitMember): void {
+    this.#walkUp(from, to, visitText, visit)
+  }
+
+  eachDown(from: number, to: number, visit: VisitMember): void {
+    this.#walkDown(from, to, visitText, visit)
+  }
+
+  /** As each() or eachDown(), without making strings. */
+  eachInPlace(from: number, to: number, down: boolean, visit: VisitMemberBytes): void {
+    if (down) this.#walkDown(from, to, visitBytes, visit)
+    else this.#walkUp(from, to, visitBytes, visit)
+  }
+
+  #walkUp<V>(from: number, to: number, show: ShowItem<V>, visit: V): void {
     const tree = this.#byScore
     let left = to - from
     if (left <= 0) return
@@ -213,12 +229,12 @@ export class ScoreTree implements ScoredMembers, Trees {
     let index = start?.index ?? 0
     for (; left > 0 && node !== undefined; node = tree.next(node), index = 0) {
       const page: ItemPage = tree.page(node, left)
-      for (; index < page.count && left > 0; index++, left--) visit(memberIn(page.keyAt(index)), scoreAt(page, index))
+      for (; index < page.count && left > 0; index++, left--) show(page, index, visit)
     }
     assert(left <= 0, 'a range lies within the count')
   }
 
-  eachDown(from: number, to: number, visit: VisitMember): void {
+  #walkDown<V>(from: number, to: number, show: ShowItem<V>, visit: V): void {
     const tree = this.#byScore
     let left = to - from
     if (left <= 0) return
@@ -227,7 +243,7 @@ export class ScoreTree implements ScoredMembers, Trees {
     let index = start?.index ?? 0
     while (left > 0 && node !== undefined) {
       const page: ItemPage = tree.page(node, -left)
-      for (; index >= 0 && left > 0; index--, left--) visit(memberIn(page.keyAt(index)), scoreAt(page, index))
+      for (; index >= 0 && left > 0; index--, left--) show(page, index, visit)
       node = tree.previous(node)
       index = node === undefined ? 0 : node.count - 1
     }
@@ -243,7 +259,7 @@ export class ScoreTree implements ScoredMembers, Trees {
     const tree = this.#byScore
     for (let node = tree.first(); node !== undefined; node = tree.next(node)) {
       const page = tree.page(node, Infinity)
-      for (let i = 0; i < page.count; i++) if (test(memberIn(page.keyAt(i)), scoreAt(page, i))) return true
+      for (let i = 0; i < page.count; i++) if (test(memberAt(page, i), scoreAt(page, i))) return true
     }
     return false
   }
@@ -308,14 +324,26 @@ function scoreFrom(content: Content): number {
 }
 
 function showMembers(page: ItemPage, from: number, to: number, visit: VisitMember): void {
-  for (let i = from; i < to; i++) visit(memberIn(page.keyAt(i)), scoreAt(page, i))
+  for (let i = from; i < to; i++) visit(memberAt(page, i), scoreAt(page, i))
 }
 
 function showMembersDown(page: ItemPage, from: number, to: number, visit: VisitMember): void {
-  for (let i = to - 1; i >= from; i--) visit(memberIn(page.keyAt(i)), scoreAt(page, i))
+  for (let i = to - 1; i >= from; i--) visit(memberAt(page, i), scoreAt(page, i))
+}
+
+function visitText(page: ItemPage, index: number, visit: VisitMember): void {
+  visit(memberAt(page, index), scoreAt(page, index))
+}
+
+function visitBytes(page: ItemPage, index: number, visit: VisitMemberBytes): void {
+  visit(page.bytes, page.keyStart(index) + SCORE_BYTES, page.keyEnd(index), scoreAt(page, index))
+}
+
+function memberAt(page: ItemPage, index: number): string {
+  return memberIn(page.bytes, page.keyStart(index), page.keyEnd(index))
 }
 
 function scoreAt(page: ItemPage, index: number): number {
-  const score = scoreIn(page.keyAt(index))
+  const score = scoreIn(page.bytes, page.keyStart(index))
   return score === 0 && page.valueAt(index).length > 0 ? -0 : score
 }

@@ -8,6 +8,8 @@ export const ZSET_FORM = { tree: 0, packed: 1, listpack: 2, treeWithLeftovers: 3
 export type ZsetForm = (typeof ZSET_FORM)[keyof typeof ZSET_FORM]
 
 export type VisitMember = (member: string, score: number) => void
+/** The member is bytes[from, to), valid during the call. */
+export type VisitMemberBytes = (bytes: Buffer, from: number, to: number, score: number) => void
 
 /** Members are latin1 strings, one character per byte. A rank counts from the lowest, 0 first. */
 export interface ScoredMembers extends Contents {

@@ -10,7 +10,7 @@ import type { LongRead } from '../long-read.js'
 import { PackedScores } from './packed-scores.js'
 import { ScoreTree } from './score-tree.js'
 import { ZSET_FORM } from './scored-members.js'
-import type { ScoredMembers, VisitMember } from './scored-members.js'
+import type { ScoredMembers, VisitMember, VisitMemberBytes } from './scored-members.js'
 
 /** Up to where a sorted set is a listpack: zset-max-listpack-entries and zset-max-listpack-value. */
 export interface ZsetLimits {
@@ -111,6 +111,14 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
   /** Visits the members of ranks [from, to), the lowest first; the value must not change meanwhile. */
   each(visit: VisitMember, from = 0, to = this.count): void {
     this.contents.each(from, to, visit)
+  }
+
+  /** Visits the members of ranks [from, to) in their pages. Returns false, and visits none, while the set is small. */
+  eachInPlace(from: number, to: number, down: boolean, visit: VisitMemberBytes): boolean {
+    const contents = this.contents
+    if (!(contents instanceof ScoreTree)) return false
+    contents.eachInPlace(from, to, down, visit)
+    return true
   }
 
   /** As each(), the highest first. */
