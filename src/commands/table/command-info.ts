@@ -3,6 +3,9 @@
 import type { Reply } from '../../resp/reply.js'
 import { Flag } from './spec.js'
 import type { CommandSpec, KeySpec } from './spec.js'
+import { syntaxOf } from './redis-syntax.js'
+import { parseSyntax } from './syntax.js'
+import type { SyntaxArgument } from './syntax.js'
 
 /** In the order in which Redis prints them. */
 const FLAG_NAMES: readonly (readonly [number, string])[] = [
@@ -142,6 +145,10 @@ function writeMethod(reply: Reply, type: string, fields: readonly (readonly [str
   reply.latin1(type)
   reply.latin1('spec')
   reply.map(fields.length)
+  writeFields(reply, fields)
+}
+
+function writeFields(reply: Reply, fields: readonly (readonly [string, string | number])[]): void {
   for (const [name, value] of fields) {
     reply.latin1(name)
     if (typeof value === 'number') reply.integer(value)
@@ -153,8 +160,8 @@ function writeMethod(reply: Reply, type: string, fields: readonly (readonly [str
 export function writeDocs(reply: Reply, spec: CommandSpec<never>): void {
   const subcommands = spec.subcommands ?? []
   reply.latin1(spec.name)
-  const keys = plainKeys(spec)
-  const optional = [spec.complexity !== undefined, keys.length > 0, subcommands.length > 0]
+  const args = parseSyntax(syntaxOf(spec), spec.keys.length)
+  const optional = [spec.complexity !== undefined, args.length > 0, subcommands.length > 0]
   reply.map(3 + optional.filter(Boolean).length)
   reply.latin1('summary')
   reply.latin1(spec.summary)
@@ -166,36 +173,33 @@ export function writeDocs(reply: Reply, spec: CommandSpec<never>): void {
     reply.latin1('complexity')
     reply.latin1(spec.complexity)
   }
-  if (keys.length > 0) writeKeyArguments(reply, keys)
+  if (args.length > 0) writeArguments(reply, args)
   if (subcommands.length === 0) return
   reply.latin1('subcommands')
   reply.map(subcommands.length)
   for (const sub of subcommands) writeDocs(reply, sub)
 }
 
-/** The keys of a command that takes nothing else, and each once; none for others. */
-function plainKeys({ name, arity, keys }: CommandSpec<never>): readonly KeySpec[] {
-  const names = name.includes('|') ? 2 : 1
-  const places = keys.map(({ begin, find }) =>
-    isSingle(find) && begin !== 'unknown' && 'index' in begin ? begin.index : 0,
-  )
-  return arity === names + keys.length && places.every((place, i) => place === names + i) ? keys : []
-}
-
-function isSingle(find: KeySpec['find']): boolean {
-  return find !== 'unknown' && 'lastKey' in find && find.lastKey === 0
-}
-
-function writeKeyArguments(reply: Reply, keys: readonly KeySpec[]): void {
+function writeArguments(reply: Reply, args: readonly SyntaxArgument[]): void {
   reply.latin1('arguments')
-  reply.array(keys.length)
-  for (let i = 0; i < keys.length; i++) {
-    reply.map(3)
-    reply.latin1('name')
-    reply.latin1(keys.length === 1 ? 'key' : `key${i + 1}`)
-    reply.latin1('type')
-    reply.latin1('key')
-    reply.latin1('key_spec_index')
-    reply.integer(i)
+  reply.array(args.length)
+  for (const { name, type, token, keySpecIndex, optional, multiple, multipleToken, children } of args) {
+    const fields: [string, string | number][] = [
+      ['name', name],
+      ['type', type],
+    ]
+    if (children === undefined) fields.push(['display_text', name])
+    if (keySpecIndex !== undefined) fields.push(['key_spec_index', keySpecIndex])
+    if (token !== undefined) fields.push(['token', token === '""' ? '' : token])
+    const flags = [optional && 'optional', multiple && 'multiple', multipleToken && 'multiple_token'].filter(
+      flag => typeof flag === 'string',
+    )
+    reply.map(fields.length + Number(flags.length > 0) + Number(children !== undefined))
+    writeFields(reply, fields)
+    if (flags.length > 0) {
+      reply.latin1('flags')
+      writeWords(reply, flags)
+    }
+    if (children !== undefined) writeArguments(reply, children)
   }
 }
