@@ -3,6 +3,7 @@
 import { commandTable } from '../../src/commands/all-commands.js'
 import { Flag } from '../../src/commands/table/spec.js'
 import type { CommandGroup, CommandSpec, KeySpec } from '../../src/commands/table/spec.js'
+import { syntaxOf } from '../../src/commands/table/redis-syntax.js'
 
 const HEAD = `# Commands
 
@@ -24,6 +25,7 @@ const GROUPS: Record<CommandGroup, string> = {
   list: 'Lists',
   set: 'Sets',
   geo: 'GEO',
+  hyperloglog: 'HyperLogLog',
   cluster: 'Cluster',
   'sorted-set': 'Sorted sets',
   transactions: 'Transactions',
@@ -55,7 +57,8 @@ function leavesOf(spec: CommandSpec<never>): CommandSpec<never>[] {
 function lineOf(spec: CommandSpec<never>): string {
   const name = spec.name.replace('|', ' ').toUpperCase()
   const keys = spec.keys.map(keysText).join('; ')
-  const cells = [`\`${name}\``, spec.arity, spec.since, keys || '–', spec.complexity ?? '–', spec.summary]
+  const usage = `${name} ${syntaxOf(spec).replaceAll(/:[\w-]+/g, '')}`.trim()
+  const cells = [`\`${usage}\``, spec.arity, spec.since, keys || '–', spec.complexity ?? '–', spec.summary]
   return `| ${cells.map(cell => String(cell).replaceAll('|', String.raw`\|`)).join(' | ')} |\n`
 }
 

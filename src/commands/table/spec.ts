@@ -46,6 +46,7 @@ export type CommandGroup =
   | 'stream'
   | 'bitmap'
   | 'geo'
+  | 'hyperloglog'
   | 'cluster'
 
 /** One key specification, as COMMAND INFO shows them from Redis 7 on. */
@@ -64,6 +65,8 @@ export interface KeySpec {
    * is no possible one. Not shown to clients.
    */
   locate?(request: Request): readonly number[] | undefined
+  /** For a key with 'variable_flags': its flags in this request. */
+  flagsFor?(request: Request): readonly string[]
 }
 
 export interface CommandSpec<O = unknown> {
@@ -84,6 +87,8 @@ export interface CommandSpec<O = unknown> {
   /** One sentence of our own. */
   readonly summary: string
   readonly complexity?: string
+  /** The arguments after the name, in the notation of syntax.ts. Defaults to the entry in redis-syntax.ts. */
+  readonly syntax?: string
   /** Tips of COMMAND INFO, such as 'nondeterministic_output'. */
   readonly tips?: readonly string[]
   /** Takes requests with arguments in pieces (resp/large-request); others are given whole ones. */
