@@ -1,10 +1,12 @@
 // `millrace mailbox …`: what an operator does to a shard that is out of service. Used by: tools (a row), main.
 
 import { parseArgs } from 'node:util'
-import { Redis } from 'ioredis'
+import type { Redis } from 'ioredis'
 import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
+import { connectTool, serverTarget, splitUrl, wholeNumber } from '../client/tool-connection.js'
+import type { ServerTarget } from '../client/tool-connection.js'
 import { convertWatermarks } from './convert-watermarks.js'
 import { MailboxError } from './mailbox-error.js'
 import { MailboxKeys, SHARD_MAX } from './mailbox-keys.js'
@@ -20,6 +22,9 @@ export const MAILBOX_USAGE = `Usage:
                                                   rewrites the watermarks of a fenced shard
 
   --host H --port P --username U --password W --db D   the server (127.0.0.1, 6379)
+  --url redis[s]://[[U]:W@]H[:P][/D]                   the same as a URL
+  --tls --cacert FILE --sni NAME --insecure            TLS, and how the server is verified
+  --cert FILE --cert-key FILE                          client certificate
   --prefix TEXT                                        in front of all keys
   --epoch E                                            an epoch that is known from elsewhere
   --trust-durability                                   take an epoch as durable without asking the server
@@ -39,7 +44,7 @@ interface Options {
   readonly dryRun: boolean
   readonly prefix: string
   readonly durability: 'confirmed' | 'trusted'
-  readonly connection: { host: string; port: number; username?: string; password?: string; db: number }
+  readonly connection: ServerTarget
 }
 
 /** Exit status 0, or 1 when the shard was refused. @throws UsageError */
@@ -49,11 +54,8 @@ export async function runMailboxTool(argv: readonly string[], output: Output): P
     return argv.length === 0 ? 1 : 0
   }
   const options = optionsOf(argv)
-  const client = new Redis({ ...options.connection, lazyConnect: true, retryStrategy: () => null })
-  // The reason comes with the rejected command.
-  client.on('error', () => undefined)
+  const client = await connectTool(options.connection, `the server at ${options.connection.label} did not do it`)
   try {
-    await client.connect()
     output.out(`${printable(await act(client, options))}\n`)
     return 0
   } catch (error) {
@@ -92,7 +94,8 @@ function lanesText(lanes: Parameters<typeof lowestOf>[0]): string {
 }
 
 function optionsOf(argv: readonly string[]): Options {
-  const { values, positionals } = parsed(argv)
+  const { values, positionals: words } = parsed(argv)
+  const { url, rest: positionals } = splitUrl(words, values.url)
   const [action] = positionals
   if (positionals.length !== 1 || !['convert', 'fence', 'show'].includes(action)) {
     throw new UsageError(`'${positionals.join(' ')}' is no action of millrace mailbox: convert, fence or show`)
@@ -109,13 +112,13 @@ function optionsOf(argv: readonly string[]): Options {
     dryRun: values['dry-run'],
     prefix: values.prefix,
     durability: values['trust-durability'] ? 'trusted' : 'confirmed',
-    connection: {
-      host: values.host,
-      port: wholeNumber('--port', values.port, 65_535),
-      username: values.username,
-      password: values.password,
-      db: wholeNumber('--db', values.db, 2 ** 31 - 1),
-    },
+    connection: serverTarget({
+      user: values.username,
+      pass: values.password,
+      ...values,
+      url,
+      certKey: values['cert-key'],
+    }),
   }
 }
 
@@ -131,11 +134,21 @@ function parsed(argv: readonly string[]) {
         'dry-run': { type: 'boolean', default: false },
         'trust-durability': { type: 'boolean', default: false },
         prefix: { type: 'string', default: '' },
-        host: { type: 'string', default: '127.0.0.1' },
-        port: { type: 'string', default: '6379' },
+        host: { type: 'string' },
+        port: { type: 'string', short: 'p' },
         username: { type: 'string' },
         password: { type: 'string' },
-        db: { type: 'string', default: '0' },
+        db: { type: 'string' },
+        url: { type: 'string', short: 'u' },
+        socket: { type: 'string' },
+        user: { type: 'string' },
+        pass: { type: 'string' },
+        cacert: { type: 'string' },
+        cert: { type: 'string' },
+        'cert-key': { type: 'string' },
+        sni: { type: 'string' },
+        tls: { type: 'boolean' },
+        insecure: { type: 'boolean' },
       },
     })
   } catch (error) {
@@ -143,15 +156,8 @@ function parsed(argv: readonly string[]) {
   }
 }
 
-function wholeNumber(option: string, text: string, max: number): number {
-  const value = Number(text)
-  if (!/^\d+$/.test(text) || value > max)
-    throw new UsageError(`${option} is a whole number up to ${max}, not '${text}'`)
-  return value
-}
-
 /** A server that cannot be reached or does not let us in is the operator's matter, in one sentence. */
 function asUsage(error: unknown, { connection }: Options): UsageError {
   const reason = error instanceof Error ? error.message : String(error)
-  return new UsageError(`the server at ${connection.host}:${connection.port} did not do it: ${printable(reason)}`)
+  return new UsageError(`the server at ${connection.label} did not do it: ${printable(reason)}`)
 }

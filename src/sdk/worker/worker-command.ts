@@ -2,11 +2,13 @@
 // tools. It only reads, so it may run beside anything, on Millrace and on Redis.
 
 import { Command, CommanderError } from 'commander'
-import { Redis } from 'ioredis'
+import type { Redis } from 'ioredis'
 import { systemClock } from '../../base/clock.js'
 import type { Clock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import { printable, printableJson } from '../../base/printable.js'
+import { addConnectionOptions, connectTool, serverTarget, splitUrl } from '../client/tool-connection.js'
+import type { ConnectionFlags } from '../client/tool-connection.js'
 import { pause } from '../client/waiting.js'
 import type { StreamFigures } from './group-figures.js'
 import { streamFigures } from './group-figures.js'
@@ -17,11 +19,7 @@ interface Output {
   err(text: string): void
 }
 
-interface Options {
-  readonly host: string
-  readonly port: string
-  readonly user?: string
-  readonly pass?: string
+interface Options extends ConnectionFlags {
   readonly interval: string
   readonly count?: string
   readonly json?: boolean
@@ -42,17 +40,9 @@ export async function runWorkerCommand(
   const { streams, options } = parsed
   const intervalMs = number('interval', options.interval, 0.01) * 1000
   const rounds = options.count === undefined ? Infinity : number('count', options.count, 1)
-  const redis = new Redis({
-    host: options.host,
-    port: number('port', options.port, 1),
-    username: options.user,
-    password: options.pass,
-    lazyConnect: true,
-    retryStrategy: null,
-  })
-  redis.on('error', () => undefined)
+  const target = serverTarget(options)
+  const redis = await connectTool(target, `the server at ${target.label} did not answer`)
   try {
-    await redis.connect()
     let before: Shown | undefined
     for (let round = 1; round <= rounds; round++) {
       if (round > 1) await pause(intervalMs)
@@ -63,9 +53,7 @@ export async function runWorkerCommand(
     }
     return 0
   } catch (error) {
-    throw new UsageError(
-      `the server at ${options.host}:${options.port} did not answer: ${printable((error as Error).message)}`,
-    )
+    throw new UsageError(`the server at ${target.label} did not answer: ${printable((error as Error).message)}`)
   } finally {
     redis.disconnect()
   }
@@ -84,13 +72,9 @@ function shown(before: Shown | undefined, now: Shown, json: boolean, live: boole
 }
 
 function parse(argv: readonly string[], output: Output): { streams: string[]; options: Options } | undefined {
-  const command = new Command('millrace worker')
+  const command = addConnectionOptions(new Command('millrace worker'))
     .description('Shows the consumer groups of streams (all streams when none is named) until it is interrupted.')
     .argument('[stream...]')
-    .option('--host <host>', 'server', '127.0.0.1')
-    .option('-p, --port <port>', 'port of the server', '6379')
-    .option('--user <name>', 'user')
-    .option('--pass <password>', 'password')
     .option('-i, --interval <seconds>', 'time between two looks', '1')
     .option('-n, --count <looks>', 'end after so many looks')
     .option('--json', 'one JSON object per look, a line each')
@@ -103,7 +87,9 @@ function parse(argv: readonly string[], output: Output): { streams: string[]; op
     if (error.exitCode === 0) return undefined
     throw new UsageError(error.message.replace(/^error: /, ''))
   }
-  return { streams: command.args, options: command.opts<Options>() }
+  const options = command.opts<Options>()
+  const { url, rest } = splitUrl(command.args, options.url)
+  return { streams: rest, options: { ...options, url } }
 }
 
 function number(name: string, text: string, least: number): number {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { dumpStreamTool } from '../../../src/cli/admin/stream-dump.js'
 import { loadStreamTool, verified } from '../../../src/cli/admin/stream-load.js'
+import { closingPort } from '../../support/closing-port.js'
 import { startInProcess } from '../../support/in-process.js'
 import { startRedisServer } from '../../support/redis-server.js'
 import { RespClient } from '../../support/resp-client.js'
@@ -133,9 +134,9 @@ t.test('what cannot be dumped or loaded is refused with one sentence, and change
     const path = join(place, name)
     writeFileSync(path, change() ?? '')
     t.throws(() => verified(path), { message })
-    await refused(runTool(loadStreamTool, path, '--port', '1'), message)
+    await refused(runTool(loadStreamTool, path, '--port', String(await closingPort(t))), message)
   }
-  await refused(runTool(loadStreamTool, file, '--port', '1'), /^The stream was not loaded: /)
+  await refused(runTool(loadStreamTool, file, '--port', String(await closingPort(t))), /^The stream was not loaded: /)
   await damage(join(folder, 'store'), Table.Pages, (key, at) => at === 1 || idIn(key) === 2, flip)
   const other = join(place, 'other')
   await refused(runTool(dumpStreamTool, folder, 'stream', other), /The stream is damaged: millrace check --repair/)

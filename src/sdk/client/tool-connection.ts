@@ -1,0 +1,182 @@
+// How command-line tools name a server and connect to it: a redis:// or rediss:// URL, or separate flags.
+
+import { readFileSync } from 'node:fs'
+import { isIP } from 'node:net'
+import type { ConnectionOptions } from 'node:tls'
+import type { Command } from 'commander'
+import { Redis } from 'ioredis'
+import { UsageError } from '../../base/errors.js'
+import { printable } from '../../base/printable.js'
+
+/** A flag overrides the same part of the URL. */
+export interface ConnectionFlags {
+  readonly url?: string
+  readonly host?: string
+  readonly port?: string
+  readonly socket?: string
+  readonly user?: string
+  readonly pass?: string
+  readonly db?: string
+  readonly tls?: boolean
+  readonly cacert?: string
+  readonly cert?: string
+  readonly certKey?: string
+  readonly sni?: string
+  readonly insecure?: boolean
+}
+
+export interface ServerTarget {
+  /** For messages; holds no password. */
+  readonly label: string
+  readonly host: string
+  readonly port: number
+  /** A Unix socket, in place of host and port. */
+  readonly path: string | undefined
+  readonly username: string | undefined
+  readonly password: string | undefined
+  readonly db: number | undefined
+  readonly tls: ConnectionOptions | undefined
+}
+
+const CONNECT_TIMEOUT_MS = 10_000
+const URL_FORM = 'a server URL is redis[s]://[[user]:password@]host[:port][/db], with special characters %-encoded'
+
+export function addConnectionOptions(command: Command): Command {
+  command
+    .option('-u, --url <url>', 'redis[s]://[[user]:password@]host[:port][/db]')
+    .option('--host <name>', 'server host (default: 127.0.0.1)')
+    .option('-p, --port <n>', 'server port (default: 6379)')
+    .option('--socket <path>', 'Unix socket, in place of host and port')
+    .option('--user <name>', 'user to authenticate as')
+    .option('--pass <password>', 'password')
+    .option('--db <n>', 'database')
+    .option('--tls', 'use TLS, as rediss:// does')
+  return addTlsOptions(command)
+}
+
+export function addTlsOptions(command: Command): Command {
+  return command
+    .option('--cacert <file>', "CA that signed the server's certificate")
+    .option('--cert <file>', 'client certificate')
+    .option('--cert-key <file>', 'private key of the client certificate')
+    .option('--sni <name>', "name to expect in the server's certificate")
+    .option('--insecure', "do not verify the server's certificate")
+}
+
+export function isServerUrl(word: string): boolean {
+  return /^rediss?:\/\//i.test(word)
+}
+
+/** Takes a URL out of the positional arguments, unless `--url` gave one. */
+export function splitUrl(words: readonly string[], url: string | undefined): { url?: string; rest: string[] } {
+  const at = url === undefined ? words.findIndex(isServerUrl) : -1
+  return { url: url ?? words[at], rest: words.filter((_, i) => i !== at) }
+}
+
+/** @throws UsageError */
+export function serverTarget(flags: ConnectionFlags): ServerTarget {
+  if (flags.host !== undefined && isServerUrl(flags.host)) {
+    return serverTarget({ ...flags, url: flags.host, host: undefined })
+  }
+  const url = flags.url === undefined ? {} : parseUrl(flags.url)
+  const host = flags.host ?? url.host ?? '127.0.0.1'
+  const port = wholeNumber('--port', flags.port ?? url.port ?? '6379', 65_535)
+  const db = flags.db ?? url.db
+  const encrypted = flags.tls === true || url.tls === true
+  if (!encrypted && (flags.cacert ?? flags.cert ?? flags.certKey ?? flags.sni) !== undefined) {
+    throw new UsageError('certificate options need a rediss:// URL or --tls')
+  }
+  return {
+    label: flags.socket ?? `${isIP(host) === 6 ? `[${host}]` : host}:${port}`,
+    host,
+    port,
+    path: flags.socket,
+    username: flags.user ?? url.user,
+    password: flags.pass ?? url.pass,
+    db: db === undefined ? undefined : wholeNumber('--db', db, 2 ** 31 - 1),
+    tls: encrypted ? tlsOptions(flags, host) : undefined,
+  }
+}
+
+/**
+ * An authenticated client that never reconnects.
+ * @param context opens the error message
+ * @throws UsageError with the cause: NOAUTH, WRONGPASS, a certificate error, a refused connection
+ */
+export async function connectTool(
+  { label, ...target }: ServerTarget,
+  context = `cannot connect to the server at ${label}`,
+): Promise<Redis> {
+  const client = new Redis({ ...target, lazyConnect: true, retryStrategy: null, maxRetriesPerRequest: 0 })
+  let timer: NodeJS.Timeout | undefined
+  // ioredis reports the cause as an event, and after a failed SELECT would go on in database 0.
+  const failure = new Promise<never>((_, reject) => {
+    client.on('error', reject)
+    timer = setTimeout(() => {
+      // A server that is loading its data has answered, and is waited for.
+      if (!(client.stream?.bytesRead > 0)) reject(new Error('timed out'))
+    }, CONNECT_TIMEOUT_MS)
+  })
+  try {
+    await Promise.race([failure, client.connect()])
+    return client
+  } catch (error) {
+    client.disconnect()
+    throw new UsageError(`${context}: ${printable(causeOf(error, target.tls))}`)
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+function causeOf(error: unknown, tls: ConnectionOptions | undefined): string {
+  const { message, code, reason } = error as NodeJS.ErrnoException & { reason?: string }
+  if (message.startsWith('NOAUTH')) return 'NOAUTH Authentication required.'
+  if (!/^Connection is closed|ECONNRESET|EPIPE/.test(message)) return reason ?? (message || String(code))
+  const hint = tls === undefined ? 'TLS (rediss://)' : 'a client certificate that it trusts (--cert)'
+  return `the server hung up; it may require ${hint}`
+}
+
+/** The error never repeats the URL, which may hold a password. */
+function parseUrl(text: string): ConnectionFlags {
+  try {
+    const url = new URL(text)
+    const valid = isServerUrl(text) && /^(\/\d*)?$/.test(url.pathname) && url.search + url.hash === ''
+    if (!valid) throw new UsageError(URL_FORM)
+    // As in redis-cli, a single word before the @ is the password.
+    const [user, pass] = /^\w+:\/\/[^:]*@[^@]*$/.test(text) ? ['', url.username] : [url.username, url.password]
+    return {
+      host: url.hostname.replace(/^\[|\]$/g, '') || undefined,
+      port: url.port || undefined,
+      user: decodeURIComponent(user) || undefined,
+      pass: decodeURIComponent(pass) || undefined,
+      db: url.pathname.slice(1) || undefined,
+      tls: url.protocol === 'rediss:',
+    }
+  } catch {
+    throw new UsageError(URL_FORM)
+  }
+}
+
+function tlsOptions(flags: ConnectionFlags, host: string): ConnectionOptions {
+  return {
+    ca: readOption('--cacert', flags.cacert),
+    cert: readOption('--cert', flags.cert),
+    key: readOption('--cert-key', flags.certKey ?? flags.cert),
+    servername: flags.sni ?? (isIP(host) === 0 ? host : undefined),
+    ...(flags.insecure === true && { rejectUnauthorized: false }),
+  }
+}
+
+function readOption(flag: string, path: string | undefined): Buffer | undefined {
+  try {
+    return path === undefined ? undefined : readFileSync(path)
+  } catch (error) {
+    throw new UsageError(`${flag}: ${(error as Error).message}`)
+  }
+}
+
+/** @throws UsageError */
+export function wholeNumber(flag: string, text: string, max: number): number {
+  if (/^\d+$/.test(text) && Number(text) <= max) return Number(text)
+  throw new UsageError(`${flag} is a whole number up to ${max}, not '${text}'`)
+}
