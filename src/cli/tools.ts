@@ -66,7 +66,7 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
   [
     'load-stream',
     {
-      takes: '<file> [--host <name>] [--port <n>] [--key <name>] [--db <n>] [--replace]',
+      takes: '<file> [--url <url>] [--key <name>] [--db <n>] [--replace]',
       summary: 'Brings a dumped stream into a running server, Millrace or Redis 7.',
       load: async () => (await import('./admin/stream-load.js')).loadStreamTool,
     },
@@ -74,7 +74,7 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
   [
     'worker',
     {
-      takes: '[stream...] [--port <port>] [--interval <s>] [--count <n>] [--json]',
+      takes: '[stream...] [--url <url>] [--interval <s>] [--count <n>] [--json]',
       summary: 'A live table of consumer groups: consumers, lag, pending entries, oldest age, rates.',
       load: async () => (await import('../sdk/worker/worker-command.js')).runWorkerCommand,
     },
@@ -82,7 +82,7 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
   [
     'mailbox',
     {
-      takes: 'convert|fence|show --shard <n> [--to packed-v1|packed-v2] [--dry-run]',
+      takes: 'convert|fence|show --shard <n> [--url <url>] [--to packed-v1|packed-v2] [--dry-run]',
       summary: 'Looks at the watermarks of a mailbox shard, fences its owner, converts its layout offline.',
       load: async () => (await import('../sdk/mailbox/mailbox-tool.js')).runMailboxTool,
     },

@@ -1,7 +1,7 @@
 // Directives of Redis that are accepted, kept, shown and rewritten, but change nothing here; each with the reason.
-// Some values would promise what we cannot keep (TLS, a master to follow): those are refused. Used by: config.
+// Some values would promise what we cannot keep (a master to follow): those are refused. Used by: config.
 
-import { INT32_MAX, count, integer, list, memory, oneOf, text, yesNo } from './config-types.js'
+import { INT32_MAX, count, integer, memory, oneOf, text, yesNo } from './config-types.js'
 import { master, oomScores, savePoints, titleFault } from './config-special.js'
 import { option } from './config-options.js'
 import type { Option } from './config-options.js'
@@ -22,7 +22,6 @@ const CLUSTER = 'There is no cluster mode.'
 const ALLOCATOR = 'Memory is managed by the JavaScript engine and the page cache.'
 const LAZY = 'Dropped objects are always reclaimed in background slices.'
 const THREADS = 'The threads are fixed: commands, journal, LMDB, prefetch.'
-const TLS = 'There is no TLS; terminate it in a proxy.'
 const SYSLOG = 'The log goes to standard output or to a file.'
 const PROCESS = 'The process is left to the service manager.'
 
@@ -168,31 +167,6 @@ const processRows = {
   'syslog-ident': word('redis', SYSLOG, FIXED),
 }
 
-const tls = {
-  'tls-port': option(integer(0, PORT_MAX), 0, TLS, {
-    refuse: port => (port === 0 ? undefined : 'TLS is not supported'),
-  }),
-  'tls-auth-clients': option(oneOf('no', 'yes', 'optional'), 'yes', TLS),
-  'tls-ca-cert-dir': word('', TLS),
-  'tls-ca-cert-file': word('', TLS),
-  'tls-cert-file': word('', TLS),
-  'tls-ciphers': word('', TLS),
-  'tls-ciphersuites': word('', TLS),
-  'tls-client-cert-file': word('', TLS),
-  'tls-client-key-file': word('', TLS),
-  'tls-client-key-file-pass': word('', TLS),
-  'tls-cluster': flag(false, TLS),
-  'tls-dh-params-file': word('', TLS),
-  'tls-key-file': word('', TLS),
-  'tls-key-file-pass': word('', TLS),
-  'tls-prefer-server-ciphers': flag(false, TLS),
-  'tls-protocols': option(list('TLS versions', 8), [], TLS),
-  'tls-replication': flag(false, TLS),
-  'tls-session-cache-size': int(20480, TLS),
-  'tls-session-cache-timeout': int(300, TLS),
-  'tls-session-caching': flag(true, TLS),
-}
-
 function refuseText(what: string): (value: string) => string | undefined {
   return value => (value === '' ? undefined : `${what} is not supported`)
 }
@@ -203,5 +177,4 @@ export const INERT_PARTS: Record<string, Record<string, Option>> = {
   Cluster: cluster,
   Memory: memoryRows,
   Process: processRows,
-  TLS: tls,
 }

@@ -120,6 +120,35 @@ const network = {
   ),
 }
 
+const tls = {
+  'tls-port': option(integer(0, PORT_MAX), 0, 'Port for [TLS](tls.md) connections; 0 for none.'),
+  'tls-cert-file': option(path(), '', 'Server certificate, followed by any intermediate certificates (PEM).'),
+  'tls-key-file': option(path(), '', 'Private key of the server certificate (PEM).'),
+  'tls-key-file-pass': option(text(), '', 'Passphrase of `tls-key-file`.'),
+  'tls-ca-cert-file': option(path(), '', 'CA certificates that clients and other servers are verified against.'),
+  'tls-ca-cert-dir': option(path(), '', 'Directory of CA certificates.'),
+  'tls-auth-clients': option(oneOf('no', 'yes', 'optional'), 'yes', 'Whether clients must present a certificate.'),
+  'tls-auth-clients-user': option(
+    oneOf('off', 'CN', 'URI'),
+    'off',
+    'Field of the client certificate that names the ACL user to log in as.',
+  ),
+  'tls-replication': option(yesNo(), false, 'Whether a replica connects to its primary with TLS.'),
+  'tls-cluster': option(yesNo(), false, 'Whether MIGRATE connects with TLS.'),
+  'tls-client-cert-file': option(path(), '', 'Certificate for outgoing connections; empty uses `tls-cert-file`.'),
+  'tls-client-key-file': option(path(), '', 'Private key of `tls-client-cert-file`.'),
+  'tls-client-key-file-pass': option(text(), '', 'Passphrase of `tls-client-key-file`.'),
+  'tls-protocols': option(list('TLS versions', 8), [], 'Allowed versions; empty means `TLSv1.2 TLSv1.3`.'),
+  'tls-ciphers': option(text(), '', "OpenSSL cipher list for TLS 1.2 and older; empty uses Node's."),
+  'tls-ciphersuites': option(text(), '', "Cipher suites for TLS 1.3; empty uses Node's."),
+  'tls-prefer-server-ciphers': option(yesNo(), false, "Whether the server's cipher order wins over the client's."),
+  'tls-dh-params-file': option(path(), '', 'Parameters for DHE ciphers; empty chooses them automatically.'),
+  'tls-session-caching': option(yesNo(), true, 'Whether clients may resume sessions.'),
+  'tls-session-cache-size': option(integer(0, INT32_MAX), 20480, 'Sessions cached by ID; 0 for no limit.'),
+  'tls-session-cache-timeout': option(integer(0, INT32_MAX), 300, 'Seconds for which a session can be resumed.'),
+  'tls-auto-reload-interval': option(integer(0, INT32_MAX), 0, 'Seconds between checks for new files; 0 for never.'),
+}
+
 const memoryOptions = {
   maxmemory: option(memory(0, 2 ** 64), 0, 'Limit on `used_memory`; 0 for none. See [Memory](memory.md).'),
   'maxmemory-policy': option(
@@ -371,6 +400,7 @@ function clamp(value: number, min: number, max: number): number {
 /** By part, for the documentation. */
 export const OPTION_PARTS = {
   Network: network,
+  TLS: tls,
   Memory: memoryOptions,
   Durability: durability,
   'Data types': dataTypes,
@@ -381,6 +411,7 @@ export const OPTION_PARTS = {
 
 export const OPTIONS = {
   ...network,
+  ...tls,
   ...memoryOptions,
   ...durability,
   ...dataTypes,

@@ -136,7 +136,7 @@ export function oneOf<const W extends string>(...choices: readonly W[]): OptionT
     description: `one of ${choices.join(', ')}`,
     words: false,
     parse([text]) {
-      const found = choices.find(choice => choice === text.toLowerCase())
+      const found = choices.find(choice => choice.toLowerCase() === text.toLowerCase())
       if (found === undefined) throw notOneOf(choices)
       return found
     },

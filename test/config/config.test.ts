@@ -96,7 +96,6 @@ t.test('protected directives need leave', async t => {
 
 t.test('what cannot work is refused with a reason', async t => {
   const config = new Config()
-  t.throws(() => config.set([['tls-port', '1']]), { message: FAILED('tls-port', 'TLS is not supported') })
   t.throws(() => config.set([['activedefrag', 'yes']]), /Active defragmentation cannot be enabled/)
   for (const argv of [
     ['--cluster-enabled', 'yes'],

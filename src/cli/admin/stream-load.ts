@@ -2,14 +2,15 @@
 // verified first; the stream grows under a name of its own and takes the key when it is whole, so that nobody sees a
 // part of it. Not kept: when consumers were last seen, which no command can set.
 
-import { Redis } from 'ioredis'
-import type { ChainableCommander } from 'ioredis'
+import type { ChainableCommander, Redis } from 'ioredis'
 import RedisParser from 'redis-parser'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import { randomBelow } from '../../base/random.js'
 import { compareIds, parseId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { ToolRun } from '../../base/tool.js'
+import { addConnectionOptions, connectTool, serverTarget, splitUrl } from '../../sdk/client/tool-connection.js'
+import type { ConnectionFlags } from '../../sdk/client/tool-connection.js'
 import type { ByteReader } from '../../storage/pages/byte-reader.js'
 import { quoted } from './finding-text.js'
 import { readStreamFile, SECTION } from './stream-file.js'
@@ -17,16 +18,9 @@ import { parsed, toolCommand } from './tool-arguments.js'
 
 const COMMANDS_PER_BATCH = 1000
 const IDS_PER_CLAIM = 1000
-const CONNECT_MS_MAX = 10_000
 
-interface Options {
-  readonly host: string
-  readonly port: string
-  readonly socket?: string
-  readonly user?: string
-  readonly pass?: string
+interface Options extends ConnectionFlags {
   readonly key?: string
-  readonly db?: string
   readonly replace?: boolean
 }
 
@@ -47,22 +41,19 @@ interface Heading {
 export const loadStreamTool: ToolRun = async (argv, output) => {
   const command = toolCommand('load-stream', 'Brings a dumped stream into a running server.', output)
     .argument('<file>', 'what dump-stream wrote')
-    .option('--host <name>', 'of the server', '127.0.0.1')
-    .option('--port <n>', 'of the server', '6379')
-    .option('--socket <path>', 'Unix socket of the server, in place of host and port')
-    .option('--user <name>', 'user to authenticate as')
-    .option('--pass <word>', 'its password')
+    .argument('[url]', 'the same as --url')
     .option('--key <name>', 'another name for the stream')
-    .option('--db <n>', 'another database')
     .option('--replace', 'takes the place of the key if there is one')
-  if (!parsed(command, argv)) return 0
+  if (!parsed(addConnectionOptions(command), argv)) return 0
   const options = command.opts<Options>()
-  const [file] = command.args
+  const { url, rest } = splitUrl(command.args, options.url)
+  if (rest.length !== 1) throw new UsageError('load-stream takes one file and at most one redis:// or rediss:// URL.')
+  const [file] = rest
+  const target = serverTarget({ ...options, url })
   const heading = verified(file)
   const key = options.key === undefined ? Buffer.from(heading.key, 'latin1') : Buffer.from(options.key)
-  const client = connect(options, options.db === undefined ? heading.database : Number(options.db))
+  const client = await connectTool({ ...target, db: target.db ?? heading.database }, 'The stream was not loaded')
   try {
-    await client.connect()
     const load = new Load(
       client,
       file,
@@ -78,24 +69,6 @@ export const loadStreamTool: ToolRun = async (argv, output) => {
     client.disconnect()
   }
   return 0
-}
-
-function connect(options: Options, db: number): Redis {
-  const place =
-    options.socket === undefined ? { host: options.host, port: Number(options.port) } : { path: options.socket }
-  const client = new Redis({
-    ...place,
-    ...(options.user !== undefined && { username: options.user }),
-    ...(options.pass !== undefined && { password: options.pass }),
-    db,
-    lazyConnect: true,
-    connectTimeout: CONNECT_MS_MAX,
-    retryStrategy: () => null,
-    maxRetriesPerRequest: 0,
-  })
-  // Whoever waits for a reply is told; without a listener the client would print it as well.
-  client.on('error', () => undefined)
-  return client
 }
 
 /** Reads the whole file once; its heading. @throws UsageError, CorruptionError unless it is whole and counts right */
