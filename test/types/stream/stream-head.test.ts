@@ -67,7 +67,7 @@ t.test('a head cut short, of another version, or with an impossible node is refu
     t.throws(() => decodeHead(bytes.subarray(0, length), 'the head'), refused, `${length} bytes`)
   }
   const other = Buffer.from(bytes)
-  other[HEAD.VERSION] = 5
+  other[HEAD.VERSION] = 6
   t.throws(() => decodeHead(other, 'the head'), refused)
   const backwards = { ...full.openNode!, firstId: idOf(3) }
   t.throws(() => decodeHead(encodeHead({ ...full, openNode: backwards }), 'the head'), refused)

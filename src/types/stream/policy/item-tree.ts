@@ -1,0 +1,148 @@
+// An ordered map of byte strings in pages, whose root lives in its owner's record. It allocates nothing until the first
+// insert.
+
+import type { Inspection } from '../../../storage/btree/inspection.js'
+import { OrderedPages } from '../../../storage/btree/ordered-pages.js'
+import { checkTree } from '../../../storage/btree/tree-check.js'
+import { wholePages } from '../../../storage/btree/whole-pages.js'
+import { itemCodec } from '../../../storage/pages/item-page.js'
+import type { ItemPage } from '../../../storage/pages/item-page.js'
+import type { StoreObject } from '../../../storage/row.js'
+import type { Rows } from '../../../storage/rows.js'
+import { copyPages } from '../tree-copy.js'
+import { dropFirstItems } from '../tree-cut.js'
+
+const CODEC = itemCodec()
+const EMPTY: Buffer = Buffer.alloc(0)
+
+/** Views of a page's bytes, which never change. */
+export interface Item {
+  readonly key: Buffer
+  readonly value: Buffer
+}
+
+export interface TreeOwner {
+  readonly rows: Rows
+  readonly object: StoreObject
+  /** Called before every change of the tree. */
+  touch(): void
+}
+
+export class ItemTree {
+  readonly #owner: TreeOwner
+  #pages: OrderedPages<Buffer, ItemPage> | undefined
+
+  /** @param root the result of encodeRoot() @throws CorruptionError */
+  constructor(owner: TreeOwner, root: Buffer = EMPTY) {
+    this.#owner = owner
+    if (root.length > 0) this.#open(root)
+  }
+
+  #open(root?: Buffer): OrderedPages<Buffer, ItemPage> {
+    const owner = this.#owner
+    return (this.#pages ??= new OrderedPages(owner.rows, owner.object, CODEC, () => owner.touch(), root))
+  }
+
+  get count(): number {
+    return this.#pages?.count ?? 0
+  }
+
+  get bytes(): number {
+    return this.#pages?.bodyBytes ?? 0
+  }
+
+  get(key: Buffer): Buffer | undefined {
+    const found = this.#pages?.find(key)
+    return found && this.#pages!.page(found.node).valueAt(found.index)
+  }
+
+  /** Reads what setting or deleting `key` will need. */
+  preload(key: Buffer): void {
+    const node = this.#pages?.nodeFor(key)
+    if (node !== undefined) this.#pages!.page(node)
+  }
+
+  /** Copies both buffers. True when the key is new. */
+  set(key: Buffer, value: Buffer = EMPTY): boolean {
+    const pages = this.#open()
+    const node = pages.nodeForInsert(key)
+    const added = pages.page(node).set(key, value)
+    pages.changed(node)
+    return added
+  }
+
+  delete(key: Buffer): boolean {
+    const pages = this.#pages
+    const found = pages?.find(key)
+    if (pages === undefined || found === undefined) return false
+    pages.willChange(found.node).removeRange(found.index, found.index + 1)
+    pages.changed(found.node)
+    return true
+  }
+
+  first(): Item | undefined {
+    const node = this.#pages?.first()
+    return node && itemAt(this.#pages!.page(node), 0)
+  }
+
+  /** The items from `key` on. The tree must not change during the iteration. */
+  *from(key: Buffer = EMPTY): Generator<Item, void, undefined> {
+    const pages = this.#pages
+    if (pages === undefined) return
+    const start = key.length === 0 ? pages.at(0) : pages.seek(key)
+    for (let node = start?.node, index = start?.index ?? 0; node !== undefined; node = pages.next(node), index = 0) {
+      const page: ItemPage = pages.page(node)
+      for (; index < page.count; index++) yield itemAt(page, index)
+    }
+  }
+
+  /** The number of items below `key`. */
+  rank(key: Buffer): number {
+    return this.#pages?.rank(key) ?? 0
+  }
+
+  dropFirst(count: number): void {
+    if (count > 0) dropFirstItems(this.#open(), count)
+  }
+
+  /** Removes everything without reading it. */
+  clear(): void {
+    if (this.#pages === undefined) return
+    this.#owner.touch()
+    this.#pages.clear()
+    this.#pages.release()
+    this.#pages = undefined
+  }
+
+  /** Frees its memory when the owner is unloaded. */
+  release(): void {
+    this.#pages?.release()
+  }
+
+  encodeRoot(): Buffer {
+    return this.#pages?.encodeRoot() ?? EMPTY
+  }
+
+  /** Fills this empty tree. */
+  copyFrom(source: ItemTree): void {
+    if (source.count > 0) copyPages(CODEC, source.#open(), this.#open())
+  }
+
+  /** As copyFrom(), skipping corrupt pages. @param step called between changes */
+  salvageFrom(source: ItemTree, step: () => void): void {
+    if (source.#pages === undefined) return
+    for (const page of wholePages(source.#pages)) {
+      for (let i = 0; i < page.count; i++) this.set(page.keyAt(i), page.valueAt(i))
+      step()
+    }
+  }
+
+  /** @param items names them in findings */
+  check(inspection: Inspection, items: string): void {
+    if (this.#pages !== undefined) checkTree(this.#pages, inspection, { items })
+  }
+}
+
+function itemAt(page: ItemPage, index: number): Item {
+  return { key: page.keyAt(index), value: page.valueAt(index) }
+}

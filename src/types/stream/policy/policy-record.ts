@@ -1,0 +1,186 @@
+// The policy of a stream or a consumer group, with its counters, trees and timer. It is a section of its owner's
+// record, and is loaded, copied and dropped with it. Everything but the timer changes only through journaled effects.
+
+import { assert } from '../../../base/assert.js'
+import type { Inspection } from '../../../storage/btree/inspection.js'
+import type { Row } from '../../../storage/row.js'
+import { ItemTree } from './item-tree.js'
+import type { TreeOwner } from './item-tree.js'
+import { decodePolicy, encodePolicy, TREES_MAX } from './policy-codec.js'
+import type { Scalars } from './policy-codec.js'
+import { TIME_MS_MAX, TimerIndex } from './timer-index.js'
+import type { TimerTarget } from './timer-index.js'
+
+/** An estimate of its heap memory, without open trees. */
+const RECORD_BYTES = 600
+
+export type PolicyOwner = Row & TreeOwner
+
+export class PolicyRecord {
+  /** For a typed view of the record; never stored. */
+  cache: unknown
+  protected readonly index: TimerIndex | undefined
+  protected released = false
+  readonly #owner: PolicyOwner
+  readonly #target: TimerTarget
+  #settings: Scalars = {}
+  #state: Record<string, number | string> = {}
+  #trees: ItemTree[] = []
+  #dueMs = Infinity
+  /** The earliest wakeAt() since the timer's handler began. */
+  #requestedMs = Infinity
+
+  /** @param bytes the result of encode() @throws CorruptionError */
+  constructor(owner: PolicyOwner, target: TimerTarget, bytes?: Buffer) {
+    this.#owner = owner
+    this.#target = target
+    this.index = TimerIndex.of(owner.rows)
+    if (bytes === undefined) owner.touch()
+    else {
+      const { settings, state, roots, dueMs } = decodePolicy(bytes, `object ${owner.object.id}`)
+      this.#settings = settings
+      this.#state = state
+      this.#trees = roots.map(root => new ItemTree(owner, root))
+      this.#dueMs = dueMs
+    }
+    owner.rows.cache.heldBytes += RECORD_BYTES
+  }
+
+  /** A new object after each configure(). */
+  get settings(): Scalars {
+    return this.#settings
+  }
+
+  configure(settings: Scalars): void {
+    this.#owner.touch()
+    this.#settings = { ...settings }
+  }
+
+  /** Counters and values, which share one namespace. */
+  get state(): Scalars {
+    return this.#state
+  }
+
+  counter(name: string): number {
+    const value = this.#state[name]
+    return typeof value === 'number' ? value : 0
+  }
+
+  count(name: string, delta = 1): void {
+    if (delta !== 0) this.setCounter(name, this.counter(name) + delta)
+  }
+
+  setCounter(name: string, value: number): void {
+    this.#owner.touch()
+    this.#state[name] = value
+  }
+
+  value(name: string): string | undefined {
+    const value = this.#state[name]
+    return typeof value === 'string' ? value : undefined
+  }
+
+  setValue(name: string, value: string | undefined): void {
+    this.#owner.touch()
+    if (value === undefined) delete this.#state[name]
+    else this.#state[name] = value
+  }
+
+  tree(number: number): ItemTree {
+    assert(number < TREES_MAX, 'a policy has few trees')
+    while (this.#trees.length <= number) this.#trees.push(new ItemTree(this.#owner))
+    return this.#trees[number]
+  }
+
+  get trees(): readonly ItemTree[] {
+    return this.#trees
+  }
+
+  /** Has the handler run at `unixMs` or earlier. Call it wherever a change is applied, so that replay does too. */
+  wakeAt(unixMs: number): void {
+    if (unixMs < this.#requestedMs) this.#requestedMs = unixMs
+    if (unixMs < this.#dueMs) this.#setTimer(unixMs)
+  }
+
+  /**
+   * Runs the handler of the timer that the index has at `indexedMs`, and sets the timer to the time that it returns. A
+   * timer with more work queues behind the others that are due.
+   */
+  fire(indexedMs: number, nowMs: number, handler: () => number): void {
+    this.#requestedMs = Infinity
+    const nextMs = handler()
+    if (indexedMs !== this.#dueMs) this.index?.move(this.#target, indexedMs, Infinity)
+    if (!this.released) this.#setTimer(Math.max(Math.min(nextMs, this.#requestedMs), nowMs))
+  }
+
+  /** Enters its timer in an index that is being rebuilt. */
+  reindex(): void {
+    this.index?.move(this.#target, Infinity, this.#dueMs)
+  }
+
+  #setTimer(unixMs: number): void {
+    const dueMs = unixMs > TIME_MS_MAX ? Infinity : Math.max(Math.ceil(unixMs), 0)
+    // Not the owner's touch(): moving a timer is not a write to the stream.
+    this.#owner.rows.touch(this.#owner)
+    this.index?.move(this.#target, this.#dueMs, dueMs)
+    this.#dueMs = dueMs
+  }
+
+  encode(): Buffer {
+    const roots = this.#trees.map(tree => tree.encodeRoot())
+    // Reading may add unused trees, and must not change the encoding.
+    while (roots.at(-1)?.length === 0) roots.pop()
+    return encodePolicy({ settings: this.#settings, state: this.#state, roots, dueMs: this.#dueMs })
+  }
+
+  /** Frees its memory when the owner is unloaded. */
+  release(): void {
+    if (this.released) return
+    this.released = true
+    this.#owner.rows.cache.heldBytes -= RECORD_BYTES
+    for (const tree of this.#trees) tree.release()
+  }
+
+  /** Deletes its trees and its timer. */
+  drop(): void {
+    this.#owner.touch()
+    this.#setTimer(Infinity)
+    for (const tree of this.#trees) tree.clear()
+    this.release()
+  }
+
+  /** Fills this new record. @param salvageStep skips corrupt pages, and is called between changes */
+  copyFrom(source: PolicyRecord, salvageStep?: () => void): void {
+    this.configure(source.#settings)
+    this.#state = { ...source.#state }
+    for (const [number, tree] of source.#trees.entries()) {
+      if (salvageStep === undefined) this.tree(number).copyFrom(tree)
+      else this.tree(number).salvageFrom(tree, salvageStep)
+    }
+    this.wakeAt(0)
+  }
+
+  /** @param items names the items of its trees in findings */
+  check(inspection: Inspection, items: string): void {
+    for (const tree of this.#trees) tree.check(inspection, items)
+  }
+
+  /** An empty record feeds nothing, like a missing one. */
+  digest(feed: (bytes: Uint8Array) => void): void {
+    const scalars = Object.entries(this.#settings).concat(
+      Object.entries(this.#state).filter(([, value]) => value !== 0),
+    )
+    for (const text of scalars.map(pair => pair.join('=')).sort()) feed(Buffer.from(text, 'latin1'))
+    for (const [number, tree] of this.#trees.entries()) {
+      if (tree.count > 0) feed(Buffer.of(number))
+      for (const { key, value } of tree.from()) {
+        feed(key)
+        feed(value)
+      }
+    }
+  }
+
+  memoryUsage(): number {
+    return this.#trees.reduce((bytes, tree) => bytes + tree.bytes, RECORD_BYTES)
+  }
+}

@@ -1,0 +1,89 @@
+// The policy record of a stream: its typed settings, and the timer and sync that a write to the stream calls for. A
+// stream also has one when only its groups have policies, because their timers find the key through it.
+
+import type { StreamId } from '../../../base/stream-id.js'
+import type { ItemTree } from './item-tree.js'
+import { PolicyRecord } from './policy-record.js'
+import type { PolicyOwner } from './policy-record.js'
+import type { WriteObserver } from './timer-index.js'
+
+/** Retention waits this long after a write, so that it trims in batches. */
+export const RETENTION_DELAY_MS = 100
+
+/** The names are stored. */
+export interface StreamSettings {
+  readonly maxage?: number
+  readonly maxlen?: number
+  readonly maxbytes?: number
+  readonly drop?: 'any'
+  readonly maxbacklog?: number
+  readonly fsync?: 'always'
+}
+
+export interface PolicyStream extends PolicyOwner {
+  readonly length: number
+  readonly entryBytes: number
+  /** The first entry's ID, if it is known without a read. */
+  readonly cachedFirstId: StreamId | undefined
+}
+
+export class StreamPolicy extends PolicyRecord implements WriteObserver {
+  /** Entries that can be added before any group could reach MAXBACKLOG; 0 when unknown. */
+  backlogHeadroom = 0
+  /** Scheduled entries are due, but the stream cannot take them. */
+  scheduleBlocked = false
+  /** Commands that have changed the stream since it was loaded. */
+  writes = 0
+  readonly #stream: PolicyStream
+  #written = false
+
+  constructor(stream: PolicyStream, bytes?: Buffer) {
+    super(stream, { streamId: stream.object.id, groupId: 0, groupName: '' }, bytes)
+    this.#stream = stream
+  }
+
+  get limits(): StreamSettings {
+    return this.settings
+  }
+
+  get schedule(): ItemTree {
+    return this.tree(0)
+  }
+
+  /** The stream or one of its groups is about to change. */
+  noteWrite(): void {
+    if (this.#written) return
+    this.#written = true
+    this.index?.written.push(this)
+  }
+
+  afterWrite(nowMs: number): boolean {
+    this.#written = false
+    this.writes++
+    if (!this.released) this.wakeAt(this.#wakeAfterWrite(nowMs))
+    return this.limits.fsync !== undefined
+  }
+
+  /** Reads no page, and errs on the early side. */
+  #wakeAfterWrite(nowMs: number): number {
+    if (this.scheduleBlocked) return nowMs
+    const { maxage, maxlen = Infinity, maxbytes, maxbacklog } = this.limits
+    const { length, cachedFirstId } = this.#stream
+    const soonMs = nowMs + RETENTION_DELAY_MS
+    if (length > maxlen || (maxbytes !== undefined && this.#stream.entryBytes > maxbytes)) return soonMs
+    // `scheduleBlocked` does not survive unloading.
+    if (maxbacklog !== undefined && this.schedule.count > 0) return soonMs
+    if (maxage === undefined || length === 0) return Infinity
+    return cachedFirstId === undefined ? soonMs : Math.max(expiryOf(cachedFirstId, maxage), soonMs)
+  }
+
+  override drop(): void {
+    super.drop()
+    this.index?.deleteLocation(this.#stream.object.id)
+  }
+}
+
+/** The first Unix ms at which the entry is older than `maxAgeMs`. */
+export function expiryOf(id: StreamId, maxAgeMs: number): number {
+  return id.msHi * 2 ** 32 + id.msLo + maxAgeMs + 1
+}

@@ -1,0 +1,240 @@
+// The timers of all streams and groups, ordered by due time, and the key of each stream that has a policy. Both are
+// paged trees that checkpoints write together with the streams. See docs/design/timers.md.
+//
+// The index is derived data: a timer may be early or stale but never late, and a corrupt index is emptied and rebuilt.
+
+import { CorruptionError } from '../../../base/errors.js'
+import type { Inspection } from '../../../storage/btree/inspection.js'
+import { getU48, idKey, putU48, Row, StoreObject, Table } from '../../../storage/row.js'
+import type { Rows } from '../../../storage/rows.js'
+import { checkVersion, joinSections, splitSections } from '../row-sections.js'
+import { ItemTree } from './item-tree.js'
+
+const RECORD_KEY = Buffer.from('timers')
+const WHAT = 'the timer index'
+const VERSION = 1
+const FIXED_BYTES = 2
+const RECORD_BYTES = 256
+const TIMER = { DUE_MS: 0, STREAM: 6, GROUP: 12, BYTES: 18 } as const
+const SLOT_BYTES = 4
+
+/** The latest time that a timer can have, in the year 10889. */
+export const TIME_MS_MAX = 2 ** 48 - 1
+
+export interface TimerTarget {
+  readonly streamId: number
+  /** The group's object id; 0 for the stream's own timer. */
+  readonly groupId: number
+  readonly groupName: string
+}
+
+export interface Timer extends TimerTarget {
+  readonly dueMs: number
+}
+
+export interface StreamLocation {
+  /** Of the key directory; it follows SWAPDB and FLUSHDB. */
+  readonly slot: number
+  readonly key: string
+}
+
+export interface WriteObserver {
+  /** Called once the command that wrote has ended. True when its reply must wait for a journal sync. */
+  afterWrite(nowMs: number): boolean
+}
+
+const indexes = new WeakMap<Rows, TimerIndex>()
+const scratch = Buffer.alloc(TIMER.BYTES)
+
+export class TimerIndex extends Row {
+  /** Owns the pages in memory. It is never dropped, so it needs no id. */
+  readonly object = new StoreObject(0)
+  /** The policies of the streams that the running command has changed. */
+  readonly written: WriteObserver[] = []
+  /** No timer is due before this. */
+  soonestMs = Infinity
+  /** Called when `soonestMs` falls. */
+  onSooner: (() => void) | undefined
+  /** How often it was emptied. */
+  resets = 0
+  #incomplete = false
+  #timers = new ItemTree(this)
+  #locations = new ItemTree(this)
+
+  constructor(readonly rows: Rows) {
+    super()
+  }
+
+  /** Creates the index in which the streams of `rows` keep their timers. */
+  static attach(rows: Rows): TimerIndex {
+    const index = new TimerIndex(rows)
+    indexes.set(rows, index)
+    return index
+  }
+
+  /** Undefined in offline tools. */
+  static of(rows: Rows): TimerIndex | undefined {
+    return indexes.get(rows)
+  }
+
+  /** False when none is stored. */
+  load(): boolean {
+    try {
+      return this.#read()
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error
+      this.#incomplete = true
+      return true
+    }
+  }
+
+  #read(): boolean {
+    const bytes = this.rows.read(Table.Meta, RECORD_KEY)
+    if (bytes === undefined) return false
+    checkVersion(bytes, FIXED_BYTES, VERSION, WHAT)
+    const [timers, locations] = splitSections(bytes, FIXED_BYTES, 2, WHAT)
+    this.#incomplete = bytes[1] === 1
+    this.#timers = new ItemTree(this, timers)
+    this.#locations = new ItemTree(this, locations)
+    this.soonestMs = 0
+    return true
+  }
+
+  get timerCount(): number {
+    return this.#timers.count
+  }
+
+  get streamCount(): number {
+    return this.#locations.count
+  }
+
+  /** Timers are missing until every stream has registered again. */
+  get incomplete(): boolean {
+    return this.#incomplete
+  }
+
+  markComplete(): void {
+    this.touch()
+    this.#incomplete = false
+  }
+
+  /** Empties it and asks for a rebuild. */
+  reset(): void {
+    this.touch()
+    this.#timers.clear()
+    this.#locations.clear()
+    this.#incomplete = true
+    this.resets++
+  }
+
+  /** Infinity stands for no timer, on either side. */
+  move(target: TimerTarget, fromMs: number, toMs: number): void {
+    this.#resetIfCorrupt(() => {
+      this.touch()
+      if (toMs !== Infinity) this.#timers.set(timerKey(target, toMs), Buffer.from(target.groupName, 'latin1'))
+      if (fromMs !== Infinity && fromMs !== toMs) this.#timers.delete(timerKey(target, fromMs))
+    })
+    if (toMs >= this.soonestMs) return
+    this.soonestMs = toMs
+    this.onSooner?.()
+  }
+
+  /** The first `max` timers that are due, and the time of the one after them. */
+  due(nowMs: number, max: number): { timers: Timer[]; nextMs: number } {
+    const timers: Timer[] = []
+    let nextMs = Infinity
+    this.#resetIfCorrupt(() => {
+      for (const { key, value } of this.#timers.from()) {
+        const dueMs = getU48(key, TIMER.DUE_MS)
+        if (dueMs > nowMs || timers.length === max) {
+          nextMs = dueMs
+          break
+        }
+        const [streamId, groupId] = [getU48(key, TIMER.STREAM), getU48(key, TIMER.GROUP)]
+        timers.push({ dueMs, streamId, groupId, groupName: value.latin1Slice() })
+      }
+    })
+    this.soonestMs = timers.at(0)?.dueMs ?? nextMs
+    return { timers, nextMs }
+  }
+
+  locationOf(streamId: number): StreamLocation | undefined {
+    const value = this.#resetIfCorrupt(() => this.#locations.get(idKey(streamId)))
+    return value && { slot: value.readUInt32BE(0), key: value.latin1Slice(SLOT_BYTES) }
+  }
+
+  setLocation(streamId: number, { slot, key }: StreamLocation): void {
+    const value = Buffer.allocUnsafe(SLOT_BYTES + key.length)
+    value.writeUInt32BE(slot)
+    value.latin1Write(key, SLOT_BYTES)
+    this.touch()
+    this.#resetIfCorrupt(() => this.#locations.set(idKey(streamId), value))
+  }
+
+  deleteLocation(streamId: number): void {
+    this.touch()
+    this.#resetIfCorrupt(() => this.#locations.delete(idKey(streamId)))
+  }
+
+  /** Empties `written`. True when one of those streams has FSYNC ALWAYS. */
+  settleWrites(nowMs: number): boolean {
+    let needsSync = false
+    while (this.written.length > 0) if (this.written.pop()!.afterWrite(nowMs)) needsSync = true
+    return needsSync
+  }
+
+  /** Callers are in the middle of a change, which a corrupt index must not interrupt. */
+  #resetIfCorrupt<T>(work: () => T): T | undefined {
+    try {
+      return work()
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error
+      this.reset()
+      return undefined
+    }
+  }
+
+  /** Loads and verifies the stored index. */
+  check(inspection: Inspection): void {
+    try {
+      this.#read()
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error
+      inspection.foundRecoverable(`${WHAT} is corrupt; the server rebuilds it`)
+    }
+    for (const tree of [this.#timers, this.#locations]) tree.check(inspection, 'rebuildable items of the timer index')
+  }
+
+  touch(): void {
+    this.rows.touch(this)
+  }
+
+  get table(): Table {
+    return Table.Meta
+  }
+
+  get owner(): undefined {
+    return undefined
+  }
+
+  rowKey(): Buffer {
+    return RECORD_KEY
+  }
+
+  encodeRow(): Buffer {
+    const fixed = Buffer.of(VERSION, this.#incomplete ? 1 : 0)
+    return joinSections(fixed, [this.#timers.encodeRoot(), this.#locations.encodeRoot()])
+  }
+
+  rowBytes(): number {
+    return RECORD_BYTES
+  }
+}
+
+/** Valid until the next call. */
+function timerKey({ streamId, groupId }: TimerTarget, dueMs: number): Buffer {
+  putU48(scratch, TIMER.DUE_MS, dueMs)
+  putU48(scratch, TIMER.STREAM, streamId)
+  putU48(scratch, TIMER.GROUP, groupId)
+  return scratch
+}
