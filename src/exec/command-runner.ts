@@ -83,6 +83,8 @@ export class CommandRunner implements ContextParts {
   readonly #pause: Pause
   /** notify-keyspace-events. */
   #events = ''
+  /** Whose command is running; a script has a session of its own. */
+  #client: ClientSession | undefined
 
   constructor(parts: ExecutorParts, services: RunnerServices) {
     this.#parts = parts
@@ -174,6 +176,7 @@ export class CommandRunner implements ContextParts {
 
   bind(session: ClientSession, database: number): void {
     const context = this.context
+    this.#client = session
     context.session = session
     context.reply = session.reply
     context.db = this.keyspace.database(database)
@@ -232,6 +235,7 @@ export class CommandRunner implements ContextParts {
     assert(!this.running, 'background work runs between commands')
     this.running = true
     work()
+    this.keyspace.timers.settleWrites(this.context.nowMs)
     this.running = false
     this.context.closeRecord()
     if (this.blocked.hasReady) this.waits.serveReady()
@@ -244,6 +248,10 @@ export class CommandRunner implements ContextParts {
 
   recorded(): void {
     this.tick.schedule()
+  }
+
+  syncBeforeReply(): void {
+    if (this.server.config.values.appendfsync !== 'always') this.tick.syncFor(this.#client!)
   }
 
   /** Memory was short when the running command began. */

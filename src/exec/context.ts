@@ -45,6 +45,8 @@ export interface ContextParts {
   preamble(): readonly EffectArgument[] | undefined
   /** What the running command changed is going to be in the journal. */
   recorded(): void
+  /** The running command wrote to a stream with FSYNC ALWAYS. */
+  syncBeforeReply(): void
 }
 
 export class ExecContext implements CommandContext {
@@ -122,7 +124,13 @@ export class ExecContext implements CommandContext {
       else this.#sink.add(this.db.index, request.buffer, request.from, request.to)
     }
     this.#reservedBytes = 0
+    if (this.keyspace.timers.written.length > 0) this.#settlePolicies()
     if (this.#recordOpen && this.#depth === 0) this.closeRecord()
+  }
+
+  #settlePolicies(): void {
+    const needsSync = this.keyspace.timers.settleWrites(this.nowMs)
+    if (needsSync && this.#recordOpen) this.#parts.syncBeforeReply()
   }
 
   /** Closes the record, if one is open. */

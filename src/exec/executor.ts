@@ -84,10 +84,15 @@ export class Executor implements SessionHost, AdmissionState {
       deadlines: this.deadlines,
       streamed: session => this.#streamed(session),
     })
-    this.tick = new Tick(parts.clock, parts.commit, sessions => {
-      this.tracking.endTick()
-      this.shares.pace.served(sessions)
-    })
+    this.tick = new Tick(
+      parts.clock,
+      parts.commit,
+      sessions => {
+        this.tracking.endTick()
+        this.shares.pace.served(sessions)
+      },
+      () => parts.server.durability.synced(),
+    )
     this.monitors = new Monitors(parts.clock)
     this.runner = new CommandRunner(parts, this)
     this.#clock = this.runner.clock

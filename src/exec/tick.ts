@@ -32,6 +32,9 @@ export class Tick {
   #turning = false
   #output: ClientSession[] = []
   readonly #resumable: ClientSession[] = []
+  /** Sessions whose output of this tick waits for a journal sync, whatever `appendfsync` says. */
+  #syncing: Set<ClientSession> | undefined
+  readonly #synced: () => Promise<void>
   /** False from the end of a tick to the first command of the next. */
   begun = false
 
@@ -40,7 +43,9 @@ export class Tick {
     clock: Clock,
     commit: Commit,
     beforeOutput: (sessions: readonly ClientSession[]) => void = () => undefined,
+    synced: () => Promise<void> = () => Promise.resolve(),
   ) {
+    this.#synced = synced
     this.#clock = clock
     this.#commit = commit
     this.#beforeOutput = beforeOutput
@@ -58,6 +63,11 @@ export class Tick {
   resume(session: ClientSession): void {
     this.#resumable.push(session)
     this.schedule()
+  }
+
+  syncFor(session: ClientSession): void {
+    this.#syncing ??= new Set()
+    this.#syncing.add(session)
   }
 
   /** Something is to be committed, even if nobody waits for a reply. */
@@ -106,22 +116,39 @@ export class Tick {
    * without the output of its own client, whose place in it the command knows.
    */
   flush(except?: ClientSession): void {
-    const sessions = except === undefined ? this.#output : this.#output.filter(session => session !== except)
+    let sessions = except === undefined ? this.#output : this.#output.filter(session => session !== except)
     this.#output = []
     if (except !== undefined) {
       except.enlisted = false
       this.enlist(except)
     }
+    const clients = sessions.length
+    const syncing = this.#syncing
+    let held: Output[] | undefined
+    if (syncing !== undefined) {
+      this.#syncing = undefined
+      if (except !== undefined && syncing.delete(except)) this.syncFor(except)
+      held = sealAll([...syncing], false)
+      sessions = sessions.filter(session => !syncing.has(session))
+    }
     let outputs: Output[] | undefined
     this.#commit(fault => {
+      if (held !== undefined) this.#releaseAfterSync(held, fault)
       outputs ??= sealAll(sessions, fault === undefined)
       for (const { session, sealed } of outputs) {
         // A reply must not claim what was lost; the client sees a broken connection and knows nothing, as it should.
         if (fault === undefined) session.release(sealed)
         else session.close('now')
       }
-    }, sessions.length)
+    }, clients)
     outputs ??= sealAll(sessions, false)
+  }
+
+  #releaseAfterSync(outputs: readonly Output[], fault: string | undefined): void {
+    const release = (): void => outputs.forEach(({ session, sealed }) => session.release(sealed))
+    const disconnect = (): void => outputs.forEach(({ session }) => session.close('now'))
+    if (fault === undefined) this.#synced().then(release, disconnect)
+    else disconnect()
   }
 }
 

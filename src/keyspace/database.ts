@@ -144,7 +144,24 @@ export class Database {
       this.#keyspace.noteReplacement(entry)
     }
     if (value.type === 'hash') this.noteFieldExpiry(entry, (value as HashValue).soonestExpiryMs)
+    else if (value.type === 'stream') this.indexStream(key, value as Stream)
     return entry
+  }
+
+  /** Tells the timer index where a stream with a policy is. */
+  indexStream(key: string, stream: Stream): void {
+    if (stream.policy === undefined) return
+    const { timers } = this.#keyspace
+    timers.setLocation(stream.object.id, { slot: this.slotNumber, key })
+    stream.policy.noteWrite()
+    if (!timers.incomplete) return
+    stream.policy.reindex()
+    for (const group of unlessDamaged(() => stream.groups(), [])) group.policy?.reindex()
+  }
+
+  /** Identifies its keys across SWAPDB; FLUSHDB gives it a new one. */
+  get slotNumber(): number {
+    return this.#slot.number
   }
 
   /** Removes a key and drops its value. False when there was none. */

@@ -16,6 +16,7 @@ import type { DirectoryMemory } from './directory-memory.js'
 import { DIRECTORY_KEY, directoryPrefix } from './directory-row.js'
 import type { KeyEntry } from './key-entry.js'
 import type { KeyValue } from '../types/key-value.js'
+import { TimerIndex } from '../types/stream/policy/timer-index.js'
 import { LazyFree } from './lazy-free.js'
 import { Libraries } from './libraries.js'
 import { Slot, SlotContext } from './slot.js'
@@ -67,6 +68,7 @@ export class Keyspace {
   readonly rows: Rows
   /** The function libraries, which belong to no database. */
   readonly libraries: Libraries
+  readonly timers: TimerIndex
   readonly directoryMemory: DirectoryMemory
   /** The last stamp of an access and its time: making one is a division. */
   #stamp = 0
@@ -82,6 +84,7 @@ export class Keyspace {
     this.#context = new SlotContext(options.rows, options.clock)
     this.directoryMemory = this.#context.memory
     this.libraries = new Libraries(options.rows)
+    this.timers = TimerIndex.attach(options.rows)
     this.nowMs = options.clock.nowMs()
     this.#map = new DatabaseMap(options.rows, options.databases)
     this.#lazyFree = new LazyFree(slot => this.#map.buried(slot.number))
@@ -188,6 +191,7 @@ export class Keyspace {
   *loading(): Generator<number, void, undefined> {
     this.#map.load(this.databases.length)
     this.libraries.load()
+    this.timers.load()
     let keys = 0
     const occupied = occupiedSlots(this.rows)
     const databaseOf = this.#map.reverseLookup()

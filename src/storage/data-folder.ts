@@ -16,7 +16,7 @@ import { systemErrorText } from './system-error.js'
 
 export { syncPath } from '../base/durable-file.js'
 
-export const FOLDER_VERSION = 2
+export const FOLDER_VERSION = 3
 /** In store/: where `millrace compact` builds its copy. */
 export const COMPACTION_NAME = 'compacting'
 export const FORMAT_NAME = 'FORMAT'

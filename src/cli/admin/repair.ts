@@ -21,6 +21,7 @@ import { getU48, Table } from '../../storage/row.js'
 import { decodeDirectoryRow, encodeDirectoryKey, encodeDirectoryValue } from '../../keyspace/directory-row.js'
 import type { KeyValue } from '../../types/key-value.js'
 import { Stream } from '../../types/stream/stream.js'
+import { TimerIndex } from '../../types/stream/policy/timer-index.js'
 import { typeByCode } from '../../types/types.js'
 import { findingText, quoted } from './finding-text.js'
 import { copyOthers, copyStore, makeFolder } from './folder-copy.js'
@@ -86,6 +87,9 @@ class Repair {
       directoryKeys.add(directoryKey.toString('latin1'))
     }
     for (const directoryKey of directoryKeys) this.#key(Buffer.from(directoryKey, 'latin1'))
+    // Salvaged streams have new ids, so the next server rebuilds the index.
+    const timers = new TimerIndex(this.#rows)
+    if (timers.load()) timers.reset()
     this.#rows.flush()
     this.#retireWaste()
     this.#rows.flush()
@@ -146,7 +150,7 @@ class Repair {
 
 /** A stream is something while it is empty, unless it never had anything: so is one that the quarantine made. */
 function isNothing(value: KeyValue): boolean {
-  if (value instanceof Stream) return value.entriesAdded === 0 && value.groupCount === 0
+  if (value instanceof Stream) return value.entriesAdded === 0 && value.groupCount === 0 && value.policy === undefined
   return (value as { count?: number }).count === 0
 }
 

@@ -13,6 +13,7 @@ import { decodeDirectoryRow, DIRECTORY_KEY, encodeDirectoryKey } from '../../key
 import type { DirectoryRow } from '../../keyspace/directory-row.js'
 import { QUARANTINED } from '../../keyspace/key-entry.js'
 import { Libraries } from '../../keyspace/libraries.js'
+import { TimerIndex } from '../../types/stream/policy/timer-index.js'
 import { typeByCode } from '../../types/types.js'
 import { firstFreeId } from '../../storage/lmdb/first-free-id.js'
 import { ReadRows } from '../../storage/read-rows.js'
@@ -90,6 +91,7 @@ class StoreCheck {
     })
     inspection.attempt(() => this.#readMap())
     inspection.attempt(() => new Libraries(this.#rows).load())
+    new TimerIndex(this.#rows).check(inspection)
     inspection.attempt(() => {
       for (const { key, value } of this.#environment.scanAll(Table.Directory)) this.#directoryRow(key, value)
     })

@@ -17,6 +17,7 @@ export function checkStream({ record, entries, nodes, groups }: CheckedStream, i
   inspection.owns(record.object.id)
   const entriesIntact = entries.check(inspection, record.lastId)
   nodes.check(inspection, entriesIntact ? entries : undefined)
+  record.policy?.check(inspection, 'scheduled entries')
   inspection.attempt(() => {
     for (const group of groups.all()) group.check(inspection)
   })

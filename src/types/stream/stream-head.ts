@@ -1,6 +1,6 @@
 // The row of a stream in Table.Heads: everything about the stream as a whole, and the roots of its trees. Pure codec.
 //
-// Head, version 4. On disk, so frozen: add a version, never edit a row. docs/format/stream.md repeats the drawing.
+// Head, version 5. On disk, so frozen: add a version, never edit a row. docs/format/stream.md repeats the drawing.
 // offset  size  field                          offset  size  field
 //      0     1  version                            42     8  entries added, int64
 //      1     1  zero                               50     4  groups
@@ -10,6 +10,7 @@
 //                                                   .     .  section: idempotence (idempotence.ts)
 //                                                   .     .  section: dropped references (dropped-references.ts)
 //                                                   .     .  section: latest closed macro nodes (closed-nodes.ts)
+//                                                   .     .  section: policy (policy/policy-codec.ts)
 // What is missing is an empty section. Version 1 ends before idempotence, and each later one has a section more. A head
 // is written in the lowest version from 2 on that has room for it.
 //
@@ -27,7 +28,7 @@ import { getCount, putCount } from './count.js'
 import type { Count } from './count.js'
 import { joinSections, splitSections, versionOf } from './row-sections.js'
 
-export const HEAD_VERSION = 4
+export const HEAD_VERSION = 5
 export const HEAD = {
   VERSION: 0,
   LENGTH: 2,
@@ -72,11 +73,18 @@ export interface StreamHead {
   idempotence: Buffer | undefined
   dropped: Buffer | undefined
   latestNodes: Buffer | undefined
+  policy?: Buffer | undefined
 }
 
 /** A head has so many sections more than its version says. */
 const SECTIONS_BEYOND_VERSION = 2
-const SECTIONS_AT = { 1: HEAD.SECTIONS, 2: HEAD.SECTIONS, 3: HEAD.SECTIONS, [HEAD_VERSION]: HEAD.SECTIONS } as const
+const SECTIONS_AT = {
+  1: HEAD.SECTIONS,
+  2: HEAD.SECTIONS,
+  3: HEAD.SECTIONS,
+  4: HEAD.SECTIONS,
+  [HEAD_VERSION]: HEAD.SECTIONS,
+} as const
 const NOTHING = Buffer.alloc(0)
 
 export function encodeHead(head: StreamHead): Buffer {
@@ -89,7 +97,8 @@ export function encodeHead(head: StreamHead): Buffer {
   fixed.writeUInt32BE(head.groupCount, HEAD.GROUPS)
   const open = head.openNode === undefined ? NOTHING : encodeOpenNode(head.openNode)
   const sections = [head.entriesRoot, head.closedRoot ?? NOTHING, open, head.idempotence ?? NOTHING]
-  if (head.latestNodes !== undefined) sections.push(head.dropped ?? NOTHING, head.latestNodes)
+  if (head.policy !== undefined) sections.push(head.dropped ?? NOTHING, head.latestNodes ?? NOTHING, head.policy)
+  else if (head.latestNodes !== undefined) sections.push(head.dropped ?? NOTHING, head.latestNodes)
   else if (head.dropped !== undefined) sections.push(head.dropped)
   fixed[HEAD.VERSION] = sections.length - SECTIONS_BEYOND_VERSION
   return joinSections(fixed, sections)
@@ -99,7 +108,7 @@ export function encodeHead(head: StreamHead): Buffer {
 export function decodeHead(value: Buffer, what: string): StreamHead {
   const version = versionOf(value, SECTIONS_AT, what)
   const sections = splitSections(value, HEAD.SECTIONS, version + SECTIONS_BEYOND_VERSION, what)
-  const [entriesRoot, closedRoot, open, idempotence, dropped, latestNodes] = sections
+  const [entriesRoot, closedRoot, open, idempotence, dropped, latestNodes, policy] = sections
   return {
     length: Number(getCount(value, HEAD.LENGTH)),
     lastId: getId(value, HEAD.LAST_ID),
@@ -112,6 +121,7 @@ export function decodeHead(value: Buffer, what: string): StreamHead {
     idempotence: unlessEmpty(idempotence),
     dropped: unlessEmpty(dropped),
     latestNodes: unlessEmpty(latestNodes),
+    ...(policy !== undefined && { policy }),
   }
 }
 

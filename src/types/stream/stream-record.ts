@@ -12,6 +12,7 @@ import { DroppedReferences, NOTHING_DROPPED } from './groups/dropped-references.
 import type { HeadRow } from './head-row.js'
 import { Idempotence } from './idempotence.js'
 import { LastId } from './last-id.js'
+import { StreamPolicy } from './policy/stream-policy.js'
 import { encodeHead } from './stream-head.js'
 import type { StreamHead } from './stream-head.js'
 import { MacroNodes } from './trim/macro-nodes.js'
@@ -20,6 +21,8 @@ import { MacroNodes } from './trim/macro-nodes.js'
 const STREAM_BYTES = 900
 
 export abstract class StreamRecord extends Row implements HeadRow {
+  /** Undefined until it or one of its groups gets a policy, or an entry is scheduled. */
+  policy: StreamPolicy | undefined = undefined
   protected readonly topId = new LastId()
   protected maxDeleted: StreamId = ID_MIN
   protected addedCount: Count = 0
@@ -38,6 +41,7 @@ export abstract class StreamRecord extends Row implements HeadRow {
     this.entries = new Entries(this, head?.entriesRoot)
     this.nodes = new MacroNodes(this, head)
     if (head?.idempotence !== undefined) this.#idempotence = this.#idempotenceOf(head.idempotence)
+    if (head?.policy !== undefined) this.policy = new StreamPolicy(this, head.policy)
     rows.cache.heldBytes += STREAM_BYTES
     if (head === undefined) return
     this.topId.set(head.lastId)
@@ -47,6 +51,8 @@ export abstract class StreamRecord extends Row implements HeadRow {
   }
 
   abstract get groupCount(): number
+  abstract get entryBytes(): number
+  abstract get cachedFirstId(): StreamId | undefined
 
   get table(): Table {
     return Table.Heads
@@ -73,6 +79,7 @@ export abstract class StreamRecord extends Row implements HeadRow {
       openNode: this.nodes.open,
       idempotence: this.#idempotence?.encode(),
       dropped: this.#dropped?.encode(),
+      policy: this.policy?.encode(),
     })
   }
 
@@ -82,6 +89,12 @@ export abstract class StreamRecord extends Row implements HeadRow {
 
   touch(): void {
     this.rows.touch(this)
+    this.policy?.noteWrite()
+  }
+
+  /** A stream that already has a key also needs Database.indexStream(). */
+  createPolicy(): StreamPolicy {
+    return (this.policy = new StreamPolicy(this))
   }
 
   get length(): number {
@@ -128,6 +141,7 @@ export abstract class StreamRecord extends Row implements HeadRow {
   protected dropRecord(): void {
     const treeIds = [this.entries.treeId]
     if (this.nodes.closed?.treeId !== undefined) treeIds.push(this.nodes.closed.treeId)
+    this.policy?.drop()
     this.releaseRecord()
     this.rows.withdraw(this)
     this.rows.drop(this.object, treeIds)
@@ -138,6 +152,7 @@ export abstract class StreamRecord extends Row implements HeadRow {
     this.entries.release()
     this.nodes.closed?.release()
     this.#idempotence?.release()
+    this.policy?.release()
   }
 
   /** Fills this new record with a deep copy of `source`, except for `dropped`. */
@@ -148,6 +163,7 @@ export abstract class StreamRecord extends Row implements HeadRow {
     this.entries.copyFrom(source.entries)
     this.nodes.copyFrom(source.nodes)
     if (source.#idempotence !== undefined) this.idempotence.copyFrom(source.#idempotence)
+    if (source.policy !== undefined) this.createPolicy().copyFrom(source.policy)
   }
 
   protected copyDropped(source: StreamRecord): void {
@@ -159,6 +175,6 @@ export abstract class StreamRecord extends Row implements HeadRow {
 
   protected recordMemoryUsage(): number {
     const trees = this.entries.memoryUsage() + (this.nodes.closed?.bodyBytes ?? 0)
-    return STREAM_BYTES + trees + (this.#idempotence?.memoryUsage() ?? 0)
+    return STREAM_BYTES + trees + (this.#idempotence?.memoryUsage() ?? 0) + (this.policy?.memoryUsage() ?? 0)
   }
 }

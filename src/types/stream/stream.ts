@@ -76,6 +76,10 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
     return (this.#firstId ??= this.entries.first()?.firstId ?? ID_MIN)
   }
 
+  get cachedFirstId(): StreamId | undefined {
+    return this.#firstId
+  }
+
   /** Macro nodes, as XINFO's radix-tree-keys shows them. */
   get nodeCount(): number {
     return this.nodes.count
@@ -94,6 +98,7 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
     this.nodes.append(id, pairs, fields, from, limits, this.entries)
     this.adoptEntry(id, pairs, fields, from, to)
     this.addedCount = addCounts(this.addedCount, 1)
+    if (this.policy !== undefined && this.policy.backlogHeadroom > 0) this.policy.backlogHeadroom--
   }
 
   prefetch(depth: number): number {
@@ -367,6 +372,7 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
     const target = Stream.create(this.rows)
     salvageStream({ record: this, entries: this.entries, groups: this.#groups }, target, step)
     target.copyDropped(this)
+    if (this.policy !== undefined) target.createPolicy().copyFrom(this.policy, step)
     return target
   }
 

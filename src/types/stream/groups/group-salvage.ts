@@ -50,4 +50,5 @@ export function salvageGroup(source: ConsumerGroup, target: ConsumerGroup, step:
       }
     }
   }
+  if (source.policy !== undefined) target.createPolicy().copyFrom(source.policy, step)
 }

@@ -6,12 +6,14 @@ import type { Rows } from '../../../storage/rows.js'
 import type { DroppedReferences } from './dropped-references.js'
 import type { EntryFinder } from '../entries/entry-finder.js'
 import type { EntryRun, WireSlice } from '../entries/entry-run.js'
+import type { StreamPolicy } from '../policy/stream-policy.js'
 import type { StreamCounters } from './read-progress.js'
 
 /** What a group needs of its stream. */
 export interface GroupStream extends StreamCounters {
   readonly rows: Rows
   readonly object: StoreObject
+  readonly policy?: StreamPolicy | undefined
   /** What groups have to catch up with. */
   readonly dropped: DroppedReferences
   /** At most `max` entries from `start` on. */

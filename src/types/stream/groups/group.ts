@@ -24,6 +24,7 @@ import type { Look, LookQuery } from '../pel/pel-look.js'
 import type { IdleQuery, IdleRows } from '../pel/pel-idle-rows.js'
 import type { Span, VisitPending } from '../pel/pel-read.js'
 import type { Claimable, Located, Pending } from '../pel/pending.js'
+import { PolicyRecord } from '../policy/policy-record.js'
 import { atMost, entriesReadAfter, lagOf, positionAfter } from './read-progress.js'
 
 const ROW_BYTES = 96
@@ -33,6 +34,7 @@ const NO_SPAN: Span = { from: 0, to: 0 }
 const NOTHING_FOUND: Look = { claims: [], deletedIds: [], next: undefined }
 
 export class ConsumerGroup extends Row {
+  policy: PolicyRecord | undefined = undefined
   #lastDeliveredId: StreamId
   #entriesRead: Count | undefined
   #position: Count | undefined
@@ -51,7 +53,7 @@ export class ConsumerGroup extends Row {
   ) {
     super()
     this.#contents = contents
-    contents.onChange = () => stream.rows.touch(this)
+    contents.onChange = () => this.touch()
     this.#lastDeliveredId = lastDeliveredId
     this.#entriesRead = entriesRead
     this.#position = atMost(entriesRead, stream.entriesAdded)
@@ -82,6 +84,7 @@ export class ConsumerGroup extends Row {
     const group = new ConsumerGroup(stream, contents, row.name, row.lastDeliveredId, row.entriesRead)
     // A row of version 1 has no position of its own, so the stream bounds it: see the constructor.
     if (value[GROUP.VERSION] > 1) group.#position = row.position
+    if (row.policy !== undefined) group.createPolicy(row.policy)
     return group
   }
 
@@ -121,11 +124,28 @@ export class ConsumerGroup extends Row {
       entriesRead: this.#entriesRead,
       position: this.#position,
       name: this.name,
+      policy: this.policy?.encode(),
     })
   }
 
   rowBytes(): number {
     return ROW_BYTES + this.name.length
+  }
+
+  touch(): void {
+    this.stream.rows.touch(this)
+    this.stream.policy?.noteWrite()
+  }
+
+  /** The stream must have a policy record too. */
+  createPolicy(stored?: Buffer): PolicyRecord {
+    const target = { streamId: this.stream.object.id, groupId: this.object.id, groupName: this.name }
+    return (this.policy = new PolicyRecord(this, target, stored))
+  }
+
+  removePolicy(): void {
+    this.policy?.drop()
+    this.policy = undefined
   }
 
   /** Root of the PEL as it was stored; undefined when there is none, or the PEL is open. For repair. */
@@ -170,7 +190,7 @@ export class ConsumerGroup extends Row {
   /** The stream says that no more than `entriesAdded` were ever added. */
   boundPosition(entriesAdded: Count): void {
     if (this.#position === undefined || this.#position <= entriesAdded) return
-    this.rows.touch(this)
+    this.touch()
     this.#position = entriesAdded
   }
 
@@ -204,7 +224,7 @@ export class ConsumerGroup extends Row {
 
   setId(id: StreamId, entriesRead: Count | undefined): void {
     referencesMayCome(this.stream)
-    this.rows.touch(this)
+    this.touch()
     this.#lastDeliveredId = id
     this.#entriesRead = entriesRead
     this.#position = atMost(entriesRead, this.stream.entriesAdded)
@@ -212,7 +232,7 @@ export class ConsumerGroup extends Row {
 
   /** As setId(), of an ID that XCLAIM learns from a replica: what was counted stays. */
   raiseLastDeliveredId(id: StreamId): void {
-    this.rows.touch(this)
+    this.touch()
     this.#lastDeliveredId = id
   }
 
@@ -229,7 +249,7 @@ export class ConsumerGroup extends Row {
   ensureConsumer(name: string, nowMs: number): { consumer: Consumer; created: boolean } {
     const known = this.#held.consumers().get(name)
     if (known !== undefined) return { consumer: known, created: false }
-    this.rows.touch(this)
+    this.touch()
     return { consumer: this.#held.consumers().create(this.#held.takeNumber(), name, nowMs), created: true }
   }
 
@@ -238,7 +258,7 @@ export class ConsumerGroup extends Row {
     const consumer = this.#held.consumers().get(name)
     if (consumer === undefined) return undefined
     const pending = consumer.pendingCount
-    this.rows.touch(this)
+    this.touch()
     if (pending > 0) this.#held.pel().removeOwned(consumer)
     consumer.retireEmptiedTree()
     this.#held.consumers().delete(consumer)
@@ -263,7 +283,7 @@ export class ConsumerGroup extends Row {
     const holed = compareIds(stream.maxDeletedId, firstId) >= 0
     const entriesInHoles = holed ? Math.min(entries, stream.countRange(firstId, stream.maxDeletedId)) : 0
     const pel = noAck ? undefined : this.#held.pel()
-    this.rows.touch(this)
+    this.touch()
     const delivery = { firstId, lastId, entries, entriesInHoles }
     this.#entriesRead = entriesReadAfter(stream, this.#entriesRead, delivery)
     this.#position = positionAfter(stream, this.#position, this.#lastDeliveredId, delivery)
@@ -458,6 +478,7 @@ export class ConsumerGroup extends Row {
   }
 
   #leave(): void {
+    this.removePolicy()
     this.#dropped = true
     this.forget()
   }
@@ -473,6 +494,7 @@ export class ConsumerGroup extends Row {
 
   /** It is not in memory any more. */
   forget(): void {
+    this.policy?.release()
     this.rows.cache.heldBytes -= GROUP_BYTES + this.name.length
   }
 
@@ -491,6 +513,7 @@ export class ConsumerGroup extends Row {
   /** As KeyValue.check(), of the group. */
   check(inspection: Inspection): void {
     inspection.owns(this.object.id)
+    this.policy?.check(inspection, `delivery records of group '${this.name}'`)
     inspection.attempt(() => {
       // Lazy freeing drops the PEL first, and then the consumers that owned its entries.
       const pelDropped = inspection.beingDropped && this.#contents.pendingCount === 0
@@ -509,9 +532,10 @@ export class ConsumerGroup extends Row {
     target.rows.touch(target)
     target.#position = this.#position
     target.#contents.copyFrom(this.#held)
+    if (this.policy !== undefined) target.createPolicy().copyFrom(this.policy)
   }
 
   memoryUsage(): number {
-    return GROUP_BYTES + this.name.length + this.#contents.memoryUsage()
+    return GROUP_BYTES + this.name.length + this.#contents.memoryUsage() + (this.policy?.memoryUsage() ?? 0)
   }
 }
