@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { UsageError } from '../base/errors.js'
-import { readConfigFile, readDirectives, splitWords } from './config-file.js'
+import { includeFiles, readConfigFile, readDirectives, splitWords } from './config-file.js'
 import type { Directive } from './config-file.js'
 
 export interface CommandLine {
@@ -64,7 +64,7 @@ function readOptions(args: readonly string[]): Directive[] {
       options.push({ name: words[0].toLowerCase(), words: words.slice(1), where: 'command line' })
     }
   }
-  return options
+  return options.flatMap(option => (option.name === 'include' ? includeFiles(option.words, option.where, 0) : option))
 }
 
 /** '--name', '--name=value', '--name value' in one argument, and 'name value' without dashes as Redis tolerates it. */
@@ -73,7 +73,7 @@ function optionWords(arg: string): string[] {
     throw new UsageError(`command line, '${arg}': an option begins with two dashes; only -v and -h have one`)
   }
   const body = arg.startsWith('--') ? arg.slice(2) : arg
-  const assigned = /^([a-z_-]+)=([^]*)$/i.exec(body)
+  const assigned = /^([\w-]+)=([^]*)$/i.exec(body)
   if (assigned !== null) return [assigned[1], assigned[2]]
   const words = splitWords(body)
   if (words === undefined) throw new UsageError(`command line, '${arg}': unbalanced quotes`)

@@ -4,6 +4,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { getSystemErrorMap } from 'node:util'
+import { trimAscii, withoutBom } from '../base/ascii.js'
 import { writeFileAtomically } from '../base/durable-file.js'
 import { UsageError } from '../base/errors.js'
 import { globMatch } from '../base/glob.js'
@@ -103,11 +104,12 @@ export function quoteWord(word: string): string {
 /** Directives of a file's text. `source` names it in messages. @throws UsageError */
 export function readDirectives(text: string, source: string, depth = 0): Directive[] {
   const directives: Directive[] = []
-  text.split('\n').forEach((line, i) => {
+  const lines = withoutBom(text).split('\n')
+  lines.forEach((line, i) => {
     if (isIdle(line)) return
     const where = `line ${i + 1} of ${source}`
     const words = splitWords(line)
-    if (words === undefined) throw new UsageError(`${where}, '${line.trim()}': unbalanced quotes`)
+    if (words === undefined) throw new UsageError(`${where}, '${trimAscii(line)}': unbalanced quotes`)
     if (words.length === 0) return
     const name = words[0].toLowerCase()
     if (name !== 'include') directives.push({ name, words: words.slice(1), where })
@@ -121,7 +123,7 @@ function isIdle(line: string): boolean {
   return trimmed === '' || trimmed.startsWith('#')
 }
 
-function includeFiles(words: readonly string[], where: string, depth: number): Directive[] {
+export function includeFiles(words: readonly string[], where: string, depth: number): Directive[] {
   if (words.length !== 1) throw new UsageError(`${where}: include takes one path`)
   if (depth === INCLUDE_DEPTH_MAX) throw new UsageError(`${where}: files include each other more than ${depth} deep`)
   return pathsOf(words[0]).flatMap(path => readDirectives(readConfigFile(path, where), path, depth + 1))
@@ -146,7 +148,7 @@ function pathsOf(word: string): string[] {
 /** The text of a file, one character per byte. @throws UsageError */
 export function readConfigFile(path: string, where = 'command line'): string {
   try {
-    return readFileSync(path, 'latin1')
+    return withoutBom(readFileSync(path, 'latin1'))
   } catch (error) {
     throw new UsageError(`${where}: cannot read the configuration file '${path}': ${systemReason(error)}`)
   }

@@ -4,6 +4,7 @@
 // Invariants: (1) rebind() either listens where it was told to, or where it did before; connections survive it;
 // (2) after close() nothing listens and no connection lives.
 
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, closeSync, lstatSync, unlinkSync } from 'node:fs'
 import { createServer, type AddressInfo, type ListenOptions, type Server } from 'node:net'
@@ -13,8 +14,14 @@ import { Reactor, type TurnListener } from '../native/reactor.js'
 import { acceptNow, socketAddress, tuneSocket } from '../native/socket-now.js'
 import { sendPieces, shutDown } from '../native/socket-send.js'
 import { isLoopback, isMissingAddress, parseBindAddress } from './bind-address.js'
-import { Connection, type ConnectionHost, type NetCounters } from './connection.js'
+import { Connection, type AcceptedSocket, type ConnectionHost, type NetCounters } from './connection.js'
 import { DescriptorReserve } from './descriptor-reserve.js'
+import type { TlsClient, TlsTerminator } from './tls/tls-terminator.js'
+
+export type PortKind = 'plain' | 'tls'
+
+/** @param userNames ACL users that the client's certificate names */
+type Accept = (transport: Transport, userNames?: readonly string[]) => ClientHandler
 
 export interface TcpPlace {
   /** 0 for any free port, the same on every address. Undefined for no TCP at all. */
@@ -28,7 +35,11 @@ export interface ListenerOptions extends TcpPlace {
   readonly unixPath: string
   /** Permission bits of the Unix socket; 0 leaves those of the umask. */
   readonly unixMode: number
+  /** Group of the Unix socket, by name or number. */
+  readonly unixGroup?: string
   readonly backlog: number
+  /** The listener closes the terminator. */
+  readonly tls?: { readonly place: TcpPlace; readonly terminator: TlsTerminator }
 }
 
 /** Read anew for each connection and each second: getters on the live configuration. */
@@ -51,6 +62,8 @@ const DENIED =
   'no, or the option --protected-mode no at start).\r\n'
 /** So that a crowd at the door makes no turn long. */
 const ACCEPTS_PER_TURN = 16
+/** Handshakes beyond maxclients, so that those clients can be told why they are refused. */
+const EXTRA_HANDSHAKES = 16
 const SECOND_MS = 1000
 /** What one connection is heard of at a time by lookNow(). */
 const LOOK_BYTES = 64 * 1024
@@ -63,38 +76,40 @@ export class Listener implements ConnectionHost {
 
   readonly #options: ListenerOptions
   readonly #policy: DoorPolicy
-  readonly #accept: (transport: Transport) => ClientHandler
+  readonly #accept: Accept
   readonly #connections = new Set<Connection>()
   readonly #reserve = new DescriptorReserve()
-  #place: TcpPlace
-  #tcp: Server[] = []
+  readonly #tls: TlsTerminator | undefined
+  readonly #tlsClients = new Map<Connection, TlsClient>()
+  readonly #places: Record<PortKind, TcpPlace>
+  readonly #tcp: Record<PortKind, Server[]> = { plain: [], tls: [] }
   #unix: Server | undefined
   #timer: NodeJS.Timeout | undefined
   #lookBuffer: Buffer | undefined
+  #accepting = true
   #closed = false
 
   /**
    * `accept` is called for every client that was let in and returns who hears of its requests; `turn` hears when what
    * arrived in a turn of the event loop begins and ends.
    */
-  constructor(
-    options: ListenerOptions,
-    policy: DoorPolicy,
-    counters: NetCounters,
-    accept: (transport: Transport) => ClientHandler,
-    turn: TurnListener,
-  ) {
+  constructor(options: ListenerOptions, policy: DoorPolicy, counters: NetCounters, accept: Accept, turn: TurnListener) {
     this.reactor = new Reactor(turn)
     this.#options = options
     this.#policy = policy
-    this.#place = options
+    this.#places = { plain: options, tls: options.tls?.place ?? { port: undefined, bind: [] } }
+    this.#tls = options.tls?.terminator
     this.#accept = accept
     this.counters = counters
   }
 
   /** The TCP port, 0 when there is none. */
   get port(): number {
-    const first = this.#tcp[0]?.address()
+    return this.portOf('plain')
+  }
+
+  portOf(kind: PortKind): number {
+    const first = this.#tcp[kind][0]?.address()
     return first ? (first as AddressInfo).port : 0
   }
 
@@ -105,7 +120,8 @@ export class Listener implements ConnectionHost {
   /** Listens. Rejects with UsageError when an address cannot be had; then nothing listens. */
   async listen(): Promise<void> {
     try {
-      await this.#listenTcp(this.#place)
+      await this.#listenTcp(this.#places.tls, 'tls')
+      await this.#listenTcp(this.#places.plain, 'plain')
       if (this.#options.unixPath !== '') await this.#listenUnix()
     } catch (error) {
       await this.close()
@@ -116,28 +132,32 @@ export class Listener implements ConnectionHost {
   }
 
   /** Listens elsewhere from now on. Rejects with UsageError, and goes on as before, when that is not possible. */
-  async rebind(place: TcpPlace): Promise<void> {
-    const before = this.#tcp
-    const samePort = place.port !== undefined && place.port === this.port
+  async rebind(place: TcpPlace, kind: PortKind = 'plain'): Promise<void> {
+    const before = this.#tcp[kind]
+    const samePort = place.port !== undefined && before.length > 0 && place.port === this.portOf(kind)
     // On another port both can listen for a moment; on the same one the old sockets are in the way.
     if (samePort) stopListening(before)
-    this.#tcp = []
+    this.#tcp[kind] = []
     try {
-      await this.#listenTcp(place)
+      await this.#listenTcp(place, kind)
     } catch (error) {
-      stopListening(this.#tcp)
-      this.#tcp = samePort ? [] : before
-      if (samePort) await this.#listenTcp({ bind: this.#place.bind, port: place.port })
+      stopListening(this.#tcp[kind])
+      this.#tcp[kind] = samePort ? [] : before
+      if (samePort) await this.#listenTcp({ bind: this.#places[kind].bind, port: place.port }, kind)
       throw error
+    } finally {
+      // A shutdown may have begun meanwhile.
+      if (!this.#accepting) this.stopAccepting()
     }
-    this.#place = place
+    this.#places[kind] = place
     if (!samePort) stopListening(before)
   }
 
   /** Refuses new clients from now on; those inside stay. */
   stopAccepting(): void {
-    stopListening(this.#tcp)
-    this.#tcp = []
+    this.#accepting = false
+    for (const servers of Object.values(this.#tcp)) stopListening(servers.splice(0))
+    this.#tls?.cancelHandshakes()
     this.#unix?.close()
     this.#unix = undefined
     clearInterval(this.#timer)
@@ -150,6 +170,7 @@ export class Listener implements ConnectionHost {
     while (this.#connections.size > 0) await new Promise(resolve => setImmediate(resolve))
     if (!this.#closed) this.reactor.stop()
     this.#closed = true
+    await this.#tls?.close()
   }
 
   /** For CONFIG SET: passes changed limits on to those already connected. */
@@ -159,6 +180,8 @@ export class Listener implements ConnectionHost {
 
   closed(connection: Connection): void {
     this.#connections.delete(connection)
+    this.#tlsClients.get(connection)?.release()
+    this.#tlsClients.delete(connection)
   }
 
   /** One second passed: shows out whoever idled too long. Called by the listener's own timer. */
@@ -179,43 +202,49 @@ export class Listener implements ConnectionHost {
     this.#lookBuffer ??= Buffer.allocUnsafeSlow(LOOK_BYTES)
     // What the running turn has already received comes first.
     this.reactor.tell()
-    for (const server of this.#tcp) this.#acceptNow(server, undefined)
-    if (this.#unix !== undefined) this.#acceptNow(this.#unix, this.#options.unixPath)
+    for (const server of this.#tcp.plain) this.#acceptNow(server, 'plain')
+    for (const server of this.#tcp.tls) this.#acceptNow(server, 'tls')
+    if (this.#unix !== undefined) this.#acceptNow(this.#unix, 'unix')
+    this.#tls?.poll()
     for (const connection of this.#connections) connection.receiveNow(this.#lookBuffer)
   }
 
-  #acceptNow(server: Server, unixPath: string | undefined, max = Infinity): void {
+  #acceptNow(server: Server, kind: PortKind | 'unix', max = Infinity): void {
     for (let count = 0; count < max; count++) {
       const fd = acceptNow(handleOf(server)?.fd ?? -1)
       if (fd < 0) return
-      this.#admit(fd, unixPath)
+      this.#admit(fd, kind)
     }
   }
 
-  async #listenTcp(place: TcpPlace): Promise<void> {
-    if (place.port === undefined) return
+  async #listenTcp(place: TcpPlace, kind: PortKind): Promise<void> {
+    if (place.port === undefined || !this.#accepting) return
+    if (kind === 'tls') await this.#tls!.start()
     let port = place.port
     for (const word of place.bind) {
       const { host, optional } = parseBindAddress(word)
       const options = { host, port, backlog: this.#options.backlog, ipv6Only: true, exclusive: true }
       try {
-        const server = await this.#listenOn(options)
-        this.#tcp.push(server)
+        const server = await this.#listenOn(options, kind)
+        this.#tcp[kind].push(server)
       } catch (error) {
         if (optional && isMissingAddress(error as NodeJS.ErrnoException)) continue
         throw listenFailure(`${host} port ${port}`, error)
       }
-      port = this.port
+      port = this.portOf(kind)
     }
-    if (this.#tcp.length === 0) throw new UsageError(`none of the bind addresses can be used: ${place.bind.join(' ')}`)
+    if (this.#tcp[kind].length === 0)
+      throw new UsageError(`none of the bind addresses can be used: ${place.bind.join(' ')}`)
   }
 
   async #listenUnix(): Promise<void> {
-    const { unixPath, unixMode, backlog } = this.#options
+    const { unixPath, unixMode, unixGroup, backlog } = this.#options
     // A server that was killed leaves its socket behind. Anything else at that path is not ours to remove.
     if (lstatSync(unixPath, { throwIfNoEntry: false })?.isSocket()) unlinkSync(unixPath)
     try {
-      this.#unix = await this.#listenOn({ path: unixPath, backlog })
+      this.#unix = await this.#listenOn({ path: unixPath, backlog }, 'unix')
+      // Node cannot look a group up by its name.
+      if (unixGroup) execFileSync('chgrp', ['--', unixGroup, unixPath], { stdio: 'pipe' })
       if (unixMode !== 0) chmodSync(unixPath, unixMode)
     } catch (error) {
       throw listenFailure(unixPath, error)
@@ -223,7 +252,7 @@ export class Listener implements ConnectionHost {
   }
 
   /** Node binds and listens. Its stream around a new connection would cost more than all else, so it makes none. */
-  async #listenOn(options: ListenOptions): Promise<Server> {
+  async #listenOn(options: ListenOptions, kind: PortKind | 'unix'): Promise<Server> {
     const server = createServer().listen(options)
     await once(server, 'listening')
     handleOf(server)!.onconnection = (_status, first) => {
@@ -231,25 +260,45 @@ export class Listener implements ConnectionHost {
       if (first === undefined) return
       const fd = Reactor.duplicate(first.fd)
       first.close()
-      if (fd >= 0) this.#admit(fd, options.path)
+      if (fd >= 0) this.#admit(fd, kind)
       // Node takes one in each turn of its loop.
-      this.#acceptNow(server, options.path, ACCEPTS_PER_TURN)
+      this.#acceptNow(server, kind, ACCEPTS_PER_TURN)
     }
     return server
   }
 
-  #admit(fd: number, unixPath: string | undefined): void {
-    if (this.#connections.size >= this.#policy.clientsMax || this.#reserve.includes(fd)) return this.#refuse(fd, FULL)
-    const unix = unixPath !== undefined
+  #admit(fd: number, kind: PortKind | 'unix'): void {
+    if (kind === 'unix') {
+      const address = `${this.#options.unixPath}:0`
+      return this.#open({ fd, address, localAddress: address, unix: true })
+    }
+    tuneSocket(fd, this.#policy.keepAliveS)
     // Asked for once: each question is a system call, and after a reset there is no answer.
-    const address = unix ? `${unixPath}:0` : socketAddress(fd, 'peer')
-    if (!unix && this.#policy.localOnly && !isLoopback(ipOf(address))) return this.#refuse(fd, DENIED)
+    const accepted = { fd, address: socketAddress(fd, 'peer'), localAddress: socketAddress(fd, 'own'), unix: false }
+    if (kind === 'plain') this.#open(accepted)
+    else this.#beginHandshake(accepted, this.#tls!)
+  }
+
+  #beginHandshake(accepted: AcceptedSocket, tls: TlsTerminator): void {
+    const hasRoom = this.#connections.size + tls.handshakeCount < this.#policy.clientsMax + EXTRA_HANDSHAKES
+    const done = (client: TlsClient): void => this.#open({ ...accepted, fd: client.fd }, client)
+    if (hasRoom && tls.accept(accepted.fd, accepted.address, this.#reserve, done)) return
+    this.counters.rejectedConnections++
+    closeSync(accepted.fd)
+  }
+
+  #open(accepted: AcceptedSocket, tls?: TlsClient): void {
+    const { fd, address, unix } = accepted
+    const isFull = this.#connections.size >= this.#policy.clientsMax || this.#reserve.includes(fd)
+    if (isFull || (!unix && this.#policy.localOnly && !isLoopback(ipOf(address)))) {
+      this.#refuse(fd, isFull ? FULL : DENIED)
+      return tls?.release()
+    }
     this.counters.connectionsReceived++
-    if (!unix) tuneSocket(fd, this.#policy.keepAliveS)
-    const accepted = { fd, address, localAddress: unix ? address : socketAddress(fd, 'own'), unix }
     const connection = new Connection(accepted, this, this.#policy.parserLimits)
     this.#connections.add(connection)
-    connection.start(this.#accept(connection))
+    if (tls !== undefined) this.#tlsClients.set(connection, tls)
+    connection.start(this.#accept(connection, tls?.userNames))
   }
 
   #refuse(fd: number, text: string): void {

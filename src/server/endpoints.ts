@@ -3,14 +3,26 @@
 import type { AclUsers } from '../commands/acl/acl-users.js'
 import type { ConfigValues } from '../config/config.js'
 import type { DoorPolicy, ListenerOptions, TcpPlace } from '../net/listener.js'
+import type { TlsTerminator } from '../net/tls/tls-terminator.js'
 
-export function tcpPlace({ port, bind }: ConfigValues): TcpPlace {
+/** `port 0` picks a free port, except beside a TLS port: there it means no plaintext, as in Redis. */
+export function plainPort({ port, tlsPort }: ConfigValues): number | undefined {
+  return port === 0 && tlsPort !== 0 ? undefined : port
+}
+
+export function tcpPlace({ bind }: ConfigValues, port: number | undefined): TcpPlace {
   return { port: bind.length === 0 ? undefined : port, bind }
 }
 
-export function listenOptions(values: ConfigValues): ListenerOptions {
+export function tlsPlace(values: ConfigValues): TcpPlace {
+  return tcpPlace(values, values.tlsPort || undefined)
+}
+
+export function listenOptions(values: ConfigValues, terminator: TlsTerminator): ListenerOptions {
   return {
-    ...tcpPlace(values),
+    ...tcpPlace(values, plainPort(values)),
+    tls: { place: tlsPlace(values), terminator },
+    unixGroup: values.unixsocketgroup,
     unixPath: values.unixsocket,
     unixMode: values.unixsocketperm,
     backlog: values.tcpBacklog,

@@ -4,10 +4,12 @@
 #include <fcntl.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <cstring>
 
 namespace millrace {
 
@@ -67,6 +69,29 @@ std::string SocketAddress(int fd, bool of_peer) {
   if (address.any.sa_family != AF_INET6) return "?:0";
   inet_ntop(AF_INET6, &address.v6.sin6_addr, ip, sizeof(ip));
   return "[" + std::string(ip) + "]:" + std::to_string(ntohs(address.v6.sin6_port));
+}
+
+int SocketPair(int fds[2]) {
+  return socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fds) == 0 ? 0 : -errno;
+}
+
+int SendDatagram(const uint8_t* address, size_t address_length, const uint8_t* message, size_t length) {
+  sockaddr_un target = {};
+  if (address_length == 0 || address_length > sizeof(target.sun_path)) return -EINVAL;
+  target.sun_family = AF_UNIX;
+  std::memcpy(target.sun_path, address, address_length);
+  const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (fd < 0) return -errno;
+  // The receiver's queue may be full for a moment.
+  const timeval timeout = {5, 0};
+  setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
+  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + address_length);
+  int result = 0;
+  do {
+    result = sendto(fd, message, length, MSG_NOSIGNAL, reinterpret_cast<sockaddr*>(&target), size) < 0 ? -errno : 0;
+  } while (result == -EINTR);
+  close(fd);
+  return result;
 }
 
 }  // namespace millrace

@@ -20,4 +20,10 @@ void TuneSocket(int fd, int keep_alive_s);
 // '1.2.3.4:5' or '[::1]:5', of the peer's end of a TCP connection or our own; '?:0' when it cannot be had.
 std::string SocketAddress(int fd, bool of_peer);
 
+// Two connected Unix stream sockets, closed on exec and not blocking. Returns 0 or -errno.
+int SocketPair(int fds[2]);
+
+// Sends one datagram to a Unix socket, whose address is abstract if it begins with a zero byte. Returns 0 or -errno.
+int SendDatagram(const uint8_t* address, size_t address_length, const uint8_t* message, size_t length);
+
 }  // namespace millrace

@@ -2,10 +2,11 @@
 // word that ends in ')', and quotes inside a selector are interpreted. A rule that any of this would alter is written
 // in double quotes with \xHH escapes.
 
+import { hasSpaceOrNul } from '../../base/ascii.js'
 import { splitWords } from '../../config/config-file.js'
 
 export function quoteRule(rule: string, inSelector: boolean): string {
-  const ambiguous = /[\s\0]/.test(rule) || (inSelector && /["']|\)$/.test(rule))
+  const ambiguous = hasSpaceOrNul(rule) || (inSelector && /["']|\)$/.test(rule))
   if (!ambiguous) return rule
   return `"${rule.replace(/[^!-~]|["\\]/g, c => `\\x${c.charCodeAt(0).toString(16).padStart(2, '0')}`)}"`
 }

@@ -4,9 +4,11 @@
 // Invariants: (1) `allCommands` says that every bit is set and that nothing was taken away since; (2) the rules told by
 // describe(), applied to a new selector, give the same selector.
 
+import { hasSpaceOrNul, lowerAscii } from '../../base/ascii.js'
 import { globMatch } from '../../base/glob.js'
 import type { Request } from '../../resp/request.js'
 import type { AclCatalog } from './acl-catalog.js'
+import { isForeignCategory, isForeignCommand } from '../table/foreign-commands.js'
 import type { KeyAccess } from '../table/key-access.js'
 import type { TableRow } from '../table/table.js'
 import { Flag } from '../table/spec.js'
@@ -64,6 +66,8 @@ export class AclSelector {
   #startsFromAll = false
   /** Whether each command or category is allowed, in the order of the rules. */
   #rules = new Map<string, boolean>()
+  /** A rule names a command that this server lacks. Any later rule may overrule it, so none is redundant. */
+  #hasForeignRules = false
 
   constructor(catalog: AclCatalog, allChannels: boolean) {
     this.#catalog = catalog
@@ -80,6 +84,7 @@ export class AclSelector {
     copy.#keys = new Map(this.#keys)
     copy.#channels = new Set(this.#channels)
     copy.#startsFromAll = this.#startsFromAll
+    copy.#hasForeignRules = this.#hasForeignRules
     copy.#rules = new Map(this.#rules)
     return copy
   }
@@ -114,6 +119,9 @@ export class AclSelector {
         this.allChannels = false
         this.#channels.clear()
         return
+      // Valkey writes this for every user without a database restriction.
+      case 'alldbs':
+        return
       case 'allcommands':
       case '+@all':
         this.#everyCommand(true)
@@ -126,6 +134,8 @@ export class AclSelector {
     const sign = rule[0]
     if (sign === '~' || sign === '%') this.#addKeys(rule)
     else if (sign === '&') this.#addChannel(rule.slice(1))
+    else if ((sign === '+' || sign === '-') && this.#isForeign(rule.slice(1)))
+      this.#foreign(rule.slice(1), sign === '+')
     else if ((sign === '+' || sign === '-') && rule[1] === '@') this.#category(rule.slice(2), sign === '+')
     else if (sign === '+') this.#allow(rule.slice(1))
     else if (sign === '-') this.#deny(rule.slice(1))
@@ -154,7 +164,7 @@ export class AclSelector {
     if (this.allCommands || (row.flags & Flag.NoAuth) !== 0 || this.#allowed[row.index] === 1) return true
     const words = this.#firstArguments.get(row.index)
     if (words === undefined || request.argc <= row.argsAt) return false
-    const first = request.text(row.argsAt).toLowerCase()
+    const first = lowerAscii(request.text(row.argsAt))
     return words.has(first)
   }
 
@@ -238,6 +248,21 @@ export class AclSelector {
     this.#startsFromAll = allow
     this.#firstArguments.clear()
     this.#rules.clear()
+    this.#hasForeignRules = false
+  }
+
+  #isForeign(name: string): boolean {
+    const lower = name.toLowerCase()
+    if (lower.startsWith('@')) return isForeignCategory(lower.slice(1)) && !this.#catalog.category(lower.slice(1))
+    if (!isForeignCommand(lower) || this.#catalog.row(lower) !== undefined) return false
+    const command = this.#catalog.row(lower.split('|')[0])
+    return command === undefined || command.children !== undefined
+  }
+
+  /** Kept for ACL SAVE, so that the rule holds wherever the command exists. */
+  #foreign(name: string, allow: boolean): void {
+    this.#hasForeignRules = true
+    this.#note(name.toLowerCase(), allow)
   }
 
   #category(name: string, allow: boolean): void {
@@ -265,8 +290,8 @@ export class AclSelector {
       if (this.#setRows([child], true)) this.#note(child.name, true)
     } else if (this.#allowed[row.index] === 0) {
       const words = this.#firstArguments.get(row.index) ?? new Set<string>()
-      if (words.has(sub.toLowerCase())) return
-      words.add(sub.toLowerCase())
+      if (words.has(lowerAscii(sub))) return
+      words.add(lowerAscii(sub))
       this.#firstArguments.set(row.index, words)
       this.#note(`${row.name}|${sub}`, true)
     }
@@ -278,7 +303,7 @@ export class AclSelector {
     if (this.#setRows(this.#catalog.family(row), false)) this.#note(row.name, false)
   }
 
-  /** Returns whether anything is another than before. */
+  /** Returns whether the rule may have changed anything. */
   #setRows(rows: readonly TableRow[], allow: boolean): boolean {
     let changed = false
     for (const { index } of rows) {
@@ -287,7 +312,7 @@ export class AclSelector {
       this.#allowed[index] = allow ? 1 : 0
     }
     if (changed && !allow) this.allCommands = false
-    return changed
+    return changed || this.#hasForeignRules
   }
 
   #note(about: string, allow: boolean): void {
@@ -304,5 +329,5 @@ const KEY_SIGNS = ['', '%R~', '%W~', '~']
 const KEY_LETTERS: Record<string, number> = { R: READ, W: WRITE }
 
 function checkPattern(pattern: string): void {
-  if (/[\s\0]/.test(pattern)) throw new AclFault(aclFaults.syntax)
+  if (hasSpaceOrNul(pattern)) throw new AclFault(aclFaults.syntax)
 }

@@ -7,6 +7,7 @@
 
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { hasSpaceOrNul, trimAscii, withoutBom } from '../../base/ascii.js'
 import { UsageError } from '../../base/errors.js'
 import type { Config } from '../../config/config.js'
 import { quoteWord, replaceFile, sourceOf, systemReason } from '../../config/config-file.js'
@@ -141,7 +142,7 @@ export class AclUsers {
     } catch (error) {
       throw new AclFileFault(`Error loading ACLs, opening file '${path}': ${systemReason(error)}`)
     }
-    const loaded = this.#read(text, path)
+    const loaded = this.#read(withoutBom(text), path)
     const gone = [...this.#users.values()].filter(user => user !== this.default)
     this.#users = new Map([['default', this.default]])
     const byDefault = loaded.get('default') ?? this.newUser('default')
@@ -160,9 +161,9 @@ export class AclUsers {
     const users = new Map<string, AclUser>()
     const faults: string[] = []
     text.split('\n').forEach((line, i) => {
-      if (line.trim() === '') return
+      const words = trimAscii(line).split(' ')
+      if (words[0] === '' || words[0].startsWith('#')) return
       const where = `${path}:${i + 1}`
-      const words = line.trim().split(' ')
       if (words[0] !== 'user' || words.length < 2) {
         faults.push(`${where} should start with user keyword followed by the username. `)
       } else if (!isUserName(words[1])) {
@@ -172,7 +173,7 @@ export class AclUsers {
       } else {
         const user = this.newUser(words[1])
         users.set(user.name, user)
-        for (const fault of readRules(user, words.slice(2), where)) faults.push(fault)
+        for (const fault of readRules(user, words.slice(2).map(trimAscii), where)) faults.push(fault)
       }
     })
     if (faults.length > 0) throw new AclFileFault(faults.join('') + NOTHING_DONE)
@@ -216,5 +217,5 @@ function quotedLine(line: string): string {
 }
 
 export function isUserName(name: string): boolean {
-  return !/[\s\0]/.test(name)
+  return !hasSpaceOrNul(name)
 }

@@ -188,7 +188,7 @@ function dryRun({ reply, server, request }: CommandContext): void {
   const name = request.text(2)
   const user = server.users.get(name)
   if (user === undefined) throw new ReplyError(quoting`ERR User '${name}' not found`)
-  const inner = innerRequest(request, 3)
+  const inner = innerRequest(request, 3, server.table.renames)
   const row = server.table.lookup(inner)
   if (row === undefined || (row.flags & Flag.Internal) !== 0) {
     throw new ReplyError(quoting`ERR Command '${inner.text(0)}' not found`)

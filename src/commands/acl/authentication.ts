@@ -7,6 +7,7 @@ import type { Request } from '../../resp/request.js'
 import type { Args } from '../table/args.js'
 import { clientLine } from '../connection/client-line.js'
 import type { CommandContext } from '../table/context.js'
+import type { Server, Session } from '../table/server.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
@@ -42,6 +43,14 @@ function authenticate(ctx: CommandContext, { user, password }: Credentials): voi
     })
     throw new ReplyError(WRONG_PASSWORD)
   }
+  session.account = account
+  session.authenticated = true
+}
+
+/** Logs a new client in as the first enabled user that its verified certificate names, if there is one. */
+export function authenticateByCertificate({ users }: Server, session: Session, names: readonly string[]): void {
+  const account = names.map(name => users.get(name)).find(user => user?.enabled)
+  if (account === undefined) return
   session.account = account
   session.authenticated = true
 }

@@ -17,11 +17,20 @@ const COMMON = { flags: FLAGS, categories: [], keys: [], group: 'server' } as co
 /** Directives whose change opens sockets, with the words of a failure. */
 const LISTENING = new Map([
   ['port', 'Unable to listen on this port. Check server logs.'],
+  ['tls-port', 'Unable to listen on this port. Check server logs.'],
   ['bind', 'Failed to bind to specified addresses.'],
 ])
 
 /** Directives whose values neither MONITOR nor SLOWLOG shows. */
-const SECRET = new Set(['requirepass', 'masterauth', 'masteruser', 'tls-key-file-pass', 'tls-client-key-file-pass'])
+const SECRET = new Set([
+  'requirepass',
+  'masterauth',
+  'masteruser',
+  'primaryauth',
+  'primaryuser',
+  'tls-key-file-pass',
+  'tls-client-key-file-pass',
+])
 
 type Pairs = readonly (readonly [string, string])[]
 
@@ -41,20 +50,43 @@ function secretValues(request: Request): number[] {
 function set(ctx: CommandContext, pairs: Pairs): void {
   const { config } = ctx.server
   const rule = config.values.enableProtectedConfigs
-  const change = config.set(pairs, rule === 'yes' || (rule === 'local' && isLocal(ctx.session)))
+  const change = reloadTls(ctx, pairs, config.set(pairs, rule === 'yes' || (rule === 'local' && isLocal(ctx.session))))
   const listening = pairs.find(([name]) => LISTENING.has(name.toLowerCase()) && change.changed.has(name.toLowerCase()))
   if (listening === undefined) ctx.reply.ok()
   else rebind(ctx, change, listening[0])
 }
 
+/** Also when no value changed: a renewed certificate usually keeps its path. */
+function reloadTls({ server }: CommandContext, pairs: Pairs, change: ConfigChange): ConfigChange {
+  const name = pairs.find(([given]) => /^tls-/i.test(given))?.[0]
+  if (name === undefined || server.tls === undefined) return change
+  try {
+    const revert = server.tls.reload()
+    const undo = (): void => {
+      change.undo()
+      revert()
+    }
+    return { changed: change.changed, undo }
+  } catch (error) {
+    change.undo()
+    server.log?.notice(`Failed to update the TLS configuration: ${(error as Error).message}`)
+    throw new ReplyError(`${failurePrefix(name)}Unable to update TLS configuration. Check server logs.`)
+  }
+}
+
+function failurePrefix(name: string): string {
+  return `ERR CONFIG SET failed (possibly related to argument '${name}') - `
+}
+
 function rebind(ctx: CommandContext, change: ConfigChange, name: string): void {
-  const fault = `ERR CONFIG SET failed (possibly related to argument '${name}') - `
+  const fault = failurePrefix(name)
   if (!ctx.mayBlock) {
     change.undo()
     throw new ReplyError(`${fault}not possible inside a transaction or script`)
   }
   let bound = true
-  const work = ctx.server.rebind().catch(() => {
+  const work = ctx.server.rebind().catch((error: Error) => {
+    ctx.server.log?.notice(`CONFIG SET ${name}: ${error.message}`)
     bound = false
     change.undo()
   })

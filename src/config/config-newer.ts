@@ -1,0 +1,73 @@
+// Directives of Redis after 7.0, of Valkey and of their bundled modules that are accepted without effect.
+
+import { basename } from 'node:path'
+import type { Directive } from './config-file.js'
+import { option } from './config-options.js'
+import type { Option } from './config-options.js'
+import { count, list, memory, text, yesNo } from './config-types.js'
+
+const ARRAYS = 'There are no arrays or vector sets.'
+const SCHEDULING = 'The server chooses its own batch sizes.'
+const COMMAND_LOG = 'There is no COMMANDLOG; the slow log is available.'
+const LOG = 'The log has one format.'
+const SLOW_LOG = 'Entries keep 32 arguments of 128 bytes.'
+const SYNC = 'A full synchronization uses one connection.'
+const TRANSPORT = 'Connections use TCP, TLS or a Unix socket.'
+
+export const NEWER_INERT: Record<string, Option> = {
+  'active-defrag-cycle-us': option(count(), 500, 'There is no active defragmentation.'),
+  'aof-load-corrupt-tail-max-size': option(memory(), 0, 'Only an incomplete last journal record is truncated.'),
+  'array-slice-size': option(count(), 4096, ARRAYS),
+  'array-sparse-kmax': option(count(), 10, ARRAYS),
+  'array-sparse-kmin': option(count(), 5, ARRAYS),
+  'availability-zone': option(text(), '', 'The zone is not announced.'),
+  'commandlog-large-reply-max-len': option(count(), 128, COMMAND_LOG),
+  'commandlog-large-request-max-len': option(count(), 128, COMMAND_LOG),
+  'commandlog-reply-larger-than': option(text(), '1048576', COMMAND_LOG),
+  'commandlog-request-larger-than': option(text(), '1048576', COMMAND_LOG),
+  'dual-channel-replication-enabled': option(yesNo(), false, SYNC),
+  'extended-redis-compatibility': option(yesNo(), false, 'The server always identifies as Redis.'),
+  'hash-seed': option(text(), '', 'The order of SCAN cannot be configured.'),
+  'hide-user-data-from-log': option(yesNo(), false, 'Reports of corruption and crashes may name keys.'),
+  'import-mode': option(yesNo(), false, 'Expiry and eviction cannot be suspended, so `yes` is refused.', {
+    refuse: on => (on ? 'import mode is not supported, and keys would expire during the import' : undefined),
+  }),
+  'key-memory-histograms': option(yesNo(), false, 'There are no key size histograms.'),
+  'locale-collate': option(text(), '', 'Strings are compared byte by byte.'),
+  'log-format': option(text(), 'legacy', LOG),
+  'log-timestamp-format': option(text(), 'legacy', LOG),
+  lookahead: option(count(), 16, SCHEDULING),
+  'max-new-connections-per-cycle': option(count(), 10, SCHEDULING),
+  'max-new-tls-connections-per-cycle': option(count(), 1, SCHEDULING),
+  mptcp: option(yesNo(), false, TRANSPORT),
+  'prefetch-batch-max-size': option(count(), 16, SCHEDULING),
+  'rdb-version-check': option(text(), 'strict', 'Unknown RDB versions are always refused.'),
+  'rdma-bind': option(list('addresses', 16), [], TRANSPORT),
+  'rdma-completion-vector': option(count(-1), -1, TRANSPORT),
+  'rdma-port': option(count(), 0, TRANSPORT),
+  'rdma-rx-size': option(memory(), 1_048_576, TRANSPORT),
+  'repl-mptcp': option(yesNo(), false, TRANSPORT),
+  'replica-full-sync-buffer-limit': option(memory(), 0, SYNC),
+  'slowlog-entry-max-argc': option(count(), 32, SLOW_LOG),
+  'slowlog-entry-max-string-len': option(memory(), 128, SLOW_LOG),
+  'vset-force-single-threaded-execution': option(yesNo(), false, ARRAYS),
+}
+
+/** Obsolete, internal or startup-only settings, which CONFIG GET need not know. */
+const SKIPPED = new Set(
+  `list-max-ziplist-entries list-max-ziplist-value lua-replicate-commands gopher-enabled aof-load-broken
+  aof-load-broken-max-size events-per-io-thread io-threads-always-active repl-rdb-channel
+  use-exit-on-panic enable-debug-assert debug-context watchdog-period loading-process-events-interval-bytes
+  min-io-threads-avoid-copy-reply min-string-size-avoid-copy-reply min-string-size-avoid-copy-reply-threaded
+  reply-copy-avoidance-enabled lazyexpire-nested-arbitrary-keys server-cpulist bio-cpulist aof-rewrite-cpulist
+  bgsave-cpulist`.split(/\s+/),
+)
+const CLUSTER_OR_MODULE_SETTING = /^((cluster|slot-migration|search|ts|bf|cf)-|(search|json|bf)\.)/
+/** These only add data types. Any other module might authenticate, audit or filter commands. */
+const DATA_MODULE = /^(lib)?(redis|redi|re|valkey)?[-_]?(bloom|search|json|timeseries|lua)\b/i
+
+/** Whether a directive that has no option may be skipped at startup. */
+export function isSkipped({ name, words }: Directive): boolean {
+  if (name === 'loadmodule') return DATA_MODULE.test(basename(words[0] ?? ''))
+  return SKIPPED.has(name) || CLUSTER_OR_MODULE_SETTING.test(name)
+}
