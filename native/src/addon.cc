@@ -370,6 +370,26 @@ napi_value SocketAddress(napi_env env, napi_callback_info info) {
   return result;
 }
 
+// socketPair(fds: room for two 32-bit integers)
+napi_value SocketPair(napi_env env, napi_callback_info info) {
+  const Arguments args(env, info);
+  uint8_t* fds = nullptr;
+  size_t length = 0;
+  if (!args.Bytes(0, &fds, &length) || length != 2 * sizeof(int)) return Number(env, -EINVAL);
+  return Number(env, millrace::SocketPair(reinterpret_cast<int*>(fds)));
+}
+
+// sendDatagram(address, message)
+napi_value SendDatagram(napi_env env, napi_callback_info info) {
+  const Arguments args(env, info);
+  uint8_t* address = nullptr;
+  uint8_t* message = nullptr;
+  size_t address_length = 0;
+  size_t length = 0;
+  if (!args.Bytes(0, &address, &address_length) || !args.Bytes(1, &message, &length)) return Number(env, -EINVAL);
+  return Number(env, millrace::SendDatagram(address, address_length, message, length));
+}
+
 // exchange(host, port, timeoutMs, request, lines): where it ended (ExchangeStage) in the first byte, then what was read
 napi_value Exchange(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
@@ -406,6 +426,8 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "shutDown", ShutDown) &&
                         Export(env, exports, "receiveNow", ReceiveNow) &&
                         Export(env, exports, "acceptNow", AcceptNow) &&
+                        Export(env, exports, "socketPair", SocketPair) &&
+                        Export(env, exports, "sendDatagram", SendDatagram) &&
                         Export(env, exports, "tuneSocket", TuneSocket) &&
                         Export(env, exports, "socketAddress", SocketAddress) &&
                         Export(env, exports, "boundLmdbErrors", BoundLmdbErrors) &&

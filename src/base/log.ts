@@ -8,10 +8,11 @@ import { printableJson, printableLines } from './printable.js'
 
 export const LOG_LEVELS = ['debug', 'verbose', 'notice', 'warning'] as const
 export type LogLevel = (typeof LOG_LEVELS)[number]
+export type LogThreshold = LogLevel | 'nothing'
 
 export interface Log {
   /** What is less important is dropped; may be changed at any time. */
-  level: LogLevel
+  level: LogThreshold
   debug(message: string): void
   verbose(message: string): void
   notice(message: string): void
@@ -32,14 +33,18 @@ const MARKS: Record<LogLevel, string> = { debug: '.', verbose: '-', notice: '*',
  * @param destination a file path, or something with write(); standard output when left out
  * @param form 'line' for people, 'json' for machines
  */
-export function createLog(level: LogLevel, destination?: string | LogDestination, form: 'line' | 'json' = 'line'): Log {
+export function createLog(
+  level: LogThreshold,
+  destination?: string | LogDestination,
+  form: 'line' | 'json' = 'line',
+): Log {
   const target = typeof destination === 'object' ? destination : fileDestination(destination)
   const format = form === 'json' ? printableJson : readable
   const stream = { write: (line: string) => void target.write(format(line)) }
-  const log = pino<LogLevel>(
+  const log = pino<LogThreshold>(
     {
       level,
-      customLevels: VALUES,
+      customLevels: { ...VALUES, nothing: 100 },
       useOnlyCustomLevels: true,
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: label => ({ level: label }) },
@@ -48,9 +53,9 @@ export function createLog(level: LogLevel, destination?: string | LogDestination
   )
   return {
     get level() {
-      return log.level as LogLevel
+      return log.level as LogThreshold
     },
-    set level(next: LogLevel) {
+    set level(next: LogThreshold) {
       log.level = next
     },
     debug: message => log.debug(message),

@@ -5,7 +5,9 @@
 import { unlinkSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { systemClock } from '../base/clock.js'
-import { askedFor, USAGE } from '../config/command-line.js'
+import { askedFor, readCommandLine, USAGE } from '../config/command-line.js'
+import { makeOutputDirectories } from '../config/companion-files.js'
+import { systemdSocket } from '../config/supervision.js'
 import { Config } from '../config/config.js'
 import { CorruptionError, UsageError } from '../base/errors.js'
 import { createLog } from '../base/log.js'
@@ -16,6 +18,8 @@ import { sayAtBusError } from '../native/bus-error.js'
 import { withRuntimeTuning } from '../runtime/tuning.js'
 import { MillraceServer } from '../server/server.js'
 import { mapStackTraces } from '../runtime/stack-traces.js'
+import { launchDaemon, receiveFromLauncher, reportToLauncher } from './daemon.js'
+import { systemdNotifier } from './systemd.js'
 import { ignoreInspectorSignal } from './inspector-signal.js'
 import { TOOLS, toolsUsage } from './tools.js'
 
@@ -51,10 +55,22 @@ async function main(): Promise<void> {
   }
   // A full disk or closed pipe behind these must not end the server.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
-  const config = Config.fromCommandLine(argv)
+  const inherited = receiveFromLauncher()
+  const commandLine = inherited ?? readCommandLine(argv)
+  const config = Config.fromParsed(commandLine)
+  const detaches = config.values.daemonize && inherited === undefined && systemdSocket(config.values) === undefined
+  const ready = detaches ? await launchDaemon(commandLine) : await serve(config)
+  process.stdout.write(ready)
+  reportToLauncher({ ready })
+}
+
+/** Resolves to the ready line. */
+async function serve(config: Config): Promise<string> {
   const { values } = config
+  makeOutputDirectories(values)
   const log = createLog(values.loglevel, values.logfile === '' ? undefined : values.logfile)
   log.notice(`Millrace ${MILLRACE_VERSION} is starting, PID: ${process.pid}`)
+  const notify = systemdNotifier(values, log)
   // Whatever nobody expected must not leave a process that serves on from a state nobody understands.
   process.on('uncaughtException', error => {
     log.warning(`Uncaught exception: ${error.stack ?? error.message}`)
@@ -68,17 +84,21 @@ async function main(): Promise<void> {
       onListening: listening => {
         if (values.pidfile !== '') writePidFile(values.pidfile, log)
         log.notice(`Listening on ${listening.place}; loading the data`)
+        notify('STATUS=Loading the data')
         endAtSignals(listening, log)
       },
+      onStopping: () => notify('STOPPING=1'),
       onStopped: code => leave(code, values.pidfile),
     }),
   )
   const keys = server.keyspace.databases.reduce((sum, db) => sum + db.size, 0)
   const tookMs = Math.round((systemClock.monotonicUs() - startedUs) / 1000)
   log.notice(`Ready to accept connections on ${server.place}`)
-  process.stdout.write(
+  if (values.tlsPort !== 0) log.notice(`TLS is on port ${values.tlsPort}`)
+  notify('STATUS=Ready to accept connections\nREADY=1')
+  return (
     `millrace ${MILLRACE_VERSION} ready on ${server.place}: ${keys} keys loaded in ${tookMs} ms, ` +
-      `appendfsync ${values.appendfsync}\n`,
+    `appendfsync ${values.appendfsync}\n`
   )
 }
 
@@ -122,6 +142,7 @@ main().catch((error: unknown) => {
   const known = error instanceof UsageError || error instanceof CorruptionError
   let text = error instanceof Error ? error.stack : String(error)
   if (known || (error instanceof Error && 'syscall' in error)) text = error.message
+  reportToLauncher({ error: String(text) })
   process.stderr.write(printableLines(`millrace: ${text}\n`))
   process.exit(1)
 })

@@ -3,6 +3,7 @@
 
 import { INT32_MAX, count, integer, memory, oneOf, text, yesNo } from './config-types.js'
 import { master, oomScores, savePoints, titleFault } from './config-special.js'
+import { NEWER_INERT } from './config-newer.js'
 import { option } from './config-options.js'
 import type { Option } from './config-options.js'
 
@@ -38,7 +39,7 @@ const persistence = {
     'Every write is in the journal; checkpoints follow checkpoint-interval.',
     { accumulates: true },
   ),
-  appendonly: flag(true, 'The journal is always on.'),
+  appendonly: flag(true, 'The journal is always on.', { inert: (on: boolean) => !on }),
   appendfilename: word('appendonly.aof', AOF, FIXED),
   appenddirname: word('appendonlydir', AOF, FIXED),
   dbfilename: word('dump.rdb', RDB, { protected: true }),
@@ -117,7 +118,10 @@ const DEFRAG_REFUSED =
   'the one shipped by default with the Redis source distribution'
 
 const memoryRows = {
-  activedefrag: flag(false, ALLOCATOR, { refuse: (on: boolean) => (on ? DEFRAG_REFUSED : undefined) }),
+  activedefrag: flag(false, ALLOCATOR, {
+    refuse: (on: boolean) => (on ? DEFRAG_REFUSED : undefined),
+    supportedPart: (word: string) => word.replace(/^yes$/i, 'no'),
+  }),
   'active-defrag-cycle-max': int(25, ALLOCATOR, 1, 99),
   'active-defrag-cycle-min': int(1, ALLOCATOR, 1, 99),
   'active-defrag-ignore-bytes': option(memory(1, LONG_MAX), 100 * MIB, ALLOCATOR),
@@ -141,13 +145,11 @@ const processRows = {
   bgsave_cpulist: word('', THREADS, FIXED),
   bio_cpulist: word('', THREADS, FIXED),
   server_cpulist: word('', THREADS, FIXED),
-  'io-threads': option(integer(1, 128), 1, THREADS, FIXED),
+  'io-threads': option(integer(1, 256), 1, THREADS, FIXED),
   'io-threads-do-reads': flag(false, THREADS, FIXED),
   'bind-source-addr': word('', 'MIGRATE uses the source address that the system chooses.'),
   'crash-log-enabled': flag(true, 'A crash is always logged.'),
   'crash-memcheck-enabled': flag(true, 'There is no memory test.'),
-  daemonize: flag(false, PROCESS, { immutable: true, ...onlyOff('running in the background by itself') }),
-  supervised: option(oneOf('upstart', 'systemd', 'auto', 'no'), 'no', PROCESS, FIXED),
   'oom-score-adj': option(oneOf('no', 'yes', 'relative', 'absolute'), 'no', PROCESS),
   'oom-score-adj-values': option(oomScores, [0, 200, 800], PROCESS),
   'proc-title-template': option(text(titleFault), '{title} {listen-addr} {server-mode}', PROCESS),
@@ -177,4 +179,5 @@ export const INERT_PARTS: Record<string, Record<string, Option>> = {
   Cluster: cluster,
   Memory: memoryRows,
   Process: processRows,
+  'Newer Redis and Valkey': NEWER_INERT,
 }

@@ -41,6 +41,10 @@ export interface Option<V = unknown> {
   readonly accumulates: boolean
   /** Why this value cannot work here, or undefined. */
   refuse?(value: V): string | undefined
+  /** Whether this value has no effect. By default that is true of the directives in config-inert only. */
+  inert?(value: V): boolean
+  /** At startup, replaces a word of the value that CONFIG SET would refuse but that is safe to ignore. */
+  supportedPart?(word: string): string
 }
 
 type Traits<V> = Partial<Omit<Option<V>, 'type' | 'default' | 'text'>>
@@ -61,6 +65,7 @@ export function option<V>(type: OptionType<V>, initial: V, words: string, traits
 }
 
 const FIXED = { immutable: true } as const
+const INERT = { inert: () => true } as const
 const KIB = 1024
 const MIB = 1024 * KIB
 const LONG_MAX = 2 ** 63
@@ -78,10 +83,11 @@ function budgetedSize(): OptionType<number> {
 }
 
 const signals = () => someOf('default', 'save', 'nosave', 'now', 'force')
+const VALKEY_SIGNALS = { supportedPart: (word: string) => word.replace(/^(safe|failover)$/i, 'default') }
 const permission = () => oneOf('no', 'yes', 'local')
 
 const network = {
-  port: option(integer(0, PORT_MAX), 6379, 'TCP port to listen on; 0 lets the system pick a free one.'),
+  port: option(integer(0, PORT_MAX), 6379, 'TCP port to listen on; 0 picks a free one, or none if `tls-port` is set.'),
   bind: option(
     list('addresses; a leading - makes one optional', 16),
     ['127.0.0.1', '-::1'],
@@ -94,6 +100,7 @@ const network = {
   ),
   unixsocket: option(path(), '', 'Path of a Unix socket to listen on as well.', FIXED),
   unixsocketperm: option(octal(0o777), 0, 'Permissions of the Unix socket; 0 leaves those of the umask.', FIXED),
+  unixsocketgroup: option(text(), '', 'Group that owns the Unix socket.', { ...FIXED, hidden: true, documented: true }),
   'tcp-backlog': option(integer(0, INT32_MAX), 511, 'Length of the queue of connections not yet accepted.', FIXED),
   'tcp-keepalive': option(integer(0, INT32_MAX), 300, 'Idle time in seconds before TCP probes a client; 0 for never.'),
   timeout: option(
@@ -209,8 +216,8 @@ const memoryOptions = {
     'Whether V8, the allocator and background threads are tuned for the server; see design/runtime.md.',
     { ...FIXED, hidden: true, documented: true },
   ),
-  'heap-side-by-side': option(yesNo(), true, 'Accepted for compatibility; has no effect.'),
-  'huge-pages': option(yesNo(), true, 'Accepted for compatibility; has no effect.'),
+  'heap-side-by-side': option(yesNo(), true, 'Accepted for compatibility; has no effect.', INERT),
+  'huge-pages': option(yesNo(), true, 'Accepted for compatibility; has no effect.', INERT),
 }
 
 const durability = {
@@ -259,9 +266,10 @@ const durability = {
     yesNo(),
     true,
     'No effect. After a failed checkpoint, writes continue until the backlog is twice the checkpoint threshold.',
+    INERT,
   ),
-  'shutdown-on-sigint': option(signals(), [], 'SHUTDOWN options to apply on SIGINT.'),
-  'shutdown-on-sigterm': option(signals(), [], 'SHUTDOWN options to apply on SIGTERM.'),
+  'shutdown-on-sigint': option(signals(), [], 'SHUTDOWN options to apply on SIGINT.', VALKEY_SIGNALS),
+  'shutdown-on-sigterm': option(signals(), [], 'SHUTDOWN options to apply on SIGTERM.', VALKEY_SIGNALS),
   'min-replicas-to-write': option(
     integer(0, INT32_MAX),
     0,
@@ -318,11 +326,11 @@ const dataTypes = {
     integer(-INT32_MAX - 1, INT32_MAX),
     -2,
     'No effect. A list stays packed up to 3,900 bytes.',
-    { aliases: ['list-max-ziplist-size'] },
+    { ...INERT, aliases: ['list-max-ziplist-size'] },
   ),
   'set-max-intset-entries': option(count(), 512, 'Maximum members of an intset-encoded set.'),
-  'set-max-listpack-entries': option(count(), 128, 'No effect. A set stays packed up to 256 members.'),
-  'set-max-listpack-value': option(memory(), 64, 'No effect. A set stays packed up to 3,900 bytes.'),
+  'set-max-listpack-entries': option(count(), 128, 'No effect. A set stays packed up to 256 members.', INERT),
+  'set-max-listpack-value': option(memory(), 64, 'No effect. A set stays packed up to 3,900 bytes.', INERT),
   'zset-max-listpack-entries': option(count(), 128, 'Maximum members of a listpack-encoded sorted set.', {
     aliases: ['zset-max-ziplist-entries'],
   }),
@@ -363,7 +371,9 @@ const execution = {
     ...FIXED,
     hidden: true,
   }),
-  'notify-keyspace-events': option(eventLetters, '', 'Which events are published as keyspace notifications.'),
+  'notify-keyspace-events': option(eventLetters, '', 'Which events are published as keyspace notifications.', {
+    supportedPart: letters => letters.replace(/[acoSTIV]/g, ''),
+  }),
   'enable-debug-command': option(permission(), 'no', 'Who may use DEBUG: nobody, everybody, or local clients.', FIXED),
   'enable-protected-configs': option(
     permission(),
@@ -374,15 +384,25 @@ const execution = {
 }
 
 const observability = {
-  loglevel: option(oneOf('debug', 'verbose', 'notice', 'warning'), 'notice', 'How much is logged.'),
+  loglevel: option(oneOf('debug', 'verbose', 'notice', 'warning', 'nothing'), 'notice', 'How much is logged.'),
   logfile: option(path(), '', 'File to log to; empty for standard output.', FIXED),
   pidfile: option(path(), '', 'File that holds the process id while the server runs; empty for none.', FIXED),
+  daemonize: option(yesNo(), false, 'Whether to [run in the background](redis-conf.md#running-as-a-service).', FIXED),
+  supervised: option(
+    oneOf('upstart', 'systemd', 'auto', 'no'),
+    'no',
+    'With `systemd` or `auto`, report readiness to `NOTIFY_SOCKET`. `upstart` has no effect.',
+    { ...FIXED, inert: mode => mode === 'upstart' },
+  ),
   'slowlog-log-slower-than': option(
     count(-1),
     10000,
     'Slow log threshold in microseconds; 0 logs every command, -1 none.',
+    { aliases: ['commandlog-execution-slower-than'] },
   ),
-  'slowlog-max-len': option(count(), 128, 'Entries the slow log keeps.'),
+  'slowlog-max-len': option(count(), 128, 'Entries the slow log keeps.', {
+    aliases: ['commandlog-slow-execution-max-len'],
+  }),
   'latency-monitor-threshold': option(count(), 0, 'LATENCY event threshold in milliseconds; 0 disables the monitor.'),
   'tracking-table-max-keys': option(
     count(),

@@ -7,6 +7,7 @@
 import { resolve } from 'node:path'
 import { ReplyError, UsageError } from '../base/errors.js'
 import { readCommandLine } from './command-line.js'
+import type { CommandLine } from './command-line.js'
 import {
   quoteWord,
   readConfigFile,
@@ -19,10 +20,12 @@ import {
 } from './config-file.js'
 import type { Directive } from './config-file.js'
 import { INERT_PARTS } from './config-inert.js'
+import { isSkipped } from './config-newer.js'
 import { OPTIONS, camelCase } from './config-options.js'
 import type { ConfigValues, Option } from './config-options.js'
 import { outputLimits, savePoints } from './config-special.js'
 import { OptionError } from './config-types.js'
+import { withoutOverridden } from './overrides.js'
 import { globMatch, isLiteral } from '../base/glob.js'
 
 export type { ConfigValues } from './config-options.js'
@@ -38,8 +41,7 @@ export interface ConfigChange {
 }
 
 const REFUSED: Record<string, string> = {
-  'rename-command': 'commands cannot be renamed; use a password or a firewall to keep clients away from them',
-  loadmodule: 'modules are not supported',
+  loadmodule: 'modules are not supported, and this one might enforce security; remove the line to run without it',
   sentinel: 'sentinel mode is not supported',
 }
 
@@ -47,6 +49,12 @@ export class Config {
   readonly values: ConfigValues
   /** The `user` lines it was given, unchecked. */
   readonly users: Directive[] = []
+  /** The `rename-command` lines it was given, unchecked. */
+  readonly renames: Directive[] = []
+  /** The directives it was given that have no effect. */
+  readonly ignored = new Set<string>()
+  /** The configuration file and those it includes. */
+  readonly files = new Set<string>()
   /** What a rewrite writes as `user` lines; whoever keeps the users sets it. */
   userLines: (() => readonly string[]) | undefined
   /** Absolute path of the file it was read from. */
@@ -62,6 +70,7 @@ export class Config {
   /** @param given values that differ from the defaults; for embedding and tests */
   constructor(given: Partial<ConfigValues> = {}, file?: string) {
     this.file = file
+    if (file !== undefined) this.files.add(file)
     const fields: Record<string, unknown> = {}
     for (const [name, option] of Object.entries(OPTIONS)) {
       this.#addOption(name, option)
@@ -86,7 +95,11 @@ export class Config {
    * @throws UsageError naming the option or the line of the file, what is wrong with it and what would be right
    */
   static fromCommandLine(argv: readonly string[], stdin?: () => string): Config {
-    const { file, directives } = readCommandLine(argv, stdin)
+    return Config.fromParsed(readCommandLine(argv, stdin))
+  }
+
+  /** @throws UsageError */
+  static fromParsed({ file, directives }: CommandLine): Config {
     const config = new Config({}, file)
     config.#load(directives)
     return config
@@ -263,13 +276,19 @@ export class Config {
 
   #load(directives: readonly Directive[]): void {
     const seen = new Set<string>()
-    for (const directive of directives) {
+    for (const directive of directives) if (directive.where.startsWith('line ')) this.files.add(sourceOf(directive))
+    for (const directive of withoutOverridden(directives, name => this.#options.get(this.#names.get(name) ?? ''))) {
       const { name: given, words, where } = directive
-      if (given === 'user') {
-        this.users.push(directive)
+      const unchecked = given === 'user' ? this.users : given === 'rename-command' ? this.renames : undefined
+      if (unchecked !== undefined) {
+        unchecked.push(directive)
         continue
       }
       const name = this.#names.get(given)
+      if (name === undefined && isSkipped(directive)) {
+        this.ignored.add(given)
+        continue
+      }
       const shown = `${where}, '${[given, ...words.map(word => `"${word}"`)].join(' ')}'`
       if (name === undefined) {
         const why =
@@ -280,7 +299,10 @@ export class Config {
       try {
         const split = option.type.words && words.length === 1 ? splitText(words[0]) : words
         if (!option.type.words && words.length !== 1) throw new OptionError('wrong number of arguments')
-        const value = parseOption(option, split, this.#all.get(name))
+        const supported = split.map(word => option.supportedPart?.(word) ?? word)
+        const value = parseOption(option, supported, this.#all.get(name))
+        if (option.inert?.(value) ?? !this.#fields.has(name)) this.ignored.add(given)
+        else if (supported.some((word, i) => word !== split[i])) this.ignored.add(`${given} (in part)`)
         const adds = option.accumulates && seen.has(name) && split.length > 0
         this.#put(name, adds ? [...(this.#all.get(name) as unknown[]), ...(value as unknown[])] : value)
         seen.add(name)

@@ -58,6 +58,7 @@ export class Executor implements SessionHost, AdmissionState {
 
   readonly #clock: CommandClock
   readonly table: CommandTable
+  readonly renames: CommandTable['renames']
   readonly #stats: ServerStats
   readonly #parts: ExecutorParts
   readonly #admission: Admission
@@ -71,6 +72,7 @@ export class Executor implements SessionHost, AdmissionState {
     this.server = parts.server
     this.defaultUser = parts.server.users.default
     this.table = parts.table
+    this.renames = parts.table.renames
     this.#stats = parts.stats
     this.memory = parts.memory
     this.#clientMemory = parts.clientMemory

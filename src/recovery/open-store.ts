@@ -2,6 +2,7 @@
 
 import { getHeapStatistics } from 'node:v8'
 import { UsageError } from '../base/errors.js'
+import { companionFiles } from '../config/companion-files.js'
 import type { Config } from '../config/config.js'
 import { Store } from '../storage/store.js'
 import type { StoreOptions } from '../storage/store.js'
@@ -15,7 +16,7 @@ const DATABASE_HEAP_BYTES = 3072
  * @throws UsageError, CorruptionError
  */
 export function openStore(
-  { values }: Config,
+  { values, files }: Config,
   parts: Pick<StoreOptions, 'log' | 'clock' | 'onCut' | 'onRelieved' | 'took' | 'journalFiles'>,
   dirtyBytesMax: number,
   limits: Parameters<Store['limitMemory']>[0],
@@ -27,6 +28,7 @@ export function openStore(
   const store = Store.open({
     ...parts,
     folder: values.dir,
+    isCompanion: companionFiles(values, files),
     fsync: values.appendfsync,
     cacheBytesMax: limits.cacheBytes,
   })

@@ -132,6 +132,7 @@ export class ScriptCalls {
     reply.restartIn(this.#state.reply)
     try {
       this.#readRequest(used)
+      if (this.#host.table.renames !== undefined) this.#translate(service)
       if (used > UNCHECKED_REQUEST_BYTES) this.#checkSize()
       if (service === Service.Command) this.#command()
       else this.#serve(service)
@@ -140,6 +141,13 @@ export class ScriptCalls {
     }
     const bytes = reply.contiguousBytes
     return bytes > 0 ? bytes : this.#oddAnswer(bytes)
+  }
+
+  #translate(service: number): void {
+    if (service !== Service.Command && service !== Service.AclCheck) return
+    const request = this.#host.table.renames!.translate(this.#request)
+    if (request === undefined) throw new ReplyError(replyErrors.noMemory)
+    this.#request = request
   }
 
   #checkSize(): void {

@@ -9,6 +9,7 @@ import { systemClock } from '../base/clock.js'
 import type { Config } from '../config/config.js'
 import type { Log } from '../base/log.js'
 import { AclUsers } from '../commands/acl/acl-users.js'
+import { authenticateByCertificate } from '../commands/acl/authentication.js'
 import { commandTable } from '../commands/all-commands.js'
 import type { Durability, PubSub, Server } from '../commands/table/server.js'
 import { NO_REPLICAS } from '../exec/admission.js'
@@ -29,13 +30,14 @@ import { ServerStats } from '../metrics/stats.js'
 import type { Tracking } from '../exec/clients/tracking.js'
 import type { Transport } from '../exec/clients/transport.js'
 import { Listener } from '../net/listener.js'
-import { exchange } from '../native/peer-exchange.js'
 import type { Reply } from '../resp/reply.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { Dataset } from './dataset.js'
 import type { StoreOverrides } from './dataset.js'
-import { connectionPolicy, listenOptions, publicAddress, tcpPlace } from './endpoints.js'
+import { connectionPolicy, listenOptions, publicAddress } from './endpoints.js'
+import { PortBindings } from './port-bindings.js'
 import { Shutdown } from './shutdown.js'
+import { TlsControl } from './tls-control.js'
 
 export interface ServerOptions extends StoreOverrides {
   readonly config: Config
@@ -45,6 +47,8 @@ export interface ServerOptions extends StoreOverrides {
   readonly measuresProcess?: boolean
   /** Clients can connect; the data is loaded when what this returns has settled. */
   readonly onListening?: (server: MillraceServer) => void | Promise<void>
+  /** An orderly shutdown has begun. */
+  readonly onStopping?: () => void
   /** SHUTDOWN, or a broken invariant, ended the server; `code` is the exit status it suggests. Called at most once. */
   readonly onStopped?: (code: number) => void
 }
@@ -59,6 +63,7 @@ export class MillraceServer implements Server {
   readonly latency = new Latency(this.stats)
   readonly loopDelay = new LoopDelay()
   readonly runId = randomBytes(20).toString('hex')
+  readonly tls: TlsControl
   readonly users: AclUsers
   readonly scripts: ScriptHost
   readonly startedAtMs: number
@@ -72,6 +77,7 @@ export class MillraceServer implements Server {
   readonly #memory: MemoryControl
   readonly #outputLimits: OutputLimits
   readonly #listener: Listener
+  readonly #ports: PortBindings
   readonly #shutdown: Shutdown
   readonly #took = (event: string, ms: number): void => this.latency.sample(event, ms, this.clock.nowMs())
 
@@ -91,6 +97,7 @@ export class MillraceServer implements Server {
       await server.#shutdown.startupFailed()
       throw error
     }
+    server.tls.start()
     server.loopDelay.start()
     server.#expireCycle.start()
     server.#memory.start()
@@ -104,6 +111,9 @@ export class MillraceServer implements Server {
     this.config = config
     this.log = log
     this.startedAtMs = this.clock.nowMs()
+    if (config.ignored.size > 0) log.notice(`These directives have no effect: ${[...config.ignored].join(', ')}`)
+    this.table.rename(config.renames)
+    this.tls = new TlsControl(values, log)
     this.users = new AclUsers(this.table, config)
     this.users.loadAtStart()
     this.#memory = this.#newMemoryControl()
@@ -133,6 +143,7 @@ export class MillraceServer implements Server {
     })
     this.#expireCycle = this.#newExpireCycle()
     this.#listener = this.#newListener()
+    this.#ports = new PortBindings(values, this.#listener)
     this.#followConfig()
     this.#shutdown = new Shutdown({
       log,
@@ -142,7 +153,8 @@ export class MillraceServer implements Server {
       executor: this.#executor,
       scripts: this.scripts,
       listener: this.#listener,
-      tasks: [this.loopDelay, this.#expireCycle, this.#memory, this.#outputLimits],
+      tasks: [this.tls, this.loopDelay, this.#expireCycle, this.#memory, this.#outputLimits],
+      onStopping: options.onStopping,
       onStopped: options.onStopped,
     })
     this.#outputLimits.watch(this.#sessions, () => this.clock.nowMs())
@@ -157,7 +169,7 @@ export class MillraceServer implements Server {
     return this.#dataset.store
   }
   get tcpPort(): number {
-    return this.#listener.port
+    return this.#listener.port || this.#listener.portOf('tls')
   }
   get loading(): boolean {
     return this.#executor.loading
@@ -227,10 +239,11 @@ export class MillraceServer implements Server {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, seconds * 1000)
   }
 
-  readonly exchange = exchange
+  readonly exchange: Server['exchange'] = (host, port, timeoutMs, request, lines) =>
+    this.tls.exchange(host, port, timeoutMs, request, lines)
 
   rebind(): Promise<void> {
-    return this.#listener.rebind(tcpPlace(this.config.values))
+    return this.#ports.update()
   }
 
   /** Where clients reach it: '127.0.0.1:6379', or the path of the Unix socket. */
@@ -343,16 +356,17 @@ export class MillraceServer implements Server {
     const { values } = this.config
     const policy = connectionPolicy(values, this.users)
     return new Listener(
-      listenOptions(values),
+      listenOptions(values, this.tls.terminator),
       policy,
       this.stats,
-      transport => this.accept(transport),
+      (transport, userNames) => this.accept(transport, userNames),
       this.#executor.tick,
     )
   }
 
-  accept(transport: Transport): ClientSession {
+  accept(transport: Transport, certificateNames?: readonly string[]): ClientSession {
     const session = new ClientSession(this.#sessions.newId(), transport, this.#executor)
+    if (certificateNames !== undefined) authenticateByCertificate(this, session, certificateNames)
     this.#sessions.add(session)
     return session
   }

@@ -21,6 +21,7 @@ export interface ShutdownParts {
   /** Background tasks. */
   readonly tasks: readonly { stop(): void }[]
   /** See ServerOptions. */
+  readonly onStopping?: () => void
   readonly onStopped: ((code: number) => void) | undefined
 }
 
@@ -81,6 +82,7 @@ export class Shutdown {
   async #end(save: boolean, now: boolean): Promise<void> {
     const { log, clock, dataset, listener, executor, sessions, onStopped } = this.#parts
     log.notice('User requested shutdown...')
+    this.#parts.onStopping?.()
     dataset.loading?.cancel()
     listener.stopAccepting()
     executor.hold(true)

@@ -47,13 +47,13 @@ export class DataFolder {
   readonly #lock: FolderLock
 
   /** Opens and locks the folder, and makes it if need be. @throws UsageError, one sentence, when it cannot be ours */
-  constructor(path: string) {
+  constructor(path: string, isCompanion?: (name: string) => boolean) {
     this.path = path
     this.journal = join(path, 'journal')
     this.store = join(path, 'store')
     make(path)
     this.#lock = accessing(path, () => {
-      refuseForeign(path)
+      refuseForeign(path, isCompanion)
       return new FolderLock(path)
     })
     try {
@@ -102,9 +102,9 @@ function accessing<T>(path: string, work: () => T): T {
 }
 
 /** Before anything is written into the folder. */
-function refuseForeign(path: string): void {
+function refuseForeign(path: string, isCompanion?: (name: string) => boolean): void {
   if (isFormatted(path)) return
-  const foreign = readdirSync(path).find(name => !NOBODYS.has(name))
+  const foreign = readdirSync(path).find(name => !NOBODYS.has(name) && !isCompanion?.(name))
   if (foreign !== undefined) {
     throw new UsageError(`The folder ${path} is not empty and not a Millrace data folder (it holds "${foreign}").`)
   }

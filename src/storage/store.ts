@@ -43,6 +43,8 @@ import { JournalSink } from './wal/journal-sink.js'
 
 export interface StoreOptions extends CheckpointEvents {
   readonly folder: string
+  /** Whether an entry may be in the folder before it is a data folder. */
+  readonly isCompanion?: (name: string) => boolean
   readonly log: Log
   readonly clock: Clock
   readonly fsync: FsyncPolicy
@@ -74,7 +76,7 @@ export class Store implements Rows {
 
   /** @throws UsageError, CorruptionError: one sentence why this folder cannot be opened */
   static open(options: StoreOptions): Store {
-    const folder = new DataFolder(options.folder)
+    const folder = new DataFolder(options.folder, options.isCompanion)
     let environment: Environment | undefined
     try {
       environment = new Environment(folder.store)

@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path'
 import t from 'tap'
 import { Config } from '../../src/config/config.js'
 import { INERT_PARTS } from '../../src/config/config-inert.js'
+import { NEWER_INERT } from '../../src/config/config-newer.js'
 import { OPTIONS } from '../../src/config/config-options.js'
 import { findRedisServer, startRedisServer } from '../support/redis-server.js'
 import { RespClient } from '../support/resp-client.js'
@@ -100,11 +101,9 @@ t.test('what cannot work is refused with a reason', async t => {
   for (const argv of [
     ['--cluster-enabled', 'yes'],
     ['--replicaof', 'host', '1'],
-    ['--daemonize', 'yes'],
-    ['--rename-command', 'GET', ''],
     ['--loadmodule', 'x.so'],
   ]) {
-    t.throws(() => Config.fromCommandLine(argv), { name: 'UsageError', message: /support|renamed/ }, argv.join(' '))
+    t.throws(() => Config.fromCommandLine(argv), { name: 'UsageError', message: /support/ }, argv.join(' '))
   }
   const { users } = Config.fromCommandLine(['--user', 'alice', 'on', '--user', 'bob'])
   t.same(
@@ -138,7 +137,7 @@ t.test('mistakes on the command line and in files name the place, the fault and 
     name: 'UsageError',
     message:
       `line 2 of ${path}, 'loglevel "loud"': argument(s) must be one of the following: debug, verbose, notice, ` +
-      'warning; loglevel takes one of debug, verbose, notice, warning',
+      'warning, nothing; loglevel takes one of debug, verbose, notice, warning, nothing',
   })
 })
 
@@ -201,7 +200,8 @@ t.test('defaults, names and errors are those of redis-server', { skip: findRedis
         !/^(page-cache|checkpoint|journal|maxmemory-evict-grouped|set-max-listpack|tls-)/.test(name) &&
         !/^(heap-side|huge-pages|reply-stall|scan-share|string-row|stream-(capacity|exact|group|idmp))/.test(name) &&
         !/^(memory-budget|runtime-tuning|max-disk|disk-)/.test(name) &&
-        !/^(bind|dir|oom-score-adj|databases)$/.test(name),
+        !(name in NEWER_INERT) &&
+        !/^(loglevel|unixsocketgroup|bind|dir|oom-score-adj|databases)$/.test(name),
     )
     .flatMap(([name]) => [
       [name, '-99999999999'],

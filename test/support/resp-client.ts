@@ -21,7 +21,7 @@ export class RespClient {
   #waiting: { resolve(reply: Buffer): void; reject(error: Error): void }[] = []
   #closeWaiting: (() => void)[] = []
 
-  private constructor(readonly socket: Socket) {
+  constructor(readonly socket: Socket) {
     socket.on('data', bytes => {
       this.#append(bytes)
       this.#serve()

@@ -5,6 +5,7 @@ import { arch, release, totalmem, type as systemName } from 'node:os'
 import { MILLRACE_VERSION, REDIS_VERSION } from '../../base/version.js'
 import { clientCounts } from './info-clients.js'
 import { humanBytes, memoryFigures } from './memory-figures.js'
+import { systemdSocket } from '../../config/supervision.js'
 import type { Server } from '../table/server.js'
 
 export type Fields = Record<string, string | number>
@@ -31,7 +32,7 @@ export function serverFields(server: Server): Fields {
     atomicvar_api: 'none',
     gcc_version: '0.0.0',
     process_id: process.pid,
-    process_supervised: 'no',
+    process_supervised: systemdSocket(server.config.values) === undefined ? 'no' : 'systemd',
     run_id: server.runId,
     tcp_port: server.tcpPort,
     server_time_usec: clock.nowUs(),

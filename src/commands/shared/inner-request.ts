@@ -1,9 +1,10 @@
 // A command that stands inside another one: COMMAND GETKEYS GET k, ACL DRYRUN user GET k.
 
 import { Request } from '../../resp/request.js'
+import type { CommandRenames } from '../table/renames.js'
 
 /** The arguments of `outer` from `from` on, as a request of its own; it lives as long as `outer`. */
-export function innerRequest(outer: Request, from: number): Request {
+export function innerRequest(outer: Request, from: number, renames?: CommandRenames): Request {
   const request = new Request(outer.argc - from)
   request.buffer = outer.buffer
   request.from = outer.from
@@ -11,5 +12,5 @@ export function innerRequest(outer: Request, from: number): Request {
   request.argc = outer.argc - from
   request.starts.set(outer.starts.subarray(from, outer.argc))
   request.lengths.set(outer.lengths.subarray(from, outer.argc))
-  return request
+  return renames?.translate(request) ?? request
 }

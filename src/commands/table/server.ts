@@ -289,6 +289,8 @@ export interface Server {
   sleepSync(seconds: number): void
   /** Replaces the listening port after CONFIG SET port; rejects when it cannot bind. */
   rebind(): Promise<void>
+  /** reload() applies the tls-* directives or throws, and returns a function that reverts it. */
+  readonly tls?: { reload(): () => void }
   /** DEBUG SET-ACTIVE-EXPIRE. */
   activeExpire: boolean
   /** Fields of INFO by Redis' name that other parts know better than commands/info: they replace its own figures. */

@@ -5,10 +5,12 @@
 // first key lies inside the minimum arity; a row is not both for reading and for writing.
 
 import { assert } from '../../base/assert.js'
+import type { Directive } from '../../config/config-file.js'
 import type { Request } from '../../resp/request.js'
 import { Args } from './args.js'
 import type { CommandContext } from './context.js'
 import { NameIndex } from './name-index.js'
+import { CommandRenames } from './renames.js'
 import { Flag } from './spec.js'
 import type { CommandSpec, KeySpec } from './spec.js'
 
@@ -73,13 +75,23 @@ export class CommandTable {
   /** Every row, subcommands included, by TableRow.index. */
   readonly rows: TableRow[] = []
   /** Top-level commands that clients may see, in the order given. */
-  readonly commands: readonly CommandSpec<never>[]
+  commands: readonly CommandSpec<never>[]
+  /** Undefined without rename-command. lookup() and row() always take the original names. */
+  renames: CommandRenames | undefined = undefined
   readonly #names = new NameIndex<TableRow>()
   readonly #byFullName = new Map<string, TableRow>()
 
   constructor(specs: readonly CommandSpec<never>[]) {
     for (const spec of specs) this.#add(spec, undefined)
     this.commands = specs.filter(spec => (spec.flags & Flag.Internal) === 0)
+  }
+
+  /** Applies rename-command; once, at startup. @throws UsageError */
+  rename(directives: readonly Directive[]): void {
+    if (directives.length === 0) return
+    const renames = new CommandRenames(directives, new Set(this.commands.map(spec => spec.name)))
+    this.commands = this.commands.filter(spec => !renames.isDisabled(spec.name))
+    this.renames = renames
   }
 
   /**
@@ -97,9 +109,9 @@ export class CommandTable {
     return this.#byFullName.get(fullName.toLowerCase())
   }
 
-  /** The specification of a full name ('xgroup|create'), in any case; internal rows are not found. */
+  /** The specification of a full name ('xgroup|create') as clients know it, in any case; internal rows are not found. */
   find(fullName: string): CommandSpec<never> | undefined {
-    const row = this.row(fullName)
+    const row = this.row(fullName.replace(/^[^|]*/, name => this.renames?.originalOf(name.toLowerCase()) ?? name))
     if (row === undefined || (row.flags & Flag.Internal) !== 0) return undefined
     return row.spec as CommandSpec<never>
   }

@@ -6,6 +6,8 @@
 // transport was told to stop and is resumed at the end of the tick in which the reason went; (2) output leaves in the
 // order in which it was sealed.
 
+import { replyErrors } from '../../base/errors.js'
+import type { CommandRenames } from '../../commands/table/renames.js'
 import type { AclUser } from '../../commands/acl/acl-user.js'
 import type { Session, TrackingState } from '../../commands/table/server.js'
 import type { LargeRequest } from '../../resp/large-request.js'
@@ -23,6 +25,7 @@ import { sizeRefusal, UNCHECKED_REQUEST_BYTES } from '../request-size.js'
 
 /** What a session needs of the executor. */
 export interface SessionHost {
+  readonly renames?: CommandRenames
   /** Runs or queues one command, or makes the session wait. */
   execute(session: ClientSession, request: Request): void
   /** As execute(), of a request in pieces that are not in the journal yet. */
@@ -219,9 +222,12 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     return this.postponed !== undefined || this.streaming !== undefined || this.cold !== undefined
   }
 
-  onRequest(request: Request): 'go-on' | 'stop' {
+  onRequest(received: Request): 'go-on' | 'stop' {
     if (this.closing) return 'stop'
-    if (request.large === undefined && request.to - request.from <= UNCHECKED_REQUEST_BYTES)
+    const { renames } = this.#host
+    const request = renames === undefined ? received : renames.translate(received)
+    if (request === undefined) this.#refuse(replyErrors.noMemory)
+    else if (request.large === undefined && request.to - request.from <= UNCHECKED_REQUEST_BYTES)
       this.#host.execute(this, request)
     else this.#executeIfItFits(request)
     return this.halted ? 'stop' : 'go-on'
@@ -229,11 +235,12 @@ export class ClientSession implements Session, ClientHandler, Watcher {
 
   #executeIfItFits(request: Request): void {
     const refusal = sizeRefusal(request)
-    if (refusal === undefined) {
-      if (request.large === undefined) this.#host.execute(this, request)
-      else this.#host.executeLarge(this, request as LargeRequest)
-      return
-    }
+    if (refusal !== undefined) this.#refuse(refusal)
+    else if (request.large === undefined) this.#host.execute(this, request)
+    else this.#host.executeLarge(this, request as LargeRequest)
+  }
+
+  #refuse(refusal: string): void {
     const { position } = this.reply
     this.#host.refuse(this, undefined, refusal)
     if (this.replyMode !== 'on') this.reply.truncate(position)

@@ -4,7 +4,7 @@
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
 import { assert } from '../../base/assert.js'
-import { workerHeapLimits } from '../../runtime/tuning.js'
+import { startWorker } from '../../runtime/worker-thread.js'
 import type { PackMessage, WriterCommand, WriterData, WriterReply } from './checkpoint-writer.js'
 import type { Pack } from './row-pack.js'
 
@@ -89,7 +89,7 @@ export class CheckpointThread {
     this.#packsSent = 0
     port1.unref()
     const data: WriterData = { folder: this.#folder, packs: port2, counters: this.#counters }
-    const worker = startWorker(data)
+    const worker = startWriter(data)
     worker.on('message', (reply: WriterReply) => this.#over(reply))
     worker.on('error', error => this.#died(worker, error.message))
     worker.on('exit', code => this.#died(worker, `its thread ended with status ${code}`))
@@ -116,12 +116,6 @@ export class CheckpointThread {
   }
 }
 
-function startWorker(data: WriterData): Worker {
-  const options = { workerData: data, transferList: [data.packs], resourceLimits: workerHeapLimits() }
-  if (!import.meta.url.endsWith('.ts')) return new Worker(new URL('./checkpoint-writer.js', import.meta.url), options)
-  // From source a thread cannot read TypeScript, whatever loader the main thread runs under: it brings its own.
-  const loader = import.meta.resolve('tsx/esm/api')
-  const writer = new URL('./checkpoint-writer.ts', import.meta.url).href
-  const code = `import('${loader}').then(loader => loader.tsImport('${writer}', '${loader}'))`
-  return new Worker(code, { ...options, eval: true, execArgv: [] })
+function startWriter(data: WriterData): Worker {
+  return startWorker('./checkpoint-writer.js', import.meta.url, data, [data.packs])
 }
