@@ -26,6 +26,8 @@ export interface Addon
   shutDown(fd: number): number
   receiveNow(fd: number, bytes: Uint8Array): number
   acceptNow(fd: number): number
+  socketPair(fds: Uint8Array): number
+  sendDatagram(address: Buffer, message: Buffer): number
   tuneSocket(fd: number, keepAliveS: number): void
   socketAddress(fd: number, ofPeer: 0 | 1): string
   standBack(threadId: number): number
