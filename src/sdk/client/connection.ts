@@ -77,6 +77,13 @@ export class Connection {
     return asText(await this.#dispatch(command)) as Reply
   }
 
+  /** As `text`, for a command that ioredis may not know, and so would neither prefix nor route. */
+  async textWithKey<Reply = unknown>(name: CommandName, key: string, ...args: Arguments): Promise<Reply> {
+    const command = new Command(name, [this.keyPrefix + key, ...args] as Argument[])
+    command.getSlot = () => this.#command('EXISTS', [key]).getSlot()
+    return asText(await this.#dispatch(command)) as Reply
+  }
+
   /** Requests that `sendAll` makes synchronously share one socket write. In a cluster they may span slots. */
   pipelined<Result>(sendAll: () => Result): Result {
     const { stream } = this.#client as Partial<Redis>

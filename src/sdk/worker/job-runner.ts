@@ -339,8 +339,11 @@ export class JobRunner {
     const last = error instanceof PermanentFailure || job.deliveries >= deliveriesMax
     const retryMs = last ? undefined : this.#backoffMs(job.deliveries)
     this.host.tell('failed', { job, error, retryMs })
-    if (retryMs === undefined) await this.#bury(held, error.message)
-    else this.#tryLater(held, retryMs)
+    if (retryMs === undefined) return this.#bury(held, error.message)
+    // A trimmed payload, or a result that is not recorded yet, exists only in this process.
+    if (!this.host.group.hasPolicy || held.trimmed || held.outcome !== undefined) return this.#tryLater(held, retryMs)
+    this.#release(held)
+    await this.host.group.retryAfter(job.entryId, retryMs)
   }
 
   /** The entry becomes a dead letter; when that fails it is tried again later, and comes here again. */

@@ -37,8 +37,12 @@ export interface Letter {
   readonly words: readonly ScriptArgument[]
 }
 
+const NEVER_IDLE_MS = 10 ** 13
+
 export class StreamGroup {
   readonly redis: Connection
+  /** Whether the server retries entries, under a policy that this worker has stored. */
+  hasPolicy = false
   readonly #reader: Connection
   /** Whether XREADGROUP takes CLAIM; undefined until it was tried. */
   #readClaims: boolean | undefined
@@ -101,6 +105,10 @@ export class StreamGroup {
     }
     const words: (string | number)[] = ['GROUP', this.group, this.consumer, 'COUNT', count, 'BLOCK', blockMs]
     const tail = ['STREAMS', this.stream, '>']
+    if (this.hasPolicy) {
+      // This CLAIM takes nothing, but makes the reply show which entries are retries.
+      return this.#withDeliveries(await this.#reader.send('XREADGROUP', words, 'CLAIM', NEVER_IDLE_MS, tail))
+    }
     if (this.#readClaims !== false) {
       try {
         const reply = await this.#reader.send('XREADGROUP', [...words, 'CLAIM', idleMs, ...tail])
@@ -141,22 +149,37 @@ export class StreamGroup {
   }
 
   async redeliver(ids: readonly string[]) {
-    const reply = await this.#run('redeliver', [this.stream], [this.group, this.consumer, ...ids])
+    const reply = this.hasPolicy
+      ? await this.#renew(ids, true)
+      : await this.#run('redeliver', [this.stream], [this.group, this.consumer, ...ids])
     const [entries, lost, gone] = reply as [RawEntry[], Buffer[], Buffer[]]
     return { entries: entries.map(entryFrom), lost: lost.map(String), gone: gone.map(String) }
   }
 
   async heartbeat(ids: readonly string[]): Promise<{ lost: string[]; gone: string[] }> {
-    const reply = await this.#run('heartbeat', [this.stream], [this.group, this.consumer, ...ids])
+    const reply = this.hasPolicy
+      ? (await this.#renew(ids, false)).slice(1)
+      : await this.#run('heartbeat', [this.stream], [this.group, this.consumer, ...ids])
     const [lost, gone] = reply as [Buffer[], Buffer[]]
     return { lost: lost.map(String), gone: gone.map(String) }
+  }
+
+  #renew(ids: readonly string[], counts: boolean): Promise<unknown[]> {
+    const args = [this.group, this.consumer, Number(counts), ...ids]
+    return this.#run('policy-renew', [this.stream], args) as Promise<unknown[]>
+  }
+
+  /** Has the server deliver a failed entry again after `delayMs`. Needs a policy. */
+  async retryAfter(id: string, delayMs: number): Promise<void> {
+    await this.#run('policy-nack', [this.stream], [this.group, this.consumer, Math.ceil(delayMs), id, 0])
   }
 
   /** @returns how many were still ours and are claimable now */
   async handBack(jobs: readonly { id: string; begun: boolean }[], idleMs: number): Promise<number> {
     if (jobs.length === 0) return 0
     const words = jobs.flatMap(({ id, begun }) => [id, begun ? '0' : '1'])
-    return Number(await this.#run('hand-back', [this.stream], [this.group, this.consumer, idleMs, ...words]))
+    const [script, ms] = this.hasPolicy ? (['policy-nack', 0] as const) : (['hand-back', idleMs] as const)
+    return Number(await this.#run(script, [this.stream], [this.group, this.consumer, ms, ...words]))
   }
 
   /** @returns the dead letter's id; undefined when the entry is not ours any more */

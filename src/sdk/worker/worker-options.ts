@@ -57,6 +57,8 @@ export interface WorkerOptions {
   readonly jobId?: (entry: Entry) => string
   /** Whether reads claim as well, where the server can (true). */
   readonly readClaims?: boolean
+  /** Leaves timeouts, retry delays and dead consumers to the server, where it has delivery policies (false). */
+  readonly serverPolicy?: boolean
   /** Stops the worker when aborted, as `stop()` does. */
   readonly signal?: AbortSignal
   readonly clock?: Clock
@@ -97,6 +99,7 @@ export function workerSettings(options: WorkerOptions): WorkerSettings {
     reconcileMs: options.reconcileMs ?? RECONCILE_MS,
     jobId: options.jobId ?? (entry => jobIdOfEntry(entry, version)),
     readClaims: options.readClaims ?? true,
+    serverPolicy: options.serverPolicy ?? false,
     clock: options.clock ?? systemClock,
   }
   for (const name of ['concurrency', 'blockMs', 'idleMs', 'heartbeatMs', 'claimMs', 'deliveriesMax'] as const) {

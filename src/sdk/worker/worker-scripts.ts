@@ -15,6 +15,8 @@ export type WorkerScript =
   | 'heartbeat'
   | 'lease'
   | 'leave'
+  | 'policy-nack'
+  | 'policy-renew'
   | 'redeliver'
   | 'requeue'
   | 'retire'

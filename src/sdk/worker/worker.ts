@@ -16,6 +16,7 @@ import type { Job } from './job.js'
 import type { LeftJob } from './job-runner.js'
 import { JobRunner } from './job-runner.js'
 import { reconcile } from './reconcile.js'
+import { deadAmong, storePolicy } from './server-policy.js'
 import { StreamGroup } from './stream-group.js'
 import type { WorkerEvents } from './worker-events.js'
 import { WORKER_METRICS } from './worker-metrics.js'
@@ -50,6 +51,8 @@ export class Worker extends Events<WorkerEvents> {
   #reconcileDueMs = -Infinity
   /** A claim found no room. It goes before the next read, or a backlog would keep abandoned jobs waiting. */
   #isClaimDue = false
+  /** The group was lost, and its policy with it. */
+  #isPolicyDue = false
   #resolveEnded!: () => void
 
   /** Resolves when the worker has stopped. */
@@ -89,6 +92,11 @@ export class Worker extends Events<WorkerEvents> {
     }
     if (options.signal?.aborted) void worker.stop()
     return worker
+  }
+
+  /** Whether `serverPolicy` is set and the server supports it. */
+  get usesServerPolicy(): boolean {
+    return this.#group.hasPolicy
   }
 
   get consumer(): string {
@@ -131,6 +139,7 @@ export class Worker extends Events<WorkerEvents> {
   async #begin(): Promise<void> {
     const { startAt, heartbeatMs, claimMs } = this.#settings
     if (await this.#group.create(startAt)) this.#groupCreated(startAt, false)
+    await this.#storePolicy()
     const own = await this.#group.ownPending(OWN_PENDING_MAX)
     if (own.length > 0) await this.#runner.redeliver(own)
     this.#reading = this.#readLoop()
@@ -140,6 +149,11 @@ export class Worker extends Events<WorkerEvents> {
       this.#every(claimMs, this.#stopping.signal, () => this.#upkeep()),
       this.#every(claimMs, this.#stopping.signal, () => this.#reconcile()),
     ])
+  }
+
+  async #storePolicy(): Promise<void> {
+    if (this.#settings.serverPolicy) this.#group.hasPolicy = await storePolicy(this.#group.redis, this.#settings)
+    this.#isPolicyDue = false
   }
 
   async #readLoop(): Promise<void> {
@@ -153,6 +167,7 @@ export class Worker extends Events<WorkerEvents> {
         continue
       }
       try {
+        if (this.#isPolicyDue) await this.#storePolicy()
         if (this.#isClaimDue) {
           await this.#claimIdle()
           continue
@@ -174,6 +189,7 @@ export class Worker extends Events<WorkerEvents> {
       try {
         const position = await this.#settings.recoverAt()
         if (await this.#group.create(position)) this.#groupCreated(position, true)
+        this.#isPolicyDue = true
         return
       } catch (failed) {
         this.#failedRequest(failed)
@@ -183,6 +199,7 @@ export class Worker extends Events<WorkerEvents> {
   }
 
   async #upkeep(): Promise<void> {
+    if (this.#group.hasPolicy) return void (await this.figures())
     await this.#claimIdle()
     const { retireMs, idleMs } = this.#settings
     const { retired, handedBack } = await this.#group.retire(retireMs, idleMs, HAND_BACK_PER_PASS)
@@ -237,7 +254,8 @@ export class Worker extends Events<WorkerEvents> {
             const held = await this.#group.inProgress(entryIds, idleMs)
             // Nothing announces the end of a lease, so it is looked at again when it could have run out.
             if (held.size > 0) this.#reconcileDueMs = Math.min(this.#reconcileDueMs, this.#nowMs() + idleMs)
-            return held
+            if (!this.#group.hasPolicy) return held
+            return new Set([...held, ...(await deadAmong(this.#group.redis, this.#settings, entryIds))])
           },
         },
       )

@@ -1,0 +1,72 @@
+// What a delivery policy changes about one XCLAIM or XAUTOCLAIM.
+
+import type { StreamId } from '../../../base/stream-id.js'
+import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
+import type { Consumer, Look, Pending } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { failExhausted, wakeLimitedReaders } from './failures.js'
+import { PolicyOutcome } from './policy-outcome.js'
+import type { KeyedGroup } from './policy-outcome.js'
+
+export class ClaimRules {
+  readonly #exhausted: Pending[] = []
+  readonly #forced: StreamId[] = []
+
+  private constructor(
+    private readonly ctx: CommandContext,
+    private readonly target: KeyedGroup,
+    private readonly delivery: GroupDelivery,
+    private readonly consumer: Consumer,
+    private readonly justId: boolean,
+  ) {}
+
+  static of(ctx: CommandContext, target: KeyedGroup, consumer: Consumer, justId: boolean): ClaimRules | undefined {
+    const { delivery } = target.group
+    return delivery && new ClaimRules(ctx, target, delivery, consumer, justId)
+  }
+
+  /**
+   * Whether an entry that is idle long enough is claimed.
+   * @param row undefined when FORCE makes it pending
+   * @param setsCount the claim has RETRYCOUNT
+   */
+  admits(id: StreamId, row: Pending | undefined, setsCount: boolean): boolean {
+    if (row === undefined) {
+      if (this.delivery.policy.orderBy !== undefined) this.#forced.push(id)
+      return true
+    }
+    if (!this.delivery.mayClaim(row, this.ctx.nowMs)) return false
+    if (this.justId || setsCount || !this.delivery.isExhausted(row.deliveries)) return true
+    this.#exhausted.push(row)
+    return false
+  }
+
+  /** An entry that is deleted in flight keeps its ORDERBY value busy, so its owner can still renew it. */
+  renewsDeleted(row: Pending | undefined): boolean {
+    return this.justId && row?.owner === this.consumer && this.delivery.index.laneOf(row.id) !== undefined
+  }
+
+  /** For the same reason, others remove it only once it is idle. */
+  keepsDeleted(id: StreamId, minIdleMs: number): boolean {
+    if (this.delivery.index.laneOf(id) === undefined) return false
+    return this.target.group.pending(id)?.isIdle(this.ctx.nowMs, minIdleMs) === false
+  }
+
+  filter({ claims, deletedIds, next }: Look, minIdleMs: number): Look {
+    return {
+      claims: claims.filter(({ row }) => this.admits(row.id, row, false)),
+      deletedIds: deletedIds.filter(id => !this.keepsDeleted(id, minIdleMs)),
+      next,
+    }
+  }
+
+  /** After the claim is journaled. */
+  finish(): void {
+    const { ctx, target, delivery } = this
+    PolicyOutcome.record(ctx, target, outcome => {
+      for (const id of this.#forced) outcome.setLane(id, delivery.laneFor(target.group.entry(id)))
+    })
+    failExhausted(ctx, target, this.#exhausted)
+    wakeLimitedReaders(ctx, target.key, target.group)
+  }
+}

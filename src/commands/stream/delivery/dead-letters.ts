@@ -1,0 +1,116 @@
+// Moves entries to a group's dead-letter stream, in the fields that millrace/worker uses, and reads such letters.
+
+import type { BulkValue } from '../../../base/bulk.js'
+import { CorruptionError, ReplyError } from '../../../base/errors.js'
+import { streamErrors } from '../../../base/stream-errors.js'
+import { formatId, idOf, isZeroId, parseId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { buffersFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
+import { KEY_BYTES_MAX } from '../../../keyspace/key-directory.js'
+import { encodeWords, fieldOf, wordsOf } from '../../../types/stream/delivery/entry-fields.js'
+import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
+import { Stream } from '../../../types/stream/stream-api.js'
+import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
+import { nodeLimits, streamToWrite } from '../stream-arguments.js'
+import { backlogRefusal } from '../stream-policy.js'
+import type { PolicyOutcome } from './policy-outcome.js'
+
+const HEADER = ['stream', 'id', 'group', 'consumer', 'deliveries', 'reason', 'job'].map(name => `dead.${name}`)
+export const LAST_REFUSAL = 'dead-letter-error'
+const ORIGINS = 'origins'
+const ORIGINS_MAX = 8
+/** The letter, its journal record and its page. */
+const COPIES = 3
+
+export interface Failure {
+  readonly id: StreamId
+  readonly deliveries: Count
+  readonly consumer: string
+  readonly reason: string
+}
+
+/**
+ * Appends the letter and acknowledges the entry. Without a target, MAXDELIVER only acknowledges it.
+ * @returns false when the entry has to stay pending
+ */
+export function deadLetter(outcome: PolicyOutcome, failure: Failure, entry: WireSlice): boolean {
+  const { delivery, target } = outcome
+  const { deadLetter: key, maxDeliver } = delivery.policy
+  if (key === undefined && maxDeliver !== undefined) {
+    outcome.ack(failure.id, 'discarded')
+    return true
+  }
+  try {
+    if (key === undefined) throw new ReplyError('ERR the group has no DEADLETTER stream')
+    append(outcome, key, failure, entry)
+  } catch (error) {
+    if (!(error instanceof ReplyError || error instanceof CorruptionError)) throw error
+    if (delivery.record.value(LAST_REFUSAL) !== error.message) outcome.setValue(LAST_REFUSAL, error.message)
+    return false
+  }
+  outcome.ack(failure.id, 'dead-lettered')
+  const origins = originsOf(delivery)
+  if (!origins.includes(target.key)) {
+    outcome.setValue(ORIGINS, JSON.stringify([...origins, target.key].slice(-ORIGINS_MAX)))
+  }
+  return true
+}
+
+/** The latest names that the stream had when the group wrote letters. */
+export function originsOf({ record }: GroupDelivery): string[] {
+  return JSON.parse(record.value(ORIGINS) ?? '[]') as string[]
+}
+
+/** @throws ReplyError or CorruptionError, before any change, when the target refuses */
+function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: WireSlice): void {
+  const { ctx, target } = outcome
+  if (key === target.key) throw new ReplyError('ERR the stream is its own DEADLETTER target')
+  const existing = streamToWrite(ctx, key)
+  const refusal = existing && backlogRefusal(existing)
+  if (refusal !== undefined) throw new ReplyError(refusal)
+  const id = existing === undefined ? idOf(Math.max(ctx.nowMs, 1)) : existing.idAt(ctx.nowMs)
+  if (id === undefined) throw new ReplyError(streamErrors.exhausted)
+  const bytes = COPIES * entry.bytesOf(1)
+  const keyFits = existing !== undefined || ctx.keyspace.directoryMemory.hasRoomFor(KEY_BYTES_MAX + key.length)
+  if (!keyFits || (bytes > UNCHECKED_BYTES && !buffersFit(bytes))) {
+    throw new ReplyError('OOM no memory is left for the dead letter')
+  }
+  const { consumer, deliveries, reason } = failure
+  const origin = formatId(failure.id)
+  const values = [target.key, origin, target.group.name, consumer, deliveries, reason, jobId(origin, entry)]
+  const words: BulkValue[] = [...HEADER.flatMap((name, i) => [name, values[i]]), ...wordsOf(entry)]
+  const fields = encodeWords(words)
+  outcome.reserve(key.length + fields.length)
+  const stream = existing ?? Stream.create(ctx.keyspace.rows)
+  if (existing === undefined) ctx.db.put(key, stream)
+  stream.append(id, words.length / 2, fields, 0, fields.length, nodeLimits(ctx))
+  ctx.effectList(['XADD', key, formatId(id), ...words])
+  ctx.touched(key)
+  ctx.notify('t', 'xadd', key)
+}
+
+/** The worker's default job ID. */
+function jobId(entryId: string, entry: WireSlice): Buffer {
+  const job = fieldOf(entry, 'job') ?? Buffer.from(entryId)
+  const version = fieldOf(entry, 'version')
+  return version === undefined ? job : Buffer.concat([job, Buffer.from('@'), version])
+}
+
+/** The entry that a letter was made from; undefined unless it is a letter of this group and one of these streams. */
+export function originalOf(
+  letter: WireSlice,
+  keys: readonly Buffer[],
+  group: Buffer,
+): { id: StreamId; entry: Buffer } | undefined {
+  const words = wordsOf(letter)
+  const values: Buffer[] = []
+  for (const name of HEADER) {
+    const field = words.next().value
+    if (field?.length !== name.length || field.toString('latin1') !== name) return undefined
+    values.push(words.next().value!)
+  }
+  if (!keys.some(key => key.equals(values[0])) || !group.equals(values[2])) return undefined
+  const id = parseId(values[1], 0, values[1].length)
+  const payload = Array.from(words)
+  return id === undefined || isZeroId(id) || payload.length === 0 ? undefined : { id, entry: encodeWords(payload, id) }
+}

@@ -1,0 +1,92 @@
+// What becomes of a delivery that failed: a retry after the backoff, or a dead letter.
+
+import type { StreamId } from '../../../base/stream-id.js'
+import { COUNT_MAX } from '../../../types/stream/count.js'
+import { Queue } from '../../../types/stream/delivery/delivery-index.js'
+import { backoffMs } from '../../../types/stream/delivery/group-policy.js'
+import type { ConsumerGroup, Count, Pending } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { deadLetter } from './dead-letters.js'
+import type { Failure } from './dead-letters.js'
+import { PolicyOutcome } from './policy-outcome.js'
+import type { KeyedGroup } from './policy-outcome.js'
+
+/** The values of `dead.reason`. */
+export type Reason = 'timeout' | 'nack' | 'fatal' | 'consumer-expired' | 'max-deliveries'
+
+export function failureOf({ id, deliveries, ownerName }: Pending, reason: Reason): Failure {
+  return { id, deliveries, consumer: ownerName, reason }
+}
+
+/** @param delayMs replaces the backoff */
+export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number, delayMs?: number): void {
+  const { id, deliveries, consumer, reason } = failure
+  const { group } = outcome.target
+  // XNACK DELAY also works on a group that never had a policy.
+  const { delivery } = group
+  const entry = group.entry(id)
+  if (entry === undefined) return outcome.ack(id, 'deleted')
+  if (reason === 'fatal' || delivery?.isExhausted(deliveries) === true) {
+    if (deadLetter(outcome, failure, entry)) return
+    // It leaves its lane, so that a target that refuses does not stall the source.
+    outcome.hold(id, deliveries, { queue: Queue.Dead, dueMs: 0, consumer, reason }, undefined)
+    return outcome.count('dead-letter-failures')
+  }
+  const dueMs = failedMs + (delayMs ?? backoffMs(delivery?.policy ?? {}, id, Number(deliveries), failedMs))
+  outcome.hold(id, deliveries, { queue: Queue.Retry, dueMs, consumer: '', reason: '' }, delivery?.laneFor(entry))
+}
+
+/** Takes over an entry that was released before the policy was set, or that a tool has loaded. */
+export function adopt(outcome: PolicyOutcome, row: Pending): void {
+  const { index } = outcome.delivery
+  const hold = index.holdOf(row.id)
+  if (hold !== undefined) outcome.hold(row.id, row.deliveries, hold, index.laneOf(row.id))
+  else fail(outcome, failureOf(row, row.deliveries === COUNT_MAX ? 'fatal' : 'nack'), 0, 0)
+}
+
+export interface PolicyNack {
+  readonly ids: readonly StreamId[]
+  readonly fatal: boolean
+  readonly force: boolean
+  readonly delayMs: number | undefined
+  deliveriesAfter(before: Count | undefined): Count
+}
+
+/** XNACK under a policy or with DELAY. Returns how many entries it released. */
+export function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: PolicyNack): number {
+  const { stream, group } = target
+  return PolicyOutcome.record(ctx, target, outcome => {
+    let released = 0
+    for (const id of nack.ids) {
+      const row = group.pending(id)
+      if (row === undefined && !(nack.force && stream.has(id))) continue
+      const queue = group.delivery?.index.holdOf(id)?.queue
+      if (queue === Queue.Dead || (queue === Queue.New && !nack.fatal)) continue
+      const deliveries = nack.deliveriesAfter(row?.deliveries)
+      const reason = nack.fatal ? 'fatal' : 'nack'
+      fail(outcome, { id, deliveries, consumer: row?.ownerName ?? '', reason }, ctx.nowMs, nack.delayMs)
+      outcome.count('nacked')
+      released++
+    }
+    return released
+  })
+}
+
+/** Ends the entries that a claim or a read would have delivered more often than MAXDELIVER allows. */
+export function failExhausted(ctx: CommandContext, target: KeyedGroup, rows: readonly Pending[]): void {
+  if (rows.length === 0) return
+  PolicyOutcome.record(ctx, target, outcome => {
+    for (const { id } of rows) {
+      // XCLAIM may name an ID twice.
+      const row = target.group.pending(id)
+      if (row === undefined || outcome.delivery.index.holdOf(id)?.queue === Queue.Dead) continue
+      fail(outcome, failureOf(row, 'max-deliveries'), ctx.nowMs)
+    }
+  })
+}
+
+/** After entries have left the PEL: readers may be waiting for room, or for an ORDERBY value. */
+export function wakeLimitedReaders(ctx: CommandContext, key: string, group: ConsumerGroup): void {
+  const policy = group.delivery?.policy
+  if (policy !== undefined && (policy.maxPending ?? policy.orderBy) !== undefined) ctx.wake(key)
+}

@@ -1,0 +1,162 @@
+// `XREADGROUP … >` on a group with a delivery policy: carries out a read plan, and tells blocked readers when to look.
+
+import { oneMore } from '../../../types/stream/count.js'
+import { HOLD_NEW, Queue } from '../../../types/stream/delivery/delivery-index.js'
+import { preloadEntries, preloadPending } from '../../../types/stream/preload.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { Consumer, ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { expireDeliveries } from '../group-timer.js'
+import { DeliveriesReply } from '../stream-claim-read.js'
+import { ClaimOutcome, deliverInBatches, journalDelivery } from '../stream-outcomes.js'
+import type { ReadBudget } from '../stream-read-budget.js'
+import { ID_NEW } from '../stream-read-options.js'
+import type { ReadOptions } from '../stream-read-options.js'
+import { EntriesReply } from '../stream-read.js'
+import type { StreamReply } from '../stream-read.js'
+import { failExhausted } from './failures.js'
+import { PolicyOutcome } from './policy-outcome.js'
+import type { KeyedGroup } from './policy-outcome.js'
+import { hasPendingAhead, pendingRoom, ReadPlan } from './read-plan.js'
+
+/** An upper bound for what one entry adds to the journal. */
+const ENTRY_JOURNAL_BYTES = 256
+const PRELOAD_MAX = 1000
+const CLEANUPS_MAX = 1000
+
+/** False when the policy has no say in this read, which then takes the ordinary path. */
+export function needsPlan(group: ConsumerGroup, options: ReadOptions, nowMs: number): boolean {
+  const { delivery } = group
+  if (delivery === undefined) return false
+  const { policy, index } = delivery
+  if (policy.orderBy !== undefined || policy.maxDeliver === 1 || index.hasLanes) return true
+  if (options.claimIdleMs !== undefined || hasPendingAhead(group)) return delivery.hasPolicy || index.heldCount > 0
+  if (index.heldCount > 0 && (index.length(Queue.New) > 0 || index.firstDueMs(Queue.Retry) <= nowMs)) return true
+  return pendingRoom(group, delivery, options.noAck) < options.count
+}
+
+/** Fetches the pages of the held entries that are due. */
+export function preloadHeld(stream: Stream, group: ConsumerGroup, options: ReadOptions, nowMs: number): void {
+  const { index } = group.delivery!
+  if (index.heldCount === 0) return
+  const ids: StreamId[] = []
+  for (const queue of [Queue.Retry, Queue.New]) {
+    for (const id of index.due(queue, nowMs)) if (ids.push(id) >= Math.min(options.count, PRELOAD_MAX)) break
+  }
+  preloadPending(group, ids, group.consumer(options.consumer))
+  preloadEntries(stream, ids)
+  group.rows.misses.gather(ids.length, i => void index.holdOf(ids[i]))
+}
+
+/**
+ * Before a read in which some group has a policy: applies the timeouts that the timer has not reached yet.
+ * @returns the streams to serve. A last attempt is alone in the whole reply, and takes turns with the other streams.
+ */
+export function prepareTargets<T extends KeyedGroup & { readonly id: StreamId }>(
+  ctx: CommandContext,
+  options: ReadOptions,
+  targets: readonly T[],
+): readonly T[] {
+  for (const target of targets) if (target.group.delivery !== undefined) expireDeliveries(ctx, target)
+  if (targets.length === 1 || options.noAck) return targets
+  const groups = new Set<ConsumerGroup>()
+  const last = new Set<T>()
+  let oldest: T | undefined
+  const servedMs = ({ group }: T): number => group.consumer(options.consumer)?.activeMs ?? 0
+  const distinct = targets.filter(target => {
+    const { group, id } = target
+    if (id !== ID_NEW) return true
+    const plan = group.delivery && probe(group, options, ctx.nowMs)
+    if (plan !== undefined && groups.has(group)) return false
+    groups.add(group)
+    if (plan?.isLastAttempt === true) last.add(target)
+    const hasWork = plan === undefined ? group.hasNew() : plan.count > 0
+    if (hasWork && (oldest === undefined || servedMs(target) < servedMs(oldest))) oldest = target
+    return true
+  })
+  if (oldest !== undefined && last.has(oldest)) return distinct.filter(one => one === oldest || one.id !== ID_NEW)
+  return distinct.filter(target => !last.has(target))
+}
+
+function probe(group: ConsumerGroup, options: ReadOptions, nowMs: number): ReadPlan {
+  return new ReadPlan(group, { ...options, count: 1 }, nowMs)
+}
+
+/** Whether a read would deliver something, or get closer to it. */
+export function canProgress(group: ConsumerGroup, options: ReadOptions, nowMs: number): boolean {
+  return !probe(group, options, nowMs).isEmpty
+}
+
+/** Milliseconds until a blocked reader should look again without being woken; Infinity for never. */
+export function nextLookMs(group: ConsumerGroup | undefined, options: ReadOptions, nowMs: number): number {
+  const delivery = group?.delivery
+  if (group === undefined || delivery === undefined || delivery.reindexFrom !== undefined) return Infinity
+  if (needsPlan(group, options, nowMs) && canProgress(group, options, nowMs)) return 1
+  return Math.max(delivery.index.firstDueMs(Queue.Retry) - nowMs, 1)
+}
+
+/** Undefined when there is nothing to deliver. */
+export function readWithPolicy(
+  ctx: CommandContext,
+  options: ReadOptions,
+  target: KeyedGroup,
+  consumer: Consumer,
+  budget: ReadBudget | undefined,
+): StreamReply | undefined {
+  // Removing an entry may unblock the next one in its lane.
+  for (let cleanups = 0; cleanups < CLEANUPS_MAX;) {
+    const plan = new ReadPlan(target.group, options, ctx.nowMs, budget)
+    if (plan.isEmpty) break
+    carryOut(ctx, options, target, consumer, plan)
+    if (plan.count > 0) return replyOf(target.key, plan, options, ctx.nowMs)
+    cleanups += plan.deleted.length + plan.exhausted.length + plan.advance
+  }
+  return undefined
+}
+
+function carryOut(
+  ctx: CommandContext,
+  options: ReadOptions,
+  target: KeyedGroup,
+  consumer: Consumer,
+  plan: ReadPlan,
+): void {
+  const { key, group } = target
+  const { nowMs } = ctx
+  // All at once: entries that the group has moved past must become pending.
+  const entries = plan.advance + plan.pending.length + plan.deleted.length
+  const nameBytes = key.length + group.name.length + consumer.name.length
+  ctx.reserveEffects(entries * ENTRY_JOURNAL_BYTES + Math.ceil(4 + entries / 512) * (nameBytes + 1024))
+  const claims = new ClaimOutcome(ctx, key, options, plan.count)
+  const skips = plan.advance > plan.fresh.length
+  if (plan.advance > 0) {
+    const read = { group: group.name, consumer: consumer.name, noAck: options.noAck || skips }
+    deliverInBatches(group, consumer, plan.advance, nowMs, read.noAck)
+    journalDelivery(ctx, key, read, group, plan.advance)
+  }
+  const assigned = plan.pending.map(({ row }) => ({ id: row.id, deliveries: oneMore(row.deliveries) }))
+  if (skips) for (const { id } of plan.fresh) assigned.push({ id, deliveries: 1 })
+  if (!options.noAck && plan.count > 0) {
+    for (const { id, deliveries } of assigned) {
+      group.setPending(id, consumer, nowMs, deliveries)
+      claims.assigned(id, deliveries)
+    }
+    group.settlePending()
+    consumer.setActive(nowMs)
+    claims.journal(nowMs, true)
+  }
+  PolicyOutcome.record(ctx, target, outcome => {
+    if (options.noAck) for (const { row } of plan.pending) outcome.ack(row.id)
+    else for (const { id, lane } of plan.fresh) if (lane !== undefined) outcome.setLane(id, lane)
+    for (const { id, lane } of plan.blocked) outcome.hold(id, 0, HOLD_NEW, lane)
+    for (const id of plan.deleted) outcome.ack(id, 'deleted')
+    outcome.count('redelivered', plan.retries)
+  })
+  failExhausted(ctx, target, plan.exhausted)
+}
+
+function replyOf(key: string, plan: ReadPlan, options: ReadOptions, nowMs: number): StreamReply {
+  const entries = [...plan.pending, ...plan.fresh].map(({ entry }) => entry)
+  if (options.claimIdleMs === undefined) return new EntriesReply(key, entries)
+  return new DeliveriesReply(key, plan.pending.slice(0, plan.retries), entries.slice(plan.retries), nowMs)
+}

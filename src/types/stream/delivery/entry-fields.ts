@@ -1,0 +1,59 @@
+// Reads the fields of a stored entry, and encodes entries that are not in a stream.
+
+import { bulkBytesMax, putBulk } from '../../../base/bulk.js'
+import type { BulkValue } from '../../../base/bulk.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { ENTRY_HEADER_BYTES_MAX, putEntryHeader } from '../../../storage/pages/wire-entry.js'
+import type { WireSlice } from '../entries/entry-run.js'
+
+const CR = 13
+const LF = 10
+const ZERO = 48
+/** The outer array, the ID's length, the ID and the array of fields. */
+const HEADER_LINES = 4
+
+/** Names and values in turn, as views of a single entry. */
+export function* wordsOf({ bytes, from, to }: WireSlice): Generator<Buffer, undefined> {
+  let at = from
+  for (let lines = 0; lines < HEADER_LINES && at < to; at++) if (bytes[at] === LF) lines++
+  while (at < to) {
+    let length = 0
+    for (at++; bytes[at] !== CR && at < to; at++) length = length * 10 + bytes[at] - ZERO
+    yield bytes.subarray(at + 2, at + 2 + length)
+    at += length + 4
+  }
+}
+
+/** The last value of a field, which is the one that clients keep when they build a map. */
+export function fieldOf(entry: WireSlice, name: string): Buffer | undefined {
+  const words = wordsOf(entry)
+  let found: Buffer | undefined
+  for (const field of words) {
+    const { value } = words.next()
+    if (field.length === name.length && field.toString('latin1') === name) found = value
+  }
+  return found
+}
+
+/** The words as RESP bulk strings; with `id`, as a whole entry. */
+export function encodeWords(words: readonly BulkValue[], id?: StreamId): Buffer {
+  const bytes = Buffer.allocUnsafe(
+    words.reduce<number>((sum, word) => sum + bulkBytesMax(word), ENTRY_HEADER_BYTES_MAX),
+  )
+  let at = id === undefined ? 0 : putEntryHeader(bytes, 0, id, words.length / 2)
+  for (const word of words) at = putBulk(bytes, at, word)
+  return bytes.subarray(0, at)
+}
+
+export function sliceOfEntry(bytes: Buffer): WireSlice {
+  const slice: WireSlice = {
+    bytes,
+    from: 0,
+    to: bytes.length,
+    entries: 1,
+    bytesOf: entries => entries * bytes.length,
+    head: () => slice,
+    singly: () => [slice],
+  }
+  return slice
+}
