@@ -252,6 +252,10 @@ export class ExecContext implements CommandContext {
     if (blocked.count > 0) blocked.touch(db.index, key)
   }
 
+  waitsOn(key: string): Iterable<Wait> {
+    return this.#parts.blocked.waitsOn(this.db.index, key)
+  }
+
   wake(key: string): void {
     const { blocked } = this.#parts
     if (blocked.count > 0) blocked.touch(this.db.index, key)

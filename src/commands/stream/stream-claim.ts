@@ -12,6 +12,7 @@ import { preloadClaims, preloadEntries, preloadPending } from '../../types/strea
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { ClaimRules } from './delivery/claim-rules.js'
 import { attempt, granted, groupAt, idAt, startAt, takeId } from './stream-arguments.js'
 import { ClaimOutcome } from './stream-outcomes.js'
 import { openGroup, preloadEntriesOf } from './stream-preload.js'
@@ -106,17 +107,19 @@ function runClaim(ctx: CommandContext, options: ClaimOptions): void {
   const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
   const deliveredMs = deliveryTimeMs(claim, ctx.nowMs)
   const claimed: Claimed[] = []
+  const rules = ClaimRules.of(ctx, { key, stream, group }, consumer, claim.justId)
   for (const id of claim.ids) {
     const found = group.locatePending(id)
-    const entry = stream.get(id)
-    if (entry === undefined) {
-      if (found === undefined) continue
+    const entry = group.entry(id)
+    if (entry === undefined && rules?.renewsDeleted(found?.row) !== true) {
+      if (found === undefined || rules?.keepsDeleted(id, claim.minIdleMs) === true) continue
       group.ack(id)
       outcome.removed(id)
       continue
     }
     if (found === undefined && !claim.force) continue
     if (found !== undefined && !found.row.isIdle(ctx.nowMs, claim.minIdleMs)) continue
+    if (rules?.admits(id, found?.row, claim.deliveries !== undefined) === false) continue
     // A row that FORCE makes has been delivered once already in Redis' eyes.
     const before = found === undefined ? 1 : found.row.deliveries
     const deliveries = claim.deliveries ?? (claim.justId ? before : oneMore(before))
@@ -131,18 +134,20 @@ function runClaim(ctx: CommandContext, options: ClaimOptions): void {
   if (claimed.length > 0 && deliveredMs < ctx.nowMs) ctx.wake(key)
   const journaled = outcome.journal(deliveredMs, claimed.length > 0, lastIdMoves ? claim.lastId : undefined)
   if (created && !journaled) ctx.effect('XGROUP', 'CREATECONSUMER', key, options.group, options.consumer)
+  rules?.finish()
   writeClaimed(ctx.reply, claimed, claim.justId)
 }
 
 interface Claimed {
   readonly id: StreamId
-  readonly entry: WireSlice
+  /** May be undefined with JUSTID. */
+  readonly entry: WireSlice | undefined
 }
 
 function writeClaimed(reply: Reply, claimed: readonly Claimed[], justId: boolean): void {
   reply.array(claimed.length)
   for (const { id, entry } of claimed) {
-    if (justId) reply.streamId(id)
+    if (justId || entry === undefined) reply.streamId(id)
     else reply.wire(entry.bytes, entry.from, entry.to)
   }
 }
@@ -217,12 +222,14 @@ function lookFor({ stream, group }: StreamGroup, options: AutoClaimOptions, nowM
   const { minIdleMs, start, count } = options
   const { misses } = stream.rows
   if (misses.retrying) misses.gather(1, () => preloadSearch({ stream, group }, options, nowMs))
+  const { delivery } = group
   const look = group.lookForIdle({
     start,
     deliveredMaxMs: minIdleMs <= 0 ? Infinity : nowMs - minIdleMs,
     foundMax: count,
     rowsMax: count * ROWS_PER_ENTRY,
     goesOn: group.pendingCount > SKIPPING_PENDING_MIN,
+    accepts: delivery && (row => delivery.mayClaim(row, nowMs)),
   })
   preloadClaims(group, look.claims, group.consumer(options.consumer))
   preloadPending(group, look.deletedIds)
@@ -247,9 +254,11 @@ function requireFits({ stream, group }: StreamGroup, options: AutoClaimOptions, 
 function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
   const { stream, group } = groupAt(ctx, options.key, options.group)
   if (!ctx.replaying) requireFits({ stream, group }, options, ctx.nowMs)
-  const { claims, deletedIds, next } = lookFor({ stream, group }, options, ctx.nowMs)
-  const outcome = new ClaimOutcome(ctx, options.key, options, claims.length + deletedIds.length)
+  const look = lookFor({ stream, group }, options, ctx.nowMs)
+  const outcome = new ClaimOutcome(ctx, options.key, options, look.claims.length + look.deletedIds.length)
   const { consumer, created } = useConsumer(ctx, options.key, group, options.consumer)
+  const rules = ClaimRules.of(ctx, { key: options.key, stream, group }, consumer, options.justId)
+  const { claims, deletedIds, next } = rules?.filter(look, options.minIdleMs) ?? look
   // Before anything is removed: what was found has its place.
   for (const found of claims) {
     const deliveries = options.justId ? found.row.deliveries : oneMore(found.row.deliveries)
@@ -264,6 +273,7 @@ function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
   if (claims.length > 0) consumer.setActive(ctx.nowMs)
   const journaled = outcome.journal(ctx.nowMs, claims.length > 0)
   if (created && !journaled) ctx.effect('XGROUP', 'CREATECONSUMER', options.key, options.group, options.consumer)
+  rules?.finish()
   const reply = ctx.reply
   reply.array(3)
   reply.streamId(next ?? ID_MIN)

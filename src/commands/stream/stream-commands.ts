@@ -1,6 +1,7 @@
 // The rows of all stream commands. Used by: the command table.
 
 import type { CommandSpec } from '../table/spec.js'
+import { xredrive } from './delivery/redrive.js'
 import { xautoclaim, xclaim } from './stream-claim.js'
 import { xackdel, xdelex } from './stream-delete.js'
 import { xgroup } from './stream-group.js'
@@ -30,6 +31,7 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xrange,
   xread,
   xreadgroup,
+  xredrive,
   xrevrange,
   xsetid,
   xtrim,

@@ -72,8 +72,10 @@ class Changes {
     })
   }
 
-  settle(ctx: CommandContext, key: string): void {
+  settle(ctx: CommandContext, key: string, stream: Stream | undefined): void {
     if (this.deleted + this.references > 0) ctx.changed(this.deleted + this.references)
+    // Under a policy, readers may be waiting for pending entries to go.
+    if (this.references > 0 && stream?.policy !== undefined) ctx.wake(key)
     if (this.deleted === 0) return
     ctx.touched(key)
     ctx.notify('t', 'xdel', key)
@@ -110,7 +112,7 @@ export const xdelex = defineCommand<DeleteOptions>({
     if (stream !== undefined) preloadDeletion(stream, granted(ids), policy)
     const changes = new Changes()
     writeAnswers(ctx, stream === undefined ? allAbsent(count) : changes.deleteAll(stream, granted(ids), policy))
-    changes.settle(ctx, key)
+    changes.settle(ctx, key, stream)
   },
 })
 
@@ -161,6 +163,6 @@ export const xackdel = defineCommand<AckDeleteOptions>({
       }
     }
     writeAnswers(ctx, answers)
-    changes.settle(ctx, key)
+    changes.settle(ctx, key, stream)
   },
 })

@@ -10,6 +10,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { helpRow } from '../shared/help.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { wakeLimitedReaders } from './delivery/failures.js'
 import { attempt, granted, idAt, rangeIdAt, streamToWrite, subcommandSyntax } from './stream-arguments.js'
 
 const CREATE_ARGC_MAX = 8
@@ -205,10 +206,12 @@ const deleteConsumer = defineCommand<ConsumerOptions>({
   complexity: 'O(N) in its pending entries',
   parse: parseConsumer,
   run(ctx, { key, group, consumer }) {
-    const pending = groupNeeded(ctx, key, group).deleteConsumer(consumer)
+    const found = groupNeeded(ctx, key, group)
+    const pending = found.deleteConsumer(consumer)
     ctx.reply.integer(pending ?? 0)
     if (pending === undefined) return
     ctx.changed()
+    wakeLimitedReaders(ctx, key, found)
     ctx.notify('t', 'xgroup-delconsumer', key)
   },
 })

@@ -1,5 +1,5 @@
 // XNACK: pending entries are given back to the group, for anybody to claim at once. Used by: stream-commands.
-// Uses: stream-reference-policy, stream-arguments. Journaled as it came.
+// Uses: stream-reference-policy, stream-arguments. Journaled as it came, unless a policy or DELAY applies.
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
@@ -10,6 +10,8 @@ import { preloadEntries, preloadPending } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { nackWithPolicy } from './delivery/failures.js'
+import { takePolicyNumber } from './group-config.js'
 import { attempt, granted, groupToWrite } from './stream-arguments.js'
 import { openGroup } from './stream-preload.js'
 import type { StreamGroup } from './stream-preload.js'
@@ -28,6 +30,7 @@ interface Nack {
   /** undefined: what the mode makes of the count. */
   readonly deliveries: Count | undefined
   readonly force: boolean
+  readonly delayMs: number | undefined
 }
 
 interface NackOptions {
@@ -42,6 +45,7 @@ function parseNack(a: Args): Nack {
   let block: IdBlock | undefined
   let deliveries: Count | undefined
   let force = false
+  let delayMs: number | undefined
   while (a.remaining > 0) {
     if (a.remaining > 1 && a.take('IDS')) {
       block = takeIdBlock(a, IDS_ERRORS, IDS_MAX)
@@ -50,12 +54,15 @@ function parseNack(a: Args): Nack {
     } else if (a.remaining > 1 && a.take('RETRYCOUNT')) {
       deliveries = a.int64()
       if (deliveries < 0) throw new ReplyError(streamErrors.nackRetryCount)
+    } else if (a.remaining > 1 && a.take('DELAY')) {
+      delayMs = takePolicyNumber(a, 'DELAY', 0)
+      if (mode === 'fatal') throw new ReplyError('ERR DELAY contradicts FATAL, which allows no retry')
     } else {
       throw new ReplyError(streamErrors.nackUnknown(a.text()))
     }
   }
   if (block === undefined) throw new ReplyError(streamErrors.nackIdsMissing)
-  return { mode, ids: idsOfBlock(a, block), deliveries, force }
+  return { mode, ids: idsOfBlock(a, block), deliveries, force, delayMs }
 }
 
 function takeMode(a: Args): Mode {
@@ -83,6 +90,13 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
   const { stream, group } = groupToWrite(ctx, key, options.group)
   const nack = granted(options.nack)
   preloadNack({ stream, group }, nack)
+  if (nack.delayMs !== undefined || (!ctx.replaying && group.delivery?.hasPolicy === true)) {
+    const fatal = nack.mode === 'fatal'
+    // A dead letter shows the true count.
+    const counted: Nack = fatal ? { ...nack, mode: 'fail' } : nack
+    const request = { ...nack, fatal, deliveriesAfter: (before?: Count) => deliveriesAfter(counted, before) }
+    return ctx.reply.integer(nackWithPolicy(ctx, { key, stream, group }, request))
+  }
   let released = 0
   for (const id of nack.ids) {
     const row = group.pending(id)
@@ -106,6 +120,7 @@ export const xnack = defineCommand<NackOptions>({
   since: '8.8.0',
   summary: 'Gives pending entries back to their group, for the next consumer that claims some.',
   complexity: 'O(log N) per ID',
+  syntax: 'key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE] [DELAY ms]',
   parse: a => ({ key: a.key(), group: a.text(), nack: attempt(a, parseNack) }),
   preload(db, options) {
     const found = openGroup(db, options.key, options.group)

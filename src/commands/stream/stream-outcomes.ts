@@ -12,6 +12,7 @@ import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
+import { groupStateAsCommands, xgroupstate } from './delivery/policy-outcome.js'
 import { groupToWrite } from './stream-arguments.js'
 
 /** Offsets in the last argument of XDELIVERED. On disk, so frozen. */
@@ -190,10 +191,12 @@ function outcomeCommand(name: string, summary: string, apply: typeof applyClaim)
 export const outcomeCommands: readonly CommandSpec<never>[] = [
   outcomeCommand('xdelivered', 'Applies a delivery of new entries.', applyDelivery),
   outcomeCommand('xclaimed', 'Applies changes to the pending entries of a group.', applyClaim),
+  xgroupstate,
 ]
 
 /** An outcome as commands that Redis accepts; undefined when `request` is not an outcome. */
 export function outcomeAsCommands(request: Request): BulkValue[][] | undefined {
+  if (request.is(0, 'XGROUPSTATE')) return groupStateAsCommands(request)
   if (request.is(0, 'XCLAIMED')) return claimAsCommands(parseOutcome(new Args(request, 1)))
   if (!request.is(0, 'XDELIVERED')) return undefined
   const { key, group, consumer, bytes } = parseOutcome(new Args(request, 1))

@@ -6,6 +6,7 @@ import type { StreamId } from '../../base/stream-id.js'
 import { preloadClaims, preloadDelivery, preloadEntries, preloadLimit } from '../../types/stream/preload.js'
 import type { ConsumerGroup, Pending, Stream } from '../../types/stream/stream-api.js'
 import type { Database } from '../../keyspace/keyspace.js'
+import { preloadHeld } from './delivery/policy-read.js'
 import { claimable } from './stream-claim-read.js'
 import { ID_NEW } from './stream-read-options.js'
 import type { ReadOptions } from './stream-read-options.js'
@@ -36,9 +37,10 @@ export function preloadRead({ stream, group }: StreamGroup, id: StreamId, option
     if (start === undefined || consumer === undefined || consumer.pendingCount === 0) return
     return void preloadEntriesOf(stream, group.pendingRange(start, ID_MAX, consumer), count)
   }
+  if (group.delivery !== undefined) preloadHeld(stream, group, options, nowMs)
   const idleMsMin = options.claimIdleMs
   if (idleMsMin !== undefined) {
-    if (stream.rows.misses.retrying) preloadEntriesOf(stream, group.oldestPending(nowMs - idleMsMin), count)
+    if (stream.rows.misses.retrying) preloadEntriesOf(stream, group.oldestUnheld(nowMs - idleMsMin), count)
     const claims = claimable(group, { nowMs, idleMsMin, max: preloadLimit(stream, count) })
     preloadClaims(group, claims, consumer)
     count -= claims.length

@@ -15,6 +15,8 @@ import type { CommandContext, Wait } from '../table/context.js'
 import { ReadReply } from '../shared/long-reply.js'
 import type { LongReply } from '../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { failExhausted, wakeLimitedReaders } from './delivery/failures.js'
+import { canProgress, needsPlan, nextLookMs, prepareTargets, readWithPolicy } from './delivery/policy-read.js'
 import { attempt, granted, listIds, streamAt, streamIfAny } from './stream-arguments.js'
 import { claim, claimable, DELIVERY_BYTES, DeliveriesReply, hasClaimable, nextClaimMs } from './stream-claim-read.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery, reserveOutcomes } from './stream-outcomes.js'
@@ -103,12 +105,16 @@ function take(
   if (created) ctx.effect('XGROUP', 'CREATECONSUMER', key, options.group, options.consumer)
   let reply: StreamReply | undefined
   if (target.id !== ID_NEW) {
-    const rows = historyOf(target, consumer, options.count, budget)
+    const exhausted: Pending[] = []
+    const rows = historyOf(target, consumer, options.count, budget, exhausted)
+    failExhausted(ctx, target, exhausted)
     const outcome = new ClaimOutcome(ctx, key, options, rows.length)
-    const history = new HistoryReply(target, rows, longHistory(ctx, target.stream, rows))
+    const history = new HistoryReply(target, rows, longHistory(ctx, target, rows))
     history.redeliver(ctx, consumer, outcome)
     outcome.journal(ctx.nowMs, false)
     reply = history
+  } else if (needsPlan(group, options, ctx.nowMs)) {
+    reply = readWithPolicy(ctx, options, target, consumer, budget)
   } else if (options.claimIdleMs !== undefined) {
     const deliveries = claimAndDeliver(ctx, options, target, consumer, budget)
     if (deliveries.count > 0) {
@@ -170,10 +176,20 @@ function claimAndDeliver(
 const DELETED_BYTES = 32
 
 /** At most `max` of the consumer's pending entries after target.id. Collected first: reading them changes them. */
-function historyOf(target: Target, consumer: Consumer, max: number, budget: ReadBudget | undefined): Pending[] {
+function historyOf(
+  target: Target,
+  consumer: Consumer,
+  max: number,
+  budget: ReadBudget | undefined,
+  exhausted: Pending[],
+): Pending[] {
   const rows: Pending[] = []
   for (const row of target.group.pendingRange(nextId(target.id)!, ID_MAX, consumer)) {
-    if (budget !== undefined && !budget.takes(target.stream.get(row.id)?.bytesOf(1) ?? DELETED_BYTES)) break
+    if (target.group.delivery?.isExhausted(row.deliveries) === true) {
+      exhausted.push(row)
+      continue
+    }
+    if (budget !== undefined && !budget.takes(target.group.entry(row.id)?.bytesOf(1) ?? DELETED_BYTES)) break
     rows.push(row)
     if (rows.length === max) break
   }
@@ -196,9 +212,9 @@ class HistoryReply implements StreamReply {
 
   /** Counts the delivery of each entry that still exists. */
   redeliver(ctx: CommandContext, consumer: Consumer, outcome: ClaimOutcome): void {
-    const { stream, group } = this.target
+    const { group } = this.target
     for (const row of this.rows) {
-      const slice = stream.get(row.id)
+      const slice = group.entry(row.id)
       if (this.rest === undefined) this.#slices.push(slice)
       if (slice === undefined) continue
       const deliveries = oneMore(row.deliveries)
@@ -226,16 +242,21 @@ function writeFound(reply: Reply, id: StreamId, bytes: Buffer | undefined, from:
 }
 
 /** The entries of pending rows, to be sent as the client takes them; undefined when they are few. */
-function longHistory(ctx: CommandContext, stream: Stream, rows: readonly Pending[]): LongReply | undefined {
-  if (!mayBeLong(ctx, stream, rows.length)) return undefined
+function longHistory(ctx: CommandContext, { stream, group }: Target, rows: readonly Pending[]): LongReply | undefined {
+  if (!mayBeLong(ctx, stream, rows.length) || group.delivery?.index.hasPayloads === true) return undefined
   const read = stream.longReadOf(rows.map(row => row.id))
   return new ReadReply(read, reply => (id, bytes, from, to) => writeFound(reply, id, bytes, from, to))
+}
+
+function hasPolicyState({ group }: Target): boolean {
+  return group.delivery !== undefined
 }
 
 /** Replies with what is there for all streams; false, and nothing written, when there is nothing. */
 function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): boolean {
   ctx.keyspace.rows.misses.gather(targets.length, i => preloadRead(targets[i], targets[i].id, options, ctx.nowMs))
   requireReadFits(ctx, options, targets)
+  if (targets.some(hasPolicyState)) targets = prepareTargets(ctx, options, targets)
   const replies: StreamReply[] = []
   const budget = budgetOf(options)
   try {
@@ -260,14 +281,21 @@ class ReadGroupWait implements Wait {
   readonly keys: readonly string[]
   readonly timeoutMs: number
   retryMs: number | undefined
+  #hasPolicy: boolean
 
   constructor(
     readonly options: ReadOptions,
     ctx: CommandContext,
+    hasPolicy: boolean,
   ) {
     this.keys = [...new Set(options.keys)]
     this.timeoutMs = options.blockMs
+    this.#hasPolicy = hasPolicy
     this.#lookAhead(ctx)
+  }
+
+  get reader(): ReadOptions {
+    return this.options
   }
 
   serve(ctx: CommandContext, key: string): boolean {
@@ -282,18 +310,26 @@ class ReadGroupWait implements Wait {
       ctx.reply.error(streamErrors.groupGone)
       return true
     }
-    const claims = options.claimIdleMs !== undefined && hasClaimable(ctx, group, options.claimIdleMs)
-    if ((claims || group.hasNew()) && serveTargets(ctx, options, [{ key, stream, group, id: ID_NEW }])) return true
+    const hasWork = needsPlan(group, options, ctx.nowMs)
+      ? canProgress(group, options, ctx.nowMs)
+      : (options.claimIdleMs !== undefined && hasClaimable(ctx, group, options.claimIdleMs)) || group.hasNew()
+    if (hasWork && serveTargets(ctx, options, [{ key, stream, group, id: ID_NEW }])) return true
+    this.#hasPolicy ||= group.delivery !== undefined
     this.#lookAhead(ctx)
     return false
   }
 
-  /** With CLAIM, when to look again: as soon as a pending entry of one of the streams may be idle long enough. */
+  /** When to look again: as soon as a retry is due or, with CLAIM, a pending entry may be idle long enough. */
   #lookAhead(ctx: CommandContext): void {
     const { claimIdleMs, group } = this.options
-    if (claimIdleMs === undefined) return
-    const waits = this.keys.map(key => nextClaimMs(streamIfAny(ctx, key), group, ctx.nowMs, claimIdleMs))
-    this.retryMs = waits.reduce((a, b) => Math.min(a, b), Infinity)
+    if (claimIdleMs === undefined && !this.#hasPolicy) return
+    let ms = Infinity
+    for (const key of this.keys) {
+      const stream = streamIfAny(ctx, key)
+      ms = Math.min(ms, nextLookMs(stream?.group(group), this.options, ctx.nowMs))
+      if (claimIdleMs !== undefined) ms = Math.min(ms, nextClaimMs(stream, group, ctx.nowMs, claimIdleMs))
+    }
+    this.retryMs = ms === Infinity ? undefined : ms
   }
 
   onTimeout(reply: Reply): void {
@@ -326,9 +362,10 @@ export const xreadgroup = defineCommand<ReadOptions>({
   },
   run(ctx, options) {
     refuseBlockInScript(ctx, options.blockMs)
-    if (serveTargets(ctx, options, targetsOf(ctx, options))) return
+    const targets = targetsOf(ctx, options)
+    if (serveTargets(ctx, options, targets)) return
     if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()
-    else ctx.block(new ReadGroupWait(options, ctx))
+    else ctx.block(new ReadGroupWait(options, ctx, targets.some(hasPolicyState)))
   },
 })
 
@@ -361,6 +398,8 @@ export const xack = defineCommand<AckOptions>({
     if (ids.count > 1) preloadAcks(group, ids)
     const acknowledged = group.ackAll(ids)
     ctx.reply.integer(acknowledged)
-    if (acknowledged > 0) ctx.changed(acknowledged)
+    if (acknowledged === 0) return
+    ctx.changed(acknowledged)
+    wakeLimitedReaders(ctx, options.key, group)
   },
 })

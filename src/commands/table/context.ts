@@ -67,6 +67,8 @@ export interface CommandContext {
   touchedAll(db: Database): void
   /** The value is what it was, but somebody who waits for `key` may find what it waits for: wakes the blocked only. */
   wake(key: string): void
+  /** The commands that are blocked on a key of the selected database. */
+  waitsOn?(key: string): Iterable<Wait>
   /** Databases were emptied, or would have been: clients that cache keys forget them all. */
   flushed(): void
   /** Keyspace notification; `kind` is one letter of notify-keyspace-events ('t' stream, 'g' generic, '$' string …). */
@@ -108,6 +110,8 @@ export interface Wait {
   readonly timeoutMs: number
   /** 'stream' | 'list' | 'zset' … for CLIENT LIST and statistics. */
   readonly kind: string
+  /** The consumer that waits, for XREADGROUP. */
+  readonly reader?: { readonly group: string; readonly consumer: string }
   /**
    * What it takes is gone for those behind it: when one such finds nothing at a key, others of its kind are not asked.
    * False when undefined.

@@ -124,6 +124,10 @@ export class BlockedClients<S> {
     if (this.#queues.get(database)?.has(key)) this.#makeReady(database, key)
   }
 
+  waitsOn(database: number, key: string): Wait[] {
+    return Array.from(this.#queues.get(database)?.get(key) ?? [], waiter => waiter.wait)
+  }
+
   touchAll(database: number): void {
     const queues = this.#queues.get(database)
     if (queues === undefined) return

@@ -10,7 +10,7 @@ import { CONSUMER_BYTES } from './consumer.js'
 import type { ConsumerHome } from './consumer.js'
 import { Consumers } from './consumers.js'
 import { Pel } from '../pel/pel.js'
-import type { Releases } from '../pel/pending.js'
+import type { PelObserver, Releases } from '../pel/pending.js'
 
 const OWNED_BYTES = 16
 const RECORD_BYTES = 36
@@ -41,6 +41,7 @@ export class GroupContents implements ConsumerHome {
   readonly #consumers: Consumers
   #nextConsumer: number
   #pel: Pel | undefined
+  #observer: PelObserver | undefined
   #pelRoot: Buffer | undefined
   #pendingStored: number
 
@@ -105,6 +106,11 @@ export class GroupContents implements ConsumerHome {
     return this.#pel
   }
 
+  observePel(observer: PelObserver | undefined): void {
+    this.#observer = observer
+    if (this.#pel !== undefined) this.#pel.observer = observer
+  }
+
   #openPel(): Pel {
     const pel = new Pel(this, this.consumers(), this.releases, () => this.onChange(), this.#pelRoot)
     if (pel.count !== this.#pendingStored) {
@@ -112,6 +118,7 @@ export class GroupContents implements ConsumerHome {
       throw new CorruptionError(`group ${this.object.id} and its PEL disagree about the number of pending entries`)
     }
     this.#pelRoot = undefined
+    pel.observer = this.#observer
     return (this.#pel = pel)
   }
 

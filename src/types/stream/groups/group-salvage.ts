@@ -51,4 +51,5 @@ export function salvageGroup(source: ConsumerGroup, target: ConsumerGroup, step:
     }
   }
   if (source.policy !== undefined) target.createPolicy().copyFrom(source.policy, step)
+  target.delivery?.rebuild()
 }

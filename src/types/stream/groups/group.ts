@@ -12,6 +12,7 @@ import type { Rows } from '../../../storage/rows.js'
 import type { LongRead } from '../../long-read.js'
 import type { Consumer } from './consumer.js'
 import type { Count } from '../count.js'
+import { GroupDelivery } from '../delivery/group-delivery.js'
 import type { WireSlice } from '../entries/entry-run.js'
 import { GroupContents } from './group-contents.js'
 import { decodeGroupRow, encodeGroupRow, GROUP } from './group-row.js'
@@ -23,6 +24,7 @@ import type { PelState } from '../pel/pel.js'
 import type { Look, LookQuery } from '../pel/pel-look.js'
 import type { IdleQuery, IdleRows } from '../pel/pel-idle-rows.js'
 import type { Span, VisitPending } from '../pel/pel-read.js'
+import { HELD } from '../pel/pel-record.js'
 import type { Claimable, Located, Pending } from '../pel/pending.js'
 import { PolicyRecord } from '../policy/policy-record.js'
 import { atMost, entriesReadAfter, lagOf, positionAfter } from './read-progress.js'
@@ -40,6 +42,7 @@ export class ConsumerGroup extends Row {
   #position: Count | undefined
   /** See #held. */
   #contents: GroupContents
+  #delivery: GroupDelivery | undefined
   #droppedSeen = 0
   #dropped = false
 
@@ -140,12 +143,15 @@ export class ConsumerGroup extends Row {
   /** The stream must have a policy record too. */
   createPolicy(stored?: Buffer): PolicyRecord {
     const target = { streamId: this.stream.object.id, groupId: this.object.id, groupName: this.name }
-    return (this.policy = new PolicyRecord(this, target, stored))
+    this.policy = new PolicyRecord(this, target, stored)
+    this.#contents.observePel((this.#delivery = new GroupDelivery(this.policy)))
+    return this.policy
   }
 
   removePolicy(): void {
     this.policy?.drop()
-    this.policy = undefined
+    this.policy = this.#delivery = undefined
+    this.#contents.observePel(undefined)
   }
 
   /** Root of the PEL as it was stored; undefined when there is none, or the PEL is open. For repair. */
@@ -171,6 +177,17 @@ export class ConsumerGroup extends Row {
       pel?.removeAll(pel.among(ids))
     }
     this.#droppedSeen = dropped.epoch
+  }
+
+  /** Undefined for a group that never had a policy. */
+  get delivery(): GroupDelivery | undefined {
+    if (this.#delivery !== undefined) this.catchUp()
+    return this.#delivery
+  }
+
+  /** An entry of the stream, or one that was redriven to this group. */
+  entry(id: StreamId): WireSlice | undefined {
+    return this.#delivery?.payloadOf(id) ?? this.stream.get(id)
   }
 
   get lastDeliveredId(): StreamId {
@@ -245,11 +262,17 @@ export class ConsumerGroup extends Row {
     return this.#held.consumers().all()
   }
 
+  /** See PartTable.inspect(). */
+  inspectConsumers(visit: (consumer: Consumer) => void): void {
+    this.#held.consumers().inspect(visit)
+  }
+
   /** The consumer, and whether it is new (then seenMs = nowMs and activeMs = undefined). */
   ensureConsumer(name: string, nowMs: number): { consumer: Consumer; created: boolean } {
     const known = this.#held.consumers().get(name)
     if (known !== undefined) return { consumer: known, created: false }
     this.touch()
+    this.#delivery?.onConsumerCreated(nowMs)
     return { consumer: this.#held.consumers().create(this.#held.takeNumber(), name, nowMs), created: true }
   }
 
@@ -314,7 +337,7 @@ export class ConsumerGroup extends Row {
 
   /** When the one of the pending entries with an owner was delivered that was delivered first, Unix ms. */
   oldestDeliveryMs(): number | undefined {
-    for (const row of this.oldestPending(Number.MAX_SAFE_INTEGER)) if (row.owner !== undefined) return row.deliveredMs
+    for (const row of this.oldestUnheld(Number.MAX_SAFE_INTEGER)) if (row.owner !== undefined) return row.deliveredMs
     return undefined
   }
 
@@ -330,7 +353,8 @@ export class ConsumerGroup extends Row {
   /** What an XAUTOCLAIM finds: see pel-look. */
   lookForIdle(query: LookQuery): Look {
     if (this.pendingCount === 0) return NOTHING_FOUND
-    return this.#held.pel().look(query, this.stream.finder())
+    const entries = this.stream.finder()
+    return this.#held.pel().look(query, this.#delivery?.withPayloads(entries) ?? entries)
   }
 
   /** Pending entries of [start, end], ascending, of one consumer or of all. They may change while they are taken. */
@@ -352,14 +376,21 @@ export class ConsumerGroup extends Row {
   }
 
   /** As pendingIdleRange(), of all, in the order in which they are to be claimed. They must not change meanwhile. */
-  oldestPending(deliveredMaxMs: number): Iterable<Pending> {
-    return this.pendingCount === 0 ? [] : this.#held.pel().oldest(deliveredMaxMs)
+  *oldestPending(deliveredMaxMs: number): Iterable<Pending> {
+    yield* this.oldestUnheld(deliveredMaxMs)
+    if (this.#delivery !== undefined && this.releasedCount > 0) yield* this.#held.pel().held()
+  }
+
+  /** As oldestPending(), without the entries that a policy holds, which come last there. */
+  oldestUnheld(deliveredMaxMs: number): Iterable<Pending> {
+    const maxMs = this.#delivery === undefined ? deliveredMaxMs : Math.min(deliveredMaxMs, HELD - 1)
+    return this.pendingCount === 0 ? [] : this.#held.pel().oldest(maxMs)
   }
 
   /** As oldestPending(), of those whose entry is in the stream. What is not there is passed over once, not always. */
   claimable(deliveredMaxMs: number): Iterable<Claimable<WireSlice>> {
     if (this.pendingCount === 0) return []
-    return this.#held.pel().claimable(deliveredMaxMs, id => this.stream.get(id))
+    return this.#held.pel().claimable(deliveredMaxMs, id => this.entry(id))
   }
 
   /** Nothing that claimable() gives was delivered before, Unix ms; beyond all times when there is none. */
@@ -438,6 +469,11 @@ export class ConsumerGroup extends Row {
   /** Takes the entry, pending or not, from whoever owns it, and puts it behind all that were released before. */
   release(id: StreamId, deliveries: Count): void {
     if (this.#held.pel().disown(id, deliveries)) referencesMayCome(this.stream)
+  }
+
+  /** As release(), for an entry whose next delivery the policy decides. */
+  hold(id: StreamId, deliveries: Count): void {
+    if (this.#held.pel().hold(id, deliveries)) referencesMayCome(this.stream)
   }
 
   /** As it is now. */

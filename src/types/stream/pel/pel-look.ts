@@ -8,12 +8,17 @@ import type { PageNode } from '../../../storage/btree/page-node.js'
 import type { PageTree } from '../../../storage/btree/page-tree.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import type { WireSlice } from '../entries/entry-run.js'
-import type { EntryFinder } from '../entries/entry-finder.js'
 import type { Claimable, Located, Pending } from './pending.js'
 import { consumerAt, deliveredMsAt, RELEASED } from './pel-record.js'
 
 type Tree = PageTree<StreamId, RecordPage>
 type Node = PageNode<StreamId, RecordPage>
+
+/** See EntryFinder. */
+export interface EntryLookup {
+  has(bytes: Uint8Array, at: number): boolean
+  found(): WireSlice
+}
 
 export interface LookQuery {
   readonly start: StreamId
@@ -25,6 +30,8 @@ export interface LookQuery {
   readonly rowsMax: number
   /** Whether it goes on behind those. */
   readonly goesOn: boolean
+  /** Whether an idle row may be claimed; all may when undefined. */
+  readonly accepts?: ((row: Pending) => boolean) | undefined
 }
 
 export interface Look {
@@ -40,7 +47,7 @@ export interface Look {
 export type ReadRecord = (page: RecordPage, index: number) => Pending
 
 /** @param summaryMax no page whose summary is above it holds an idle row */
-export function look(tree: Tree, read: ReadRecord, entries: EntryFinder, query: LookQuery, summaryMax: number): Look {
+export function look(tree: Tree, read: ReadRecord, entries: EntryLookup, query: LookQuery, summaryMax: number): Look {
   return new Walk(tree, read, entries, query, summaryMax).run()
 }
 
@@ -91,7 +98,7 @@ class Walk {
   constructor(
     readonly tree: Tree,
     readonly read: ReadRecord,
-    readonly entries: EntryFinder,
+    readonly entries: EntryLookup,
     readonly query: LookQuery,
     readonly summaryMax: number,
   ) {}
@@ -167,7 +174,9 @@ class Walk {
     if (!entries.has(page.bytes, page.keyOffsetAt(index))) {
       this.#deletedIds.push(page.keyAt(index))
     } else if (this.#isIdle(page, index)) {
-      this.#claims.push({ row: this.read(page, index), entry: entries.found(), place: { node, index } })
+      const row = this.read(page, index)
+      if (this.query.accepts?.(row) !== false)
+        this.#claims.push({ row, entry: entries.found(), place: { node, index } })
     }
   }
 }

@@ -15,20 +15,19 @@ import { checkTree } from '../../../storage/btree/tree-check.js'
 import type { Consumer, ConsumerHome } from '../groups/consumer.js'
 import type { Consumers } from '../groups/consumers.js'
 import type { Count } from '../count.js'
-import type { EntryFinder } from '../entries/entry-finder.js'
 import type { EntryRun } from '../entries/entry-run.js'
 import { appendDelivery } from './pel-delivery.js'
 import { oldestFirst } from './pel-oldest.js'
-import { consumerAt, deliveredMsAt, deliveriesAt, pelCodec, putPelRecord, RELEASED } from './pel-record.js'
+import { consumerAt, deliveredMsAt, deliveriesAt, HELD, pelCodec, putPelRecord, RELEASED } from './pel-record.js'
 import { look, recordsAmong } from './pel-look.js'
-import type { Look, LookQuery } from './pel-look.js'
+import type { EntryLookup, Look, LookQuery } from './pel-look.js'
 import { gatherIdle } from './pel-idle-rows.js'
 import { ownedIdle } from './pel-owned.js'
 import type { IdleQuery, IdleRows } from './pel-idle-rows.js'
 import { OwnedRead, pelRead, spanOf } from './pel-read.js'
 import type { Span, VisitPending } from './pel-read.js'
 import { Pending } from './pending.js'
-import type { Claimable, Located, Releases } from './pending.js'
+import type { Claimable, Located, PelObserver, Releases } from './pending.js'
 import { brokenPel, insertId, removeId, removeRunOf } from './pel-trees.js'
 import { copyPages } from '../tree-copy.js'
 import type { LongRead } from '../../long-read.js'
@@ -40,6 +39,7 @@ type RecordNode = PageNode<StreamId, RecordPage>
 export type PelState = { readonly pel: Pel; readonly version: number }
 
 export class Pel {
+  observer: PelObserver | undefined
   readonly #tree: RecordTree
   readonly #consumers: Consumers
   readonly #releases: Releases
@@ -146,6 +146,7 @@ export class Pel {
       if (ownedLast !== undefined) owned.page(ownedLast)
       this.#version++
       appendDelivery(this.#tree, owned, runs, nowMs, consumer.number)
+      this.observer?.onDelivered(nowMs)
     } else {
       for (const run of runs) {
         for (let i = 0; i < run.entries; i++) this.set(run.page.keyAt(run.index + i), consumer, nowMs, 1)
@@ -184,6 +185,22 @@ export class Pel {
     return isNew
   }
 
+  /** As disown(), for an entry that a delivery policy holds. */
+  hold(id: StreamId, deliveries: Count): boolean {
+    return this.#set(id, undefined, HELD, deliveries)
+  }
+
+  /** The held entries, ascending. */
+  *held(): Generator<Pending> {
+    for (let node = this.#tree.first(); node !== undefined; node = this.#tree.next(node)) {
+      const page = this.#tree.page(node)
+      for (let i = 0; i < page.count; i++) {
+        const at = page.payloadAt(i)
+        if (consumerAt(page.bytes, at) === RELEASED && deliveredMsAt(page.bytes, at) === HELD) yield this.#read(page, i)
+      }
+    }
+  }
+
   #set(id: StreamId, owner: Consumer | undefined, timeOrPlace: number, deliveries: Count): boolean {
     const found = this.#tree.find(id)
     if (found === undefined) {
@@ -217,6 +234,7 @@ export class Pel {
     }
     const before = deliveredMsAt(page.bytes, at)
     this.#write(node, this.#tree.willChange(node), index, numberNow, timeOrPlace, deliveries)
+    if (number === RELEASED && timeOrPlace !== HELD) this.observer?.onUnheld(id)
     // Only what was among the first to be delivered held the bounds down; mostly the page knows who is next.
     if (before >= timeOrPlace || before < page.visibleSummary) return
     if (this.#loosened !== node) this.tighten()
@@ -264,7 +282,7 @@ export class Pel {
     if (found === undefined) return 0
     const page = this.#tree.page(found.node)
     const number = consumerAt(page.bytes, page.payloadAt(found.index))
-    if (number === RELEASED) return this.#removeReleased(found)
+    if (number === RELEASED) return this.#removeReleased(found, id)
     const owned = this.#consumers.numbered(number).owned()
     const foundOwned = owned.find(id)
     if (foundOwned === undefined) throw brokenPel(id)
@@ -280,14 +298,16 @@ export class Pel {
     owned.changed(foundOwned.node)
     this.#tree.willChange(found.node).removeRange(found.index, found.index + run)
     this.#tree.changed(found.node)
+    if (this.observer?.tracksOwned === true) for (let i = 0; i < run; i++) this.observer.onRemoved(ids.at(from + i))
     return run
   }
 
-  #removeReleased(found: Position<StreamId, RecordPage>): number {
+  #removeReleased(found: Position<StreamId, RecordPage>, id: StreamId): number {
     this.#version++
     this.#tree.willChange(found.node).removeRange(found.index, found.index + 1)
     this.#releases.count--
     this.#tree.changed(found.node)
+    this.observer?.onRemoved(id)
     return 1
   }
 
@@ -311,6 +331,7 @@ export class Pel {
     for (let node = owned.first(); node !== undefined; node = owned.next(node)) {
       const ids = owned.page(node)
       for (let i = 0; i < ids.count;) i += removeRunOf(this.#tree, ids, i)
+      if (this.observer?.tracksOwned === true) for (let i = 0; i < ids.count; i++) this.observer.onRemoved(ids.keyAt(i))
     }
     this.#version++
     owned.clear()
@@ -387,7 +408,7 @@ export class Pel {
   }
 
   /** What an XAUTOCLAIM finds. */
-  look(query: LookQuery, entries: EntryFinder): Look {
+  look(query: LookQuery, entries: EntryLookup): Look {
     const summaryMax = this.#summaryMax(query.deliveredMaxMs)
     return look(this.#tree, (page, index) => this.#read(page, index), entries, query, summaryMax)
   }
@@ -490,6 +511,7 @@ export class Pel {
     putPelRecord(page.bytes, at, timeOrPlace, deliveries, owner)
     page.written(index)
     this.#tree.changed(node)
+    if (owner !== RELEASED) this.observer?.onDelivered(timeOrPlace)
   }
 }
 

@@ -50,3 +50,13 @@ export interface Releases {
   /** Place of the next one. */
   next: number
 }
+
+/** Is told of changes to a PEL, after they were made. */
+export interface PelObserver {
+  /** Whether onRemoved() is also needed for entries that have an owner. */
+  readonly tracksOwned: boolean
+  onDelivered(deliveredMs: number): void
+  /** An entry without an owner was claimed, or released again. */
+  onUnheld(id: StreamId): void
+  onRemoved(id: StreamId): void
+}
