@@ -26,9 +26,7 @@ millrace /etc/millrace.conf --port 7300 --appendfsync always --client-output-buf
 - \`CONFIG SET\` applies all of its changes or none. Directives marked *fixed* can only be set at startup; those marked
   *protected* need \`enable-protected-configs\`. \`CONFIG REWRITE\` preserves the file's comments and order.
 
-These settings are rejected, because ignoring them would be misleading: \`rename-command\`, \`loadmodule\`,
-\`sentinel\`, \`replicaof\`, \`cluster-enabled yes\`, a nonzero \`tls-port\`, \`daemonize yes\` and
-\`activedefrag yes\`.
+[Using a redis.conf](redis-conf.md) covers \`rename-command\` and the few settings that are rejected.
 `
 
 const INERT_HEAD = `
