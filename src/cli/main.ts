@@ -95,6 +95,9 @@ async function serve(config: Config): Promise<string> {
   const tookMs = Math.round((systemClock.monotonicUs() - startedUs) / 1000)
   log.notice(`Ready to accept connections on ${server.place}`)
   if (values.tlsPort !== 0) log.notice(`TLS is on port ${values.tlsPort}`)
+  else if (values.port === 0 && values.unixsocket !== '' && server.tcpPort !== 0) {
+    log.warning('port 0 picked a free TCP port. To listen only on the Unix socket, set bind "".')
+  }
   notify('STATUS=Ready to accept connections\nREADY=1')
   return (
     `millrace ${MILLRACE_VERSION} ready on ${server.place}: ${keys} keys loaded in ${tookMs} ms, ` +
