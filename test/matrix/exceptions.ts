@@ -28,6 +28,10 @@ export const LATER: ReadonlyMap<string, string> = new Map([
   ['xackdel', 'xack'],
   ['xdelex', 'xdel'],
   ['xnack', 'xclaim'],
+  ['xschedule', 'xadd'],
+  ['xunschedule', 'xdel'],
+  ['xcfgrestore', 'xsetid'],
+  ...['xscheduled', 'xcfgget'].map(name => [name, 'xrange'] as const),
   ...['xcfgset', 'xidmprecord'].map(name => [name, 'xsetid'] as const),
 ])
 

@@ -1,10 +1,17 @@
-// What commands share about policies: creating their records, and the MAXBACKLOG check.
+// What commands share about policies: their records, their counters and the MAXBACKLOG check.
 
+import { ReplyError } from '../../base/errors.js'
+import type { Request } from '../../resp/request.js'
 import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import type { ConsumerGroup, Stream } from '../../types/stream/stream-api.js'
+import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 
+/** The names are stored. */
+export const STREAM_COUNTERS = ['scheduled-added', 'trimmed', 'dropped-unfinished'] as const
+/** An upper bound for a journaled command without its key, names and entries. */
+export const EFFECT_FRAMING_BYTES = 160
 const QUOTED_NAME_MAX = 128
 
 export function ensureStreamPolicy(ctx: CommandContext, key: string, stream: Stream): StreamPolicy {
@@ -53,4 +60,40 @@ export function backlogRefusal(stream: Stream): string | undefined {
   const limit = stream.policy?.limits.maxbacklog
   const shown = name.slice(0, QUOTED_NAME_MAX)
   return `BACKLOG group '${shown}' has ${backlog} unread or pending entries; MAXBACKLOG is ${limit}`
+}
+
+/** Before XADD changes a stream with a policy. @throws ReplyError, PageMiss */
+export function checkBacklog(ctx: CommandContext, stream: Stream): void {
+  const refusal = ctx.replaying ? undefined : backlogRefusal(stream)
+  if (refusal === undefined) return
+  ctx.server.timers?.count('backlog-refusals', 1)
+  throw new ReplyError(refusal)
+}
+
+/** Also journals the new value, and counts for INFO. */
+export function addToCounter(
+  ctx: CommandContext,
+  key: string,
+  policy: StreamPolicy,
+  name: (typeof STREAM_COUNTERS)[number],
+  delta: number,
+): void {
+  if (delta === 0) return
+  policy.setCounter(name, Math.min(policy.counter(name) + delta, Number.MAX_SAFE_INTEGER))
+  ctx.effectList(['XCFGRESTORE', key, 'COUNTER', name, policy.counter(name)])
+  ctx.server.timers?.count(name, delta)
+}
+
+/** Whether a journaled command changes only policy state, which Redis does not have. */
+export function isPolicyEffect(request: Request): boolean {
+  if (request.is(0, 'XCFGSET')) return !request.is(2, 'IDMP-DURATION') && !request.is(2, 'IDMP-MAXSIZE')
+  return request.is(0, 'XSCHEDULE') || request.is(0, 'XUNSCHEDULE') || request.is(0, 'XCFGRESTORE')
+}
+
+/** @throws ReplyError naming `what` */
+export function takeInRange(a: Args, what: string, min: number, max: number): number {
+  const error = `ERR ${what} must be an integer from ${min} to ${max}`
+  const value = a.integer(error)
+  if (value < min || value > max) throw new ReplyError(error)
+  return value
 }

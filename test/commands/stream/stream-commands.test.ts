@@ -34,6 +34,7 @@ function comparable(info: Info): unknown {
 
 /** Later than the reference. */
 const NEWER = new Set(['xackdel', 'xcfgset', 'xdelex', 'xidmprecord', 'xnack'])
+const OWN = new Set(['xcfgget', 'xcfgrestore', 'xschedule', 'xscheduled', 'xunschedule'])
 
 t.test('COMMAND INFO of each row is that of redis-server', { skip: findRedisServer() === undefined }, async t => {
   const redis = await startRedisServer()
@@ -41,7 +42,7 @@ t.test('COMMAND INFO of each row is that of redis-server', { skip: findRedisServ
   const client = await RespClient.connect(redis.port)
   t.teardown(() => client.close())
   for (const row of streamCommands) {
-    if (NEWER.has(row.name)) continue
+    if (NEWER.has(row.name) || OWN.has(row.name)) continue
     const [theirs] = parsed(await client.command('COMMAND', 'INFO', row.name)) as [Info]
     const reply = new ReplyWriter()
     writeInfo(reply, row)

@@ -3,6 +3,7 @@
 
 import type { StreamId } from '../../../base/stream-id.js'
 import type { ItemTree } from './item-tree.js'
+import type { Scalars } from './policy-codec.js'
 import { PolicyRecord } from './policy-record.js'
 import type { PolicyOwner } from './policy-record.js'
 import type { WriteObserver } from './timer-index.js'
@@ -27,6 +28,14 @@ export interface PolicyStream extends PolicyOwner {
   readonly cachedFirstId: StreamId | undefined
 }
 
+/** A retention pass that takes several steps. Unloading the stream starts it over. */
+interface RetentionPass {
+  cursor: StreamId | undefined
+  spared: number
+  /** The stream's count of writes when it began. */
+  readonly writes: number
+}
+
 export class StreamPolicy extends PolicyRecord implements WriteObserver {
   /** Entries that can be added before any group could reach MAXBACKLOG; 0 when unknown. */
   backlogHeadroom = 0
@@ -34,6 +43,8 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   scheduleBlocked = false
   /** Commands that have changed the stream since it was loaded. */
   writes = 0
+  retentionPass: RetentionPass | undefined
+  retentionPausedUntilMs = 0
   readonly #stream: PolicyStream
   #written = false
 
@@ -44,6 +55,14 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
 
   get limits(): StreamSettings {
     return this.settings
+  }
+
+  override configure(settings: Scalars): void {
+    super.configure(settings)
+    this.backlogHeadroom = this.retentionPausedUntilMs = 0
+    this.retentionPass = undefined
+    // MAXBACKLOG may have blocked it.
+    if (this.schedule.count > 0) this.wakeAt(0)
   }
 
   get schedule(): ItemTree {

@@ -1,0 +1,171 @@
+// XCFGSET and XCFGGET: the settings of a stream, which are Redis' idempotence limits and the stream's policy.
+
+import { quoting, ReplyError, replyErrors } from '../../base/errors.js'
+import { streamErrors } from '../../base/stream-errors.js'
+import type { IdempotenceLimits, Stream } from '../../types/stream/stream-api.js'
+import type { Args } from '../table/args.js'
+import type { CommandContext } from '../table/context.js'
+import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { attempt, granted, streamAt } from './stream-arguments.js'
+import { idempotenceDefaults, streamNeeded, takeIdempotenceLimit } from './stream-idempotence.js'
+import {
+  EFFECT_FRAMING_BYTES,
+  ensureStreamPolicy,
+  slowestGroup,
+  STREAM_COUNTERS,
+  takeInRange,
+} from './stream-policy.js'
+import { nextDueMs } from './stream-schedule.js'
+
+const OPTIONS = ['MAXAGE', 'MAXLEN', 'MAXBYTES', 'DROP', 'MAXBACKLOG', 'FSYNC'] as const
+const GROUP_OPTIONS = 'ACKWAIT MAXDELIVER BACKOFF DEADLETTER MAXPENDING CONSUMERTTL ORDERBY LOOKAHEAD'.split(' ')
+
+type Option = (typeof OPTIONS)[number]
+/** Undefined: not set. */
+type Value = number | string | undefined
+
+interface StreamConfig {
+  readonly idempotence: Partial<IdempotenceLimits>
+  readonly changes: Map<Option, Value>
+}
+
+function parseStreamConfig(a: Args): StreamConfig {
+  if (a.remaining === 0) throw new ReplyError(streamErrors.windowParameterMissing)
+  const config: StreamConfig = { idempotence: {}, changes: new Map() }
+  while (a.remaining > 0) {
+    if (takeIdempotenceLimit(a, config.idempotence)) continue
+    const option = OPTIONS.find(word => a.take(word))
+    if (option === undefined) throw new ReplyError(unknownOption(a, config))
+    if (config.changes.has(option)) throw new ReplyError(`ERR ${option} is given twice`)
+    config.changes.set(option, takeValue(a, option))
+  }
+  return config
+}
+
+function unknownOption(a: Args, { changes }: StreamConfig): string {
+  const option = GROUP_OPTIONS.find(word => a.peekIs(word))
+  if (option !== undefined) return `ERR ${option} is a group option: use XCFGSET key GROUP group ${option}`
+  if (a.peekIs('GROUP')) return 'ERR stream options and group options need separate commands'
+  // A command with nothing of a policy in it gets Redis' reply.
+  return changes.size === 0 ? replyErrors.syntax : quoting`ERR unknown or incomplete stream option '${a.text()}'`
+}
+
+function takeValue(a: Args, option: Option): Value {
+  if (a.remaining === 0) throw new ReplyError(`ERR ${option} needs a value, or NONE`)
+  if (a.take('NONE')) return undefined
+  if (option === 'DROP') {
+    if (a.take('ACKED')) return undefined
+    if (a.take('ANY')) return 'any'
+    throw new ReplyError('ERR DROP must be ACKED, ANY or NONE')
+  }
+  if (option === 'FSYNC') {
+    if (a.take('ALWAYS')) return 'always'
+    throw new ReplyError('ERR FSYNC must be ALWAYS or NONE')
+  }
+  return takeInRange(a, option, option === 'MAXBACKLOG' ? 1 : 0, Number.MAX_SAFE_INTEGER)
+}
+
+/** The two kinds of settings are separate effects, because a Redis replica gets only the first. */
+function setStreamConfig(ctx: CommandContext, key: string, stream: Stream, config: StreamConfig): void {
+  const { durationS, sizeMax } = config.idempotence
+  ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
+  if ((durationS ?? sizeMax) !== undefined) {
+    stream.idempotence.configure(config.idempotence, idempotenceDefaults(ctx))
+    const effect: (string | number)[] = ['XCFGSET', key]
+    if (durationS !== undefined) effect.push('IDMP-DURATION', durationS)
+    if (sizeMax !== undefined) effect.push('IDMP-MAXSIZE', sizeMax)
+    ctx.effectList(effect)
+  }
+  if (config.changes.size > 0) setPolicy(ctx, key, stream, config.changes)
+  ctx.reply.ok()
+}
+
+function setPolicy(ctx: CommandContext, key: string, stream: Stream, changes: StreamConfig['changes']): void {
+  const settings = { ...stream.policy?.settings }
+  const effect: (string | number)[] = ['XCFGSET', key]
+  for (const [option, value] of changes) {
+    if (value === undefined) delete settings[option.toLowerCase()]
+    else settings[option.toLowerCase()] = value
+    effect.push(option, value ?? 'NONE')
+  }
+  if (stream.policy === undefined && Object.keys(settings).length === 0) return
+  ensureStreamPolicy(ctx, key, stream).configure(settings)
+  ctx.effectList(effect)
+  ctx.touched(key)
+  ctx.notify('t', 'xcfgset', key)
+}
+
+function replyStreamConfig(ctx: CommandContext, key: string): void {
+  const stream = streamAt(ctx, key)
+  if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+  const { policy } = stream
+  const limits = policy?.limits ?? {}
+  const idempotence = stream.idempotence.limits ?? idempotenceDefaults(ctx)
+  const slowest = slowestGroup(stream)
+  const dueMs = policy === undefined ? Infinity : nextDueMs(policy)
+  const fields: (readonly [string, Value])[] = [
+    ['maxage', limits.maxage],
+    ['maxlen', limits.maxlen],
+    ['maxbytes', limits.maxbytes],
+    ['drop', limits.drop ?? 'acked'],
+    ['maxbacklog', limits.maxbacklog],
+    ['fsync', limits.fsync],
+    ['idmp-duration', idempotence.durationS],
+    ['idmp-maxsize', idempotence.sizeMax],
+    ['bytes', stream.entryBytes],
+    ['backlog', slowest.backlog],
+    ['slowest-group', slowest.name],
+    ['scheduled', policy?.schedule.count ?? 0],
+    ['next-due', dueMs === Infinity ? undefined : dueMs],
+    ...STREAM_COUNTERS.map(name => [name, policy?.counter(name) ?? 0] as const),
+  ]
+  const { reply } = ctx
+  reply.map(fields.length)
+  for (const [name, value] of fields) {
+    reply.latin1(name)
+    if (value === undefined) reply.nullBulk()
+    else if (typeof value === 'number') reply.integer(value)
+    else reply.latin1(value)
+  }
+}
+
+export const xcfgset = defineCommand({
+  name: 'xcfgset',
+  arity: -2,
+  flags: Flag.Write | Flag.Fast,
+  categories: ['stream'],
+  keys: keysAt(['RW', 'update'], 1),
+  group: 'stream',
+  since: '8.6.0',
+  summary: 'Sets the idempotence limits or the policy of a stream, or the delivery policy of a group.',
+  complexity: 'O(1); O(P) in the producers that a change of the idempotence limits forgets',
+  syntax:
+    'key [IDMP-DURATION seconds] [IDMP-MAXSIZE count] [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES bytes:integer] ' +
+    '[DROP <ACKED | ANY>] [MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>]',
+  // Redis looks for the stream before it complains about the options.
+  parse: a => ({ key: a.key(), config: attempt(a, parseStreamConfig) }),
+  run(ctx, { key, config }) {
+    setStreamConfig(ctx, key, streamNeeded(ctx, key), granted(config))
+  },
+})
+
+export const xcfgget = defineCommand({
+  name: 'xcfgget',
+  arity: -2,
+  flags: Flag.ReadOnly,
+  categories: ['stream'],
+  keys: keysAt(['RO', 'access'], 1),
+  group: 'stream',
+  since: '8.8.0',
+  summary: 'The policy and counters of a stream or of one of its groups.',
+  complexity: 'O(G) in the groups of the stream; O(1) for one group',
+  syntax: 'key [GROUP group]',
+  parse(a) {
+    const key = a.key()
+    a.end()
+    return { key }
+  },
+  run(ctx, { key }) {
+    replyStreamConfig(ctx, key)
+  },
+})

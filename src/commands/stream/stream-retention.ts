@@ -1,0 +1,63 @@
+// Applies a stream's retention policy in the background, and journals each step as XTRIM, XDEL and XACK.
+
+import { formatId, STREAM_ID_TEXT_BYTES_MAX } from '../../base/stream-id.js'
+import { hasRetention, planRetention } from '../../types/stream/policy/retention.js'
+import type { RetentionStep } from '../../types/stream/policy/retention.js'
+import { RETENTION_DELAY_MS } from '../../types/stream/policy/stream-policy.js'
+import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
+import { preloadDeletion } from '../../types/stream/preload.js'
+import type { Stream } from '../../types/stream/stream-api.js'
+import type { CommandContext } from '../table/context.js'
+import { addToCounter, EFFECT_FRAMING_BYTES } from './stream-policy.js'
+
+/** A pass is followed by a pause in proportion to the work that the next one repeats. */
+const SPARED_PER_PAUSE_MS = 50
+const GROUPS_PER_PAUSE_MS = 10
+const ID_ARGUMENT_BYTES = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
+
+/** Runs one step. Returns when to run again, in Unix ms. */
+export function runRetention(ctx: CommandContext, key: string, stream: Stream, policy: StreamPolicy): number {
+  const { nowMs } = ctx
+  if (!hasRetention(policy.limits) || stream.length === 0) return Infinity
+  if (nowMs < policy.retentionPausedUntilMs) return policy.retentionPausedUntilMs
+  const pass = (policy.retentionPass ??= { cursor: undefined, spared: 0, writes: policy.writes })
+  const step = planRetention(stream, policy.limits, nowMs, pass.cursor)
+  if (step.prefix + step.holes.length > 0) apply(ctx, key, stream, policy, step)
+  pass.cursor = step.cursor
+  pass.spared += step.spared
+  if (step.more) return nowMs
+  policy.retentionPass = undefined
+  const pauseMs = Math.floor(pass.spared / SPARED_PER_PAUSE_MS + stream.groupCount / GROUPS_PER_PAUSE_MS)
+  policy.retentionPausedUntilMs = pauseMs > 0 ? nowMs + pauseMs : 0
+  // An entry behind the cursor may have been acknowledged during the pass.
+  const isStale = pass.cursor !== undefined && pass.writes !== policy.writes
+  return Math.max(isStale ? 0 : step.nextExpiryMs, nowMs + RETENTION_DELAY_MS)
+}
+
+function apply(ctx: CommandContext, key: string, stream: Stream, policy: StreamPolicy, step: RetentionStep): void {
+  const { prefix, holes, unfinished } = step
+  // A delivery policy forgets a deleted entry itself when its delivery ends, so ORDERBY holds until then.
+  const pending = step.pending.filter(({ group }) => group.policy === undefined)
+  const effectBytes = (ids: number): number => EFFECT_FRAMING_BYTES + key.length + ids * ID_ARGUMENT_BYTES
+  const ackBytes = pending.reduce((bytes, { group, ids }) => bytes + group.name.length + effectBytes(ids.length), 0)
+  ctx.reserveEffects(3 * effectBytes(0) + effectBytes(holes.length) + ackBytes)
+  if (holes.length > 0) preloadDeletion(stream, holes, 'keep')
+  if (prefix > 0) {
+    // Reads the page that the trim cuts.
+    if (prefix < stream.length) stream.idAtRank(prefix)
+    stream.trim({ by: 'maxlen', length: stream.length - prefix, approximate: false, limit: 0 })
+    ctx.effectList(['XTRIM', key, 'MAXLEN', '=', stream.length])
+  }
+  if (holes.length > 0) {
+    stream.deleteAll(holes)
+    ctx.effectList(['XDEL', key, ...holes.map(formatId)])
+  }
+  for (const { group, ids } of pending) {
+    group.ackEach(ids)
+    ctx.effectList(['XACK', key, group.name, ...ids.map(formatId)])
+  }
+  addToCounter(ctx, key, policy, 'trimmed', prefix + holes.length)
+  addToCounter(ctx, key, policy, 'dropped-unfinished', unfinished)
+  ctx.touched(key)
+  ctx.notify('t', 'xtrim', key)
+}

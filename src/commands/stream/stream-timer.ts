@@ -1,0 +1,21 @@
+// Finds the policy whose timer is due, and runs its background work.
+
+import type { Timer } from '../../types/stream/policy/timer-index.js'
+import type { Stream } from '../../types/stream/stream-api.js'
+import type { CommandContext } from '../table/context.js'
+import { runRetention } from './stream-retention.js'
+import { addDueEntries } from './stream-schedule.js'
+
+/** False when the timer's stream or group no longer exists. @throws PageMiss, ReplyError, CorruptionError */
+export function runTimer(ctx: CommandContext, key: string, timer: Timer): boolean {
+  const entry = ctx.db.peek(key)
+  if (entry?.objectId !== timer.streamId) return false
+  const stream = entry.value as Stream
+  const { policy } = stream
+  if (policy === undefined || timer.groupId !== 0) return false
+  policy.fire(timer.dueMs, ctx.nowMs, () => {
+    const scheduleMs = addDueEntries(ctx, key, stream, policy)
+    return Math.min(scheduleMs, runRetention(ctx, key, stream, policy))
+  })
+  return true
+}

@@ -1,0 +1,265 @@
+// Runs the due timers of stream policies between commands, in short slices. Each run is one journal record. A timer
+// that needs cold pages steps aside while they are fetched. See docs/design/timers.md.
+
+import { isAllocationFailure } from '../../base/allocation.js'
+import type { Clock } from '../../base/clock.js'
+import { CorruptionError, ReplyError } from '../../base/errors.js'
+import { runTimer } from '../../commands/stream/stream-timer.js'
+import type { PolicyTimers } from '../../commands/table/server.js'
+import type { Database, Keyspace } from '../../keyspace/keyspace.js'
+import { nameOf, PageMiss } from '../../storage/cache/page-misses.js'
+import type { Timer } from '../../types/stream/policy/timer-index.js'
+import { NO_TRANSPORT } from '../clients/no-transport.js'
+import { ClientSession } from '../clients/session.js'
+import { NO_REQUEST } from '../context.js'
+import type { Executor } from '../executor.js'
+import { fetchMissed, Pins, RUNS_MAX } from '../scheduler/cold-reads.js'
+import { rebuildTimerIndex } from './index-rebuild.js'
+
+/** A slice may last as long as clients took since the one before, within these bounds. */
+const SLICE_US_MIN = 1000
+const SLICE_US_MAX = 5000
+/** The longest sleep. It bounds how late a clock step, a reload or a promotion is noticed. */
+const POLL_MS = 100
+const CONGESTED_POLL_MS = 5
+const RETRY_MS = 1000
+const BATCH = 32
+const COLD_RUNS_MAX = 64
+const CACHED_SLOTS_MAX = 4096
+
+export interface TimerHost {
+  readonly clock: Clock
+  readonly executor: Executor
+  /** False while loading, paused, a replica, or unable to write the journal. */
+  mayRun(): boolean
+  /** Checkpoints lag so far behind that writes wait. */
+  congested(): boolean
+  enforceBudget(): void
+  onCorruption(error: CorruptionError): void
+  took(ms: number): void
+}
+
+/** A run that has missed pages. */
+interface ColdRun {
+  readonly arrived: Set<string>
+  readonly pins: Pins
+  misses: number
+  fetching: boolean
+}
+
+export class TimerDriver implements PolicyTimers {
+  /** While true, timers run only through runDue(). */
+  manual = false
+  readonly counters = new Map<string, number>()
+  readonly #host: TimerHost
+  /** Stands for no client, so that CLIENT TRACKING NOLOOP hides a timer's changes from nobody. */
+  readonly #session: ClientSession
+  readonly #cold = new Map<string, ColdRun>()
+  /** Undefined for a flushed slot. */
+  readonly #databases = new Map<number, Database | undefined>()
+  #keyspace: Keyspace | undefined
+  #rebuild: Iterator<void> | undefined
+  #started = false
+  #timeout: NodeJS.Timeout | undefined
+  #immediate: NodeJS.Immediate | undefined
+  /** Unix ms of the next slice. */
+  #wakeMs = Infinity
+  #sliceEndUs = 0
+
+  constructor(host: TimerHost) {
+    this.#host = host
+    this.#session = new ClientSession(0, NO_TRANSPORT, host.executor)
+  }
+
+  start(): void {
+    this.#started = true
+    const { timers } = this.#follow()
+    this.#wakeAt(timers.soonestMs)
+  }
+
+  stop(): void {
+    this.#started = false
+    this.#cancel()
+  }
+
+  count(name: string, delta: number): void {
+    this.counters.set(name, (this.counters.get(name) ?? 0) + delta)
+  }
+
+  /** Runs everything that is due, with blocking reads. For a controlled clock. */
+  runDue(): void {
+    if (this.#mayRun) this.#run(Infinity, false)
+  }
+
+  get #mayRun(): boolean {
+    return !this.#host.executor.runner.dead && this.#host.mayRun()
+  }
+
+  /** The current keyspace; a reload or a full synchronization replaces it. */
+  #follow(): Keyspace {
+    const { keyspace } = this.#host.executor
+    if (keyspace === this.#keyspace) return keyspace
+    this.#keyspace = keyspace
+    this.#rebuild = undefined
+    this.#cold.clear()
+    this.#databases.clear()
+    keyspace.timers.onSooner = () => this.#wakeAt(keyspace.timers.soonestMs)
+    return keyspace
+  }
+
+  #cancel(): void {
+    clearTimeout(this.#timeout)
+    if (this.#immediate !== undefined) clearImmediate(this.#immediate)
+    this.#timeout = this.#immediate = undefined
+  }
+
+  #wakeAt(unixMs: number): void {
+    if (!this.#started || unixMs > this.#wakeMs || this.#immediate !== undefined) return
+    const nowMs = this.#host.clock.nowMs()
+    const delayMs = Math.min(unixMs - nowMs, POLL_MS)
+    this.#cancel()
+    this.#wakeMs = nowMs + delayMs
+    if (delayMs <= 0) this.#immediate = setImmediate(this.#slice)
+    else this.#timeout = setTimeout(this.#slice, delayMs).unref()
+  }
+
+  readonly #slice = (): void => {
+    const { clock } = this.#host
+    const { timers } = this.#follow()
+    this.#timeout = this.#immediate = undefined
+    this.#wakeMs = -Infinity
+    let nextMs = timers.incomplete ? 0 : timers.soonestMs
+    if (this.manual || !this.#mayRun) nextMs = Infinity
+    else if (nextMs <= clock.nowMs() || this.#cold.size > 0) {
+      nextMs = this.#host.congested() ? clock.nowMs() + CONGESTED_POLL_MS : this.#runSlice()
+    }
+    this.#wakeMs = Infinity
+    this.#wakeAt(nextMs)
+    this.#host.executor.tick.endIfDue()
+  }
+
+  #runSlice(): number {
+    const { clock } = this.#host
+    const startUs = clock.monotonicUs()
+    const nextMs = this.#run(startUs + Math.min(Math.max(startUs - this.#sliceEndUs, SLICE_US_MIN), SLICE_US_MAX), true)
+    this.#sliceEndUs = clock.monotonicUs()
+    this.#host.took((this.#sliceEndUs - startUs) / 1000)
+    return nextMs
+  }
+
+  /** Returns when to go on, in Unix ms. */
+  #run(untilUs: number, mayFetch: boolean): number {
+    const { clock, executor } = this.#host
+    const { runner } = executor
+    const keyspace = this.#follow()
+    const isOver = (): boolean => runner.dead || clock.monotonicUs() >= untilUs
+    do {
+      // A tick that is under way may have read the clock before the timer was due.
+      runner.clock.beginTick()
+      this.#host.enforceBudget()
+      if (keyspace.timers.incomplete) runner.background(() => this.#rebuildSome(keyspace))
+      const { timers, nextMs } = keyspace.timers.due(runner.clock.nowMs, BATCH + this.#cold.size)
+      const runnable = mayFetch && this.#cold.size > 0 ? this.#withoutFetching(timers) : timers
+      if (runnable.length === 0 && !keyspace.timers.incomplete) {
+        // The end of a fetch wakes the driver.
+        return nextMs > runner.clock.nowMs ? nextMs : Infinity
+      }
+      for (const timer of runnable) {
+        runner.background(() => this.#fire(keyspace, timer, mayFetch))
+        if (isOver()) break
+      }
+    } while (!isOver())
+    return 0
+  }
+
+  /** The timers that can run now. Also forgets the cold runs of timers that are gone. */
+  #withoutFetching(timers: readonly Timer[]): Timer[] {
+    const names = new Set(timers.map(timerName))
+    for (const [name, { fetching }] of this.#cold) if (!fetching && !names.has(name)) this.#endCold(name)
+    const isFull = this.#cold.size >= COLD_RUNS_MAX
+    return timers.filter(timer => !(this.#cold.get(timerName(timer))?.fetching ?? isFull))
+  }
+
+  #rebuildSome(keyspace: Keyspace): void {
+    this.#rebuild ??= rebuildTimerIndex(keyspace, slot => this.#databaseOf(keyspace, slot))
+    if (this.#rebuild.next().done === true) this.#rebuild = undefined
+  }
+
+  #fire(keyspace: Keyspace, timer: Timer, mayFetch: boolean): void {
+    const { context, failures } = this.#host.executor.runner
+    const { misses } = keyspace.rows
+    const name = timerName(timer)
+    const cold = this.#cold.get(name)
+    let found: { db: Database; key: string } | undefined
+    if (mayFetch && (cold?.misses ?? 0) < RUNS_MAX) misses.arm(cold?.arrived)
+    try {
+      found = this.#locate(keyspace, timer)
+      if (found !== undefined) this.#bind(keyspace, found.db)
+      if (found === undefined || !runTimer(context, found.key, timer))
+        keyspace.timers.move(timer, timer.dueMs, Infinity)
+      this.count('timer-runs', 1)
+    } catch (error) {
+      if (error instanceof PageMiss) return this.#fetch(keyspace, name, error, found)
+      if (error instanceof CorruptionError) this.#host.onCorruption(error)
+      else if (!(error instanceof ReplyError || (misses.armed && isAllocationFailure(error)))) {
+        context.abandonRecord()
+        return failures.stop(error, 'a stream timer')
+      }
+      this.count('timer-errors', 1)
+      keyspace.timers.move(timer, timer.dueMs, context.nowMs + RETRY_MS)
+    } finally {
+      misses.disarm()
+    }
+    this.#endCold(name)
+  }
+
+  #bind(keyspace: Keyspace, db: Database): void {
+    const { context } = this.#host.executor.runner
+    context.session = this.#session
+    context.reply = this.#session.reply
+    context.request = NO_REQUEST
+    context.db = db
+    context.mayBlock = false
+    context.begin()
+    keyspace.expiryHeld = false
+  }
+
+  #fetch(keyspace: Keyspace, name: string, miss: PageMiss, found?: { db: Database; key: string }): void {
+    const cold = this.#cold.get(name) ?? { arrived: new Set(), pins: new Pins(), misses: 0, fetching: false }
+    this.#cold.set(name, cold)
+    // A miss without rows is a yield, after progress that the pins keep.
+    if (miss.rows.length > 0) cold.misses++
+    cold.fetching = true
+    cold.pins.release()
+    if (found !== undefined) cold.pins.add(found.db, found.key, true)
+    fetchMissed(keyspace, miss, () => {
+      for (const row of miss.rows) cold.arrived.add(nameOf(row))
+      cold.fetching = false
+      this.#wakeAt(0)
+    })
+  }
+
+  #endCold(name: string): void {
+    this.#cold.get(name)?.pins.release()
+    this.#cold.delete(name)
+  }
+
+  #locate(keyspace: Keyspace, { streamId }: Timer): { db: Database; key: string } | undefined {
+    const location = keyspace.timers.locationOf(streamId)
+    const db = location && this.#databaseOf(keyspace, location.slot)
+    return location && db && { db, key: location.key }
+  }
+
+  #databaseOf(keyspace: Keyspace, slot: number): Database | undefined {
+    const cached = this.#databases.get(slot)
+    if (cached === undefined ? this.#databases.has(slot) : cached.slotNumber === slot) return cached
+    if (this.#databases.size >= CACHED_SLOTS_MAX) this.#databases.clear()
+    const db = [...keyspace.allDatabases()].find(({ slotNumber }) => slotNumber === slot)
+    this.#databases.set(slot, db)
+    return db
+  }
+}
+
+function timerName({ streamId, groupId }: Timer): string {
+  return `${streamId}:${groupId}`
+}

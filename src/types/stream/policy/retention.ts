@@ -1,0 +1,124 @@
+// Decides which entries a stream's retention policy removes next, in bounded steps. It changes no data.
+
+import { compareIds, ID_MAX, idOf } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { ConsumerGroup } from '../groups/group.js'
+import type { Stream } from '../stream.js'
+import { idsFrom } from '../trim/trim-search.js'
+import { expiryOf } from './stream-policy.js'
+import type { StreamSettings } from './stream-policy.js'
+
+/** Removing a prefix reads one page, but each removed page is a record to delete. */
+const PREFIX_ENTRIES_MAX = 20_000
+const PREFIX_BYTES_MAX = 8 << 20
+/** Entries that one step looks up in the pending lists. */
+const SCAN_ENTRIES_MAX = 1024
+const SCAN_BYTES_MAX = 512 << 10
+
+export interface RetentionStep {
+  /** Entries to remove from the front. */
+  prefix: number
+  /** Finished entries behind one that is spared. */
+  holes: StreamId[]
+  /** How many of the prefix some group has not read and acknowledged. */
+  unfinished: number
+  /** The pending entries among the prefix. */
+  pending: { group: ConsumerGroup; ids: StreamId[] }[]
+  /** Entries that were examined and stay. */
+  spared: number
+  /** Where the next step continues, if not at the front. */
+  cursor: StreamId | undefined
+  more: boolean
+  /** When MAXAGE next finds work, unless the stream is written to. Only set by the last step. */
+  nextExpiryMs: number
+}
+
+export function hasRetention({ maxage, maxlen, maxbytes }: StreamSettings): boolean {
+  return (maxage ?? maxlen ?? maxbytes) !== undefined
+}
+
+/** @param cursor that of the previous step @throws PageMiss */
+export function planRetention(stream: Stream, limits: StreamSettings, nowMs: number, cursor?: StreamId): RetentionStep {
+  const excess = excessEntries(stream, limits, nowMs)
+  const { read, finished } = groupProgress(stream)
+  const eligible = limits.drop === 'any' ? stream.length : read
+  const end = Math.min(excess, eligible)
+  const step: RetentionStep = {
+    prefix: 0,
+    holes: [],
+    unfinished: 0,
+    pending: [],
+    spared: 0,
+    cursor,
+    more: false,
+    nextExpiryMs: Infinity,
+  }
+  const start = cursor === undefined ? 0 : stream.rank(cursor)
+  if (end > 0 && finished > 0) {
+    step.prefix = Math.min(end, finished, batchSize(stream, PREFIX_ENTRIES_MAX, PREFIX_BYTES_MAX))
+    step.more = step.prefix < end
+  } else if (start < end) {
+    const count = Math.min(end - start, batchSize(stream, SCAN_ENTRIES_MAX, SCAN_BYTES_MAX))
+    const ids = idsFrom(stream, stream.idAtRank(start), ID_MAX, count)
+    step.more = start + count < end
+    if (limits.drop === 'any') dropAll(stream, ids, read, step)
+    else {
+      dropFinished(stream, ids, start === 0, step)
+      if (step.more) step.cursor = stream.idAtRank(start + count)
+    }
+  }
+  if (!step.more && limits.maxage !== undefined && end < eligible) {
+    step.nextExpiryMs = expiryOf(stream.idAtRank(end), limits.maxage)
+  }
+  return step
+}
+
+/** How many entries at the front are beyond a limit. */
+function excessEntries(stream: Stream, { maxage, maxlen, maxbytes }: StreamSettings, nowMs: number): number {
+  return Math.max(
+    maxlen === undefined ? 0 : stream.length - maxlen,
+    maxage === undefined || maxage >= nowMs ? 0 : stream.rank(idOf(nowMs - maxage)),
+    maxbytes === undefined ? 0 : stream.countCovering(stream.entryBytes - maxbytes),
+  )
+}
+
+/** How many entries at the front all groups have read, and how many precede everything that is pending as well. */
+function groupProgress(stream: Stream): { read: number; finished: number } {
+  if (stream.groupCount === 0) return { read: stream.length, finished: stream.length }
+  let lastRead = ID_MAX
+  let firstPending = ID_MAX
+  for (const group of stream.groups()) {
+    if (compareIds(group.lastDeliveredId, lastRead) < 0) lastRead = group.lastDeliveredId
+    const id = group.firstPendingId()
+    if (id !== undefined && compareIds(id, firstPending) < 0) firstPending = id
+  }
+  const read = stream.length - stream.countAfter(lastRead)
+  return { read, finished: Math.min(read, stream.rank(firstPending)) }
+}
+
+function batchSize(stream: Stream, entriesMax: number, bytesMax: number): number {
+  return Math.min(entriesMax, Math.ceil((bytesMax * stream.length) / stream.entryBytes))
+}
+
+function dropAll(stream: Stream, ids: readonly StreamId[], read: number, step: RetentionStep): void {
+  const unfinished = new Set(ids.slice(read))
+  step.pending = pendingByGroup(stream, ids)
+  for (const pending of step.pending) for (const id of pending.ids) unfinished.add(id)
+  step.prefix = ids.length
+  step.unfinished = unfinished.size
+}
+
+function dropFinished(stream: Stream, ids: readonly StreamId[], atFront: boolean, step: RetentionStep): void {
+  const spared = new Set(pendingByGroup(stream, ids).flatMap(pending => pending.ids))
+  if (atFront) while (step.prefix < ids.length && !spared.has(ids[step.prefix])) step.prefix++
+  step.holes = ids.slice(step.prefix).filter(id => !spared.has(id))
+  step.spared = spared.size
+}
+
+/** Returns the objects of `ids` themselves, so that sets can compare them. */
+function pendingByGroup(stream: Stream, ids: readonly StreamId[]): RetentionStep['pending'] {
+  return stream.groups().flatMap(group => {
+    const isPending = group.pendingCount === 0 ? [] : group.pendingEach(ids)
+    return isPending.includes(true) ? [{ group, ids: ids.filter((_, i) => isPending[i]) }] : []
+  })
+}
