@@ -18,6 +18,8 @@ export class ServerStats implements Stats {
   totalErrorReplies = 0
   unexpectedErrorReplies = 0
   readonly commands = new Map<string, RowStat>()
+  /** Counters of INFO delivery. */
+  readonly delivery = new Map<string, number>()
   readonly errors = new Map<string, number>()
   /** As `commands`, by TableRow.index, so that the hot path hashes no name. */
   #byIndex: (RowStat | undefined)[] = []
@@ -73,6 +75,7 @@ export class ServerStats implements Stats {
     this.unexpectedErrorReplies = 0
     this.commands.clear()
     this.errors.clear()
+    this.delivery.clear()
     this.#byIndex = []
   }
 }

@@ -30,6 +30,7 @@ const CACHED_SLOTS_MAX = 4096
 export interface TimerHost {
   readonly clock: Clock
   readonly executor: Executor
+  readonly counters: Map<string, number>
   /** False while loading, paused, a replica, or unable to write the journal. */
   mayRun(): boolean
   /** Checkpoints lag so far behind that writes wait. */
@@ -50,7 +51,7 @@ interface ColdRun {
 export class TimerDriver implements PolicyTimers {
   /** While true, timers run only through runDue(). */
   manual = false
-  readonly counters = new Map<string, number>()
+  readonly counters: Map<string, number>
   readonly #host: TimerHost
   /** Stands for no client, so that CLIENT TRACKING NOLOOP hides a timer's changes from nobody. */
   readonly #session: ClientSession
@@ -68,6 +69,7 @@ export class TimerDriver implements PolicyTimers {
 
   constructor(host: TimerHost) {
     this.#host = host
+    this.counters = host.counters
     this.#session = new ClientSession(0, NO_TRANSPORT, host.executor)
   }
 
