@@ -15,6 +15,7 @@ import type { Durability, PubSub, Server } from '../commands/table/server.js'
 import { NO_REPLICAS } from '../exec/admission.js'
 import { Damages } from '../exec/damages.js'
 import { Executor } from '../exec/executor.js'
+import { TimerDriver } from '../exec/timers/timer-driver.js'
 import { ExpireCycle } from '../memory/expire-cycle.js'
 import { Latency } from '../metrics/latency.js'
 import { followConfig } from './live-config.js'
@@ -66,6 +67,7 @@ export class MillraceServer implements Server {
   readonly tls: TlsControl
   readonly users: AclUsers
   readonly scripts: ScriptHost
+  readonly timers: TimerDriver
   readonly startedAtMs: number
   activeExpire = true
 
@@ -100,6 +102,7 @@ export class MillraceServer implements Server {
     server.tls.start()
     server.loopDelay.start()
     server.#expireCycle.start()
+    server.timers.start()
     server.#memory.start()
     return server
   }
@@ -142,6 +145,7 @@ export class MillraceServer implements Server {
       lookNow: () => this.#listener.lookNow(),
     })
     this.#expireCycle = this.#newExpireCycle()
+    this.timers = this.#newTimerDriver()
     this.#listener = this.#newListener()
     this.#ports = new PortBindings(values, this.#listener)
     this.#followConfig()
@@ -153,7 +157,7 @@ export class MillraceServer implements Server {
       executor: this.#executor,
       scripts: this.scripts,
       listener: this.#listener,
-      tasks: [this.tls, this.loopDelay, this.#expireCycle, this.#memory, this.#outputLimits],
+      tasks: [this.tls, this.loopDelay, this.#expireCycle, this.timers, this.#memory, this.#outputLimits],
       onStopping: options.onStopping,
       onStopped: options.onStopped,
     })
@@ -329,6 +333,19 @@ export class MillraceServer implements Server {
     cycle.roundsPerSecond = this.config.values.hz
     cycle.effort = this.config.values.activeExpireEffort
     return cycle
+  }
+
+  #newTimerDriver(): TimerDriver {
+    return new TimerDriver({
+      clock: this.clock,
+      executor: this.#executor,
+      counters: this.stats.delivery,
+      mayRun: () => this.#mayRemoveKeys,
+      congested: () => this.#dataset.store.congested,
+      enforceBudget: () => void this.#memory.budget.enforce(),
+      onCorruption: error => void this.#damages.refuse(error, 'stream timer', undefined),
+      took: ms => this.#took('stream-timers', ms),
+    })
   }
 
   #newMemoryControl(): MemoryControl {

@@ -55,6 +55,7 @@ export class Instance {
       clock,
       journalFiles,
       checkpointSink: environment => (instance.storage = new SteppedStorage(environment)),
+      onListening: ({ timers }) => void (timers.manual = true),
       onStopped: code => void (instance.#failed ||= code !== 0),
     })
     return instance

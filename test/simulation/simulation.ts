@@ -69,6 +69,7 @@ export class Simulation {
       for (let left = rng.below(rng.pick([5, 20, 60])); left > 0; left--) {
         loop.advance(rng.chance(0.02) ? rng.below(6000) : rng.below(4))
         await this.#disturb()
+        if (this.#reference.server.keyspace.timers.streamCount > 0 && rng.chance(0.15)) await this.#runTimers()
         if (rng.chance(0.03)) await this.#administer(this.#workload.administrative())
         else await this.#request(this.#workload.next())
       }
@@ -102,6 +103,15 @@ export class Simulation {
     const client = new Client(this.#reference)
     client.send([['CONFIG', 'SET', ...words]])
     client.close()
+  }
+
+  /** After a pause that outlasts the slack of any timer, both servers must have the same work due. */
+  async #runTimers(): Promise<void> {
+    if (this.#waiting.length > 0) return
+    this.#options.note('timers')
+    this.#loop.advance(1000)
+    for (const { server } of [this.#subject, this.#reference]) server.timers.runDue()
+    await this.#loop.turn()
   }
 
   /** Background work between two commands. */

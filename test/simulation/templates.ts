@@ -17,6 +17,9 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       8x XADD $stream ||||NOMKSTREAM |||$trim * $member $value
       3x XADD $stream IDMP,$consumer,$member|IDMPAUTO,$consumer * f $value
       XIDMPRECORD $stream $consumer $member $id; XCFGSET $stream IDMP-DURATION|IDMP-MAXSIZE $count
+      3x XSCHEDULE $stream IN,$count|IN,2500|AT,$soonMs|AT,1 $member $value; XUNSCHEDULE $stream 1-1|1-2|1-3
+      2x XCFGSET $stream MAXLEN,$count|MAXAGE,3000|MAXBYTES,5000|MAXBACKLOG,$many|MAXLEN,NONE |DROP,ANY|FSYNC,ALWAYS
+      XSCHEDULED $stream |COUNT,2; XCFGGET $stream; XCFGRESTORE $stream COUNTER,trimmed,$count|SCHEDULED,1-2,f,$value
       2x XTRIM $stream $trim $policy; XDEL $stream *$id; XDELEX $stream $policy IDS #$id
       XSETID $stream $id|$soonMs |ENTRIESADDED,100000; XLEN $stream; XINFO STREAM $stream |FULL
       XRANGE $stream -|$id + |COUNT,$count; XREVRANGE $stream +|$id - |COUNT,$count

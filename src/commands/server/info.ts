@@ -1,6 +1,7 @@
 // INFO: chooses sections, prints their fields, and the sections whose fields depend on what was called.
 
 import type { Args } from '../table/args.js'
+import { deliveryFields } from './info-delivery.js'
 import {
   capacityFields,
   clientsFields,
@@ -24,6 +25,7 @@ const SECTIONS: readonly { name: string; usual: boolean; fields(server: Server):
   { name: 'Persistence', usual: true, fields: persistenceFields },
   { name: 'Storage', usual: true, fields: storageFields },
   { name: 'Capacity', usual: false, fields: capacityFields },
+  { name: 'Delivery', usual: true, fields: deliveryFields },
   { name: 'Stats', usual: true, fields: statsFields },
   { name: 'Replication', usual: true, fields: replicationFields },
   { name: 'CPU', usual: true, fields: cpuFields },

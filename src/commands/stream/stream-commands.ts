@@ -3,14 +3,17 @@
 import type { CommandSpec } from '../table/spec.js'
 import { xredrive } from './delivery/redrive.js'
 import { xautoclaim, xclaim } from './stream-claim.js'
+import { xcfgget, xcfgset } from './stream-config.js'
+import { xcfgrestore } from './stream-config-restore.js'
 import { xackdel, xdelex } from './stream-delete.js'
 import { xgroup } from './stream-group.js'
-import { xcfgset, xidmprecord } from './stream-idempotence.js'
+import { xidmprecord } from './stream-idempotence.js'
 import { xinfo } from './stream-info.js'
 import { xnack } from './stream-nack.js'
 import { xpending } from './stream-pending.js'
 import { xlen, xrange, xread, xrevrange } from './stream-read.js'
 import { xack, xreadgroup } from './stream-readgroup.js'
+import { xschedule, xscheduled, xunschedule } from './stream-schedule.js'
 import { xadd, xdel, xsetid, xtrim } from './stream-write.js'
 
 export const streamCommands: readonly CommandSpec<never>[] = [
@@ -18,6 +21,8 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xackdel,
   xadd,
   xautoclaim,
+  xcfgget,
+  xcfgrestore,
   xcfgset,
   xclaim,
   xdel,
@@ -33,6 +38,9 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xreadgroup,
   xredrive,
   xrevrange,
+  xschedule,
+  xscheduled,
   xsetid,
   xtrim,
+  xunschedule,
 ]

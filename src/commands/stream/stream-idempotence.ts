@@ -13,7 +13,7 @@ import type { IdempotenceLimits, Stream } from '../../types/stream/stream-api.js
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { attempt, granted, streamToWrite, takeId } from './stream-arguments.js'
+import { streamToWrite, takeId } from './stream-arguments.js'
 
 export interface IdempotentAdd {
   readonly producer: string
@@ -52,32 +52,19 @@ export function idempotenceDefaults(ctx: CommandContext): IdempotenceLimits {
   return { durationS: streamIdmpDuration, sizeMax: streamIdmpMaxsize }
 }
 
-interface ConfigureOptions {
-  readonly key: string
-  /** Redis looks for the stream before it complains about what follows. */
-  readonly limits: Partial<IdempotenceLimits> | ReplyError
-}
-
 const DURATION_S_MAX = 86_400
 const SIZE_MAX = 10_000
 
-function parseLimits(a: Args): Partial<IdempotenceLimits> {
-  const limits: Partial<IdempotenceLimits> = {}
-  while (a.remaining > 0) {
-    if (a.remaining > 1 && a.take('IDMP-DURATION')) {
-      if (limits.durationS !== undefined) throw new ReplyError(streamErrors.windowTwice('IDMP-DURATION'))
-      limits.durationS = takeWithin(a, DURATION_S_MAX, streamErrors.windowDuration)
-    } else if (a.remaining > 1 && a.take('IDMP-MAXSIZE')) {
-      if (limits.sizeMax !== undefined) throw new ReplyError(streamErrors.windowTwice('IDMP-MAXSIZE'))
-      limits.sizeMax = takeWithin(a, SIZE_MAX, streamErrors.windowSize)
-    } else {
-      throw new ReplyError(replyErrors.syntax)
-    }
-  }
-  if (limits.durationS === undefined && limits.sizeMax === undefined) {
-    throw new ReplyError(streamErrors.windowParameterMissing)
-  }
-  return limits
+/** Takes the next arguments if they are one of XCFGSET's idempotence options. @throws ReplyError */
+export function takeIdempotenceLimit(a: Args, limits: Partial<IdempotenceLimits>): boolean {
+  if (a.remaining > 1 && a.take('IDMP-DURATION')) {
+    if (limits.durationS !== undefined) throw new ReplyError(streamErrors.windowTwice('IDMP-DURATION'))
+    limits.durationS = takeWithin(a, DURATION_S_MAX, streamErrors.windowDuration)
+  } else if (a.remaining > 1 && a.take('IDMP-MAXSIZE')) {
+    if (limits.sizeMax !== undefined) throw new ReplyError(streamErrors.windowTwice('IDMP-MAXSIZE'))
+    limits.sizeMax = takeWithin(a, SIZE_MAX, streamErrors.windowSize)
+  } else return false
+  return true
 }
 
 function takeWithin(a: Args, max: number, error: string): number {
@@ -87,30 +74,11 @@ function takeWithin(a: Args, max: number, error: string): number {
 }
 
 /** @throws ReplyError when the key does not exist or is no stream */
-function streamNeeded(ctx: CommandContext, key: string): Stream {
+export function streamNeeded(ctx: CommandContext, key: string): Stream {
   const stream = streamToWrite(ctx, key)
   if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
   return stream
 }
-
-export const xcfgset = defineCommand<ConfigureOptions>({
-  name: 'xcfgset',
-  arity: -2,
-  flags: Flag.Write | Flag.Fast,
-  categories: ['stream'],
-  keys: keysAt(['RW', 'update'], 1),
-  group: 'stream',
-  since: '8.6.0',
-  summary: 'Sets how long and how many idempotent IDs a stream remembers; a change clears the remembered IDs.',
-  complexity: 'O(1); O(P) in the producers that are forgotten',
-  parse: a => ({ key: a.key(), limits: attempt(a, parseLimits) }),
-  run(ctx, { key, limits }) {
-    const stream = streamNeeded(ctx, key)
-    stream.idempotence.configure(granted(limits), idempotenceDefaults(ctx))
-    ctx.reply.ok()
-    ctx.changed()
-  },
-})
 
 interface RecordOptions {
   readonly key: string

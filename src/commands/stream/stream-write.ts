@@ -24,6 +24,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { attempt, granted, idAt, nodeLimits, streamToWrite, takeId, takeIds } from './stream-arguments.js'
 import { digestOfAdd, idempotenceDefaults, takeIdempotence } from './stream-idempotence.js'
 import type { IdempotentAdd } from './stream-idempotence.js'
+import { checkBacklog } from './stream-policy.js'
 import { TrimClause } from './stream-trim-clause.js'
 import { exactClause, journalHoles, planTrim, runTrim } from './stream-trim-outcome.js'
 import type { TrimOutcome } from './stream-trim-outcome.js'
@@ -129,7 +130,7 @@ function append(ctx: CommandContext, options: AddOptions, present: Stream | unde
   if (stream === undefined) {
     stream = Stream.create(ctx.keyspace.rows)
     ctx.db.put(options.key, stream)
-  }
+  } else if (stream.policy !== undefined) checkBacklog(ctx, stream)
   stream.append(id, (request.argc - idIndex - 1) / 2, request.buffer, from, request.to, nodeLimits(ctx))
   return stream
 }

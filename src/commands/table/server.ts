@@ -113,6 +113,13 @@ export interface MemoryParts {
 }
 
 /** What the store tells INFO, SAVE, WAITAOF and friends. */
+/** The background work of stream policies. */
+export interface PolicyTimers {
+  /** For INFO delivery. */
+  readonly counters: Map<string, number>
+  count(name: string, delta: number): void
+}
+
 export interface Durability {
   /** Starts a checkpoint, or joins the running one. Resolves when it is durable. */
   checkpoint(): Promise<void>
@@ -242,6 +249,7 @@ export interface Server {
   readonly scripts: Scripts
   readonly stats: Stats
   readonly durability: Durability
+  readonly timers?: PolicyTimers
   readonly slowlog: Slowlog
   readonly latency: LatencyMonitor
   readonly pubsub: PubSub

@@ -166,6 +166,11 @@ export class Idempotence {
     return { ...limits, producers, ids, added: this.#added, duplicates: this.#duplicates }
   }
 
+  /** Undefined until it is first used. */
+  get limits(): IdempotenceLimits | undefined {
+    return this.#limits
+  }
+
   copyFrom(source: Idempotence): void {
     if (source.#limits === undefined) return
     this.#onChange()

@@ -179,6 +179,14 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
     return this.entries.rank(id)
   }
 
+  idAtRank(rank: number): StreamId {
+    return this.entries.idAtRank(rank)
+  }
+
+  countCovering(bytes: number): number {
+    return this.entries.countCovering(bytes)
+  }
+
   /** See Entries.longRead. */
   longRead(from: number, to: number, backwards: boolean): LongRead<VisitSlice> {
     return this.entries.longRead(from, to, backwards)

@@ -127,6 +127,30 @@ export class Entries {
     }
   }
 
+  /** The ID of the entry that has `rank` entries before it, which must exist. */
+  idAtRank(rank: number): StreamId {
+    const { node, index } = this.#tree.at(rank)!
+    return this.#tree.page(node).keyAt(index)
+  }
+
+  /** The fewest entries from the front that take at least `bytes`. Reads one page at most. */
+  countCovering(bytes: number): number {
+    if (bytes <= 0) return 0
+    const tree = this.#tree
+    let left = bytes
+    for (const block of tree.blocks) {
+      if (block.bodyBytes < left) {
+        left -= block.bodyBytes
+        continue
+      }
+      for (const node of tree.nodesOf(block)) {
+        if (node.bodyBytes >= left) return tree.countBefore(node) + tree.page(node).indexAtBytes(left - 1) + 1
+        left -= node.bodyBytes
+      }
+    }
+    return tree.count
+  }
+
   copyFrom(source: Entries): void {
     copyPages(wireCodec, source.#tree, this.#tree)
   }
