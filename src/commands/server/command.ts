@@ -48,7 +48,7 @@ interface Inner {
 
 /** The command that follows COMMAND GETKEYS, as a request of its own. */
 function innerCommand(ctx: CommandContext): Inner {
-  const request = innerRequest(ctx.request, 2)
+  const request = innerRequest(ctx.request, 2, ctx.server.table.renames)
   const row = ctx.server.table.lookup(request)
   if (row === undefined || row.flags & Flag.Internal) throw new ReplyError('ERR Invalid command specified')
   const spec = row.spec as unknown as CommandSpec<never>
