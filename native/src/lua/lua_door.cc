@@ -66,7 +66,7 @@ napi_value Open(napi_env env, napi_callback_info info) {
   if (host->state == nullptr || lua_cpcall(host->state, PrepareJobs, nullptr) != 0 ||
       !host->fiber.Open(kStackBytes, DoJobs, host) ||
       napi_create_function(env, "luaDoor", NAPI_AUTO_LENGTH, Door, host, &door) != napi_ok ||
-      napi_add_finalizer(env, door, host, Close, nullptr, nullptr) != napi_ok) {
+      napi_wrap(env, door, host, Close, nullptr, nullptr) != napi_ok) {
     Close(env, host, nullptr);
     return nullptr;
   }
@@ -74,8 +74,20 @@ napi_value Open(napi_env env, napi_callback_info info) {
   return door;
 }
 
+// luaStopWatchdog(door): ends the watchdog's thread and releases its signal without waiting for the finalizer
+napi_value StopWatchdog(napi_env env, napi_callback_info info) {
+  size_t count = 1;
+  napi_value door = nullptr;
+  void* host = nullptr;
+  if (napi_get_cb_info(env, info, &count, &door, nullptr, nullptr) != napi_ok) return nullptr;
+  if (napi_unwrap(env, door, &host) == napi_ok) static_cast<LuaHost*>(host)->watchdog.Stop();
+  return nullptr;
+}
+
 }  // namespace
 
-bool ExportLua(napi_env env, napi_value exports) { return Export(env, exports, "luaOpen", Open); }
+bool ExportLua(napi_env env, napi_value exports) {
+  return Export(env, exports, "luaOpen", Open) && Export(env, exports, "luaStopWatchdog", StopWatchdog);
+}
 
 }  // namespace millrace

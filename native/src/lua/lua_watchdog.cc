@@ -17,17 +17,47 @@ constexpr int kIdleLooksMax = 20;
 // The one whose script this thread runs. Begin() touches it before a signal can be sent, so the handler finds it made.
 thread_local Watchdog* running = nullptr;
 
+// The handler is shared by the watchdogs of all threads. The last one restores that of the embedding program.
+std::mutex handler_mutex;
+int handler_users = 0;
+struct sigaction previous_action;
+
+using Handler = void (*)(int, siginfo_t*, void*);
+
+bool IsInstalled(Handler handler) {
+  struct sigaction current = {};
+  return sigaction(kSignal, nullptr, &current) == 0 && current.sa_sigaction == handler;
+}
+
+void AcquireSignal(Handler handler) {
+  const std::lock_guard<std::mutex> lock(handler_mutex);
+  handler_users++;
+  if (IsInstalled(handler)) return;
+  struct sigaction action = {};
+  action.sa_sigaction = handler;
+  action.sa_flags = SA_RESTART | SA_SIGINFO;
+  sigemptyset(&action.sa_mask);
+  sigaction(kSignal, &action, &previous_action);
+}
+
+void ReleaseSignal(Handler handler) {
+  const std::lock_guard<std::mutex> lock(handler_mutex);
+  if (--handler_users == 0 && IsInstalled(handler)) sigaction(kSignal, &previous_action, nullptr);
+}
+
+void ForwardSignal(int signal, siginfo_t* info, void* context) {
+  if (previous_action.sa_handler == SIG_DFL || previous_action.sa_handler == SIG_IGN) return;
+  if ((previous_action.sa_flags & SA_SIGINFO) != 0) previous_action.sa_sigaction(signal, info, context);
+  else previous_action.sa_handler(signal);
+}
+
 }  // namespace
 
 void Watchdog::Start(lua_State* L, lua_Hook hook) {
   state_ = L;
   hook_ = hook;
   interpreter_ = pthread_self();
-  struct sigaction action = {};
-  action.sa_handler = OnSignal;
-  action.sa_flags = SA_RESTART;
-  sigemptyset(&action.sa_mask);
-  sigaction(kSignal, &action, nullptr);
+  AcquireSignal(OnSignal);
   thread_ = std::thread([this] { Loop(); });
 }
 
@@ -39,6 +69,9 @@ void Watchdog::Stop() {
   }
   wake_.notify_one();
   thread_.join();
+  // A terminated worker never ends its run.
+  if (running == this) running = nullptr;
+  ReleaseSignal(OnSignal);
 }
 
 void Watchdog::Begin() {
@@ -82,7 +115,8 @@ void Watchdog::Disarm() {
   changing_.store(false);
 }
 
-void Watchdog::OnSignal(int) {
+void Watchdog::OnSignal(int signal, siginfo_t* info, void* context) {
+  if (info->si_code != SI_TKILL) return ForwardSignal(signal, info, context);
   Watchdog* dog = running;
   // A signal that comes at the wrong moment is lost: the next look sends another one.
   if (dog == nullptr || dog->changing_.load() || dog->overdue_.load() != dog->run_.load()) return;

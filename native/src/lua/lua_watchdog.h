@@ -12,6 +12,7 @@
 
 #include <atomic>
 #include <condition_variable>
+#include <csignal>
 #include <cstdint>
 #include <mutex>
 #include <thread>
@@ -39,7 +40,7 @@ class Watchdog {
   bool Due() const { return armed_.load(std::memory_order_relaxed); }
 
  private:
-  static void OnSignal(int);
+  static void OnSignal(int signal, siginfo_t* info, void* context);
   void Arm();
   void Disarm();
   void Loop();
