@@ -1,9 +1,10 @@
 // The Delivery section of INFO: the timer index, and what stream policies have done since the start.
 
+import { COUNTERS } from '../stream/delivery/policy-outcome.js'
 import { STREAM_COUNTERS } from '../stream/stream-policy.js'
 import type { Server } from '../table/server.js'
 
-const NAMES = ['timer-runs', 'timer-errors', 'backlog-refusals', ...STREAM_COUNTERS]
+const NAMES = ['timer-runs', 'timer-errors', 'backlog-refusals', ...STREAM_COUNTERS, ...COUNTERS]
 
 export function deliveryFields({ keyspace, timers, clock }: Server): Record<string, number> {
   const index = keyspace.timers

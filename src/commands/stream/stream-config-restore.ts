@@ -1,13 +1,26 @@
 // XCFGRESTORE: sets one piece of a policy's state, for `millrace load-stream` and for the journal.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
+import type { StreamId } from '../../base/stream-id.js'
+import { Queue } from '../../types/stream/delivery/delivery-index.js'
+import { encodeWords } from '../../types/stream/delivery/entry-fields.js'
+import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
+import type { Pending } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { addOrigin } from './delivery/dead-letters.js'
+import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
+import { groupToWrite, takeId } from './stream-arguments.js'
 import { streamNeeded } from './stream-idempotence.js'
-import { ensureStreamPolicy, STREAM_COUNTERS, takeInRange } from './stream-policy.js'
+import { ensureGroupPolicy, ensureStreamPolicy, STREAM_COUNTERS, takeInRange } from './stream-policy.js'
 import { putScheduled, takeScheduledFields, takeToken } from './stream-schedule.js'
 
+/** By the numbers of Queue. */
+export const QUEUE_NAMES = ['RETRY', 'NEW', 'DEAD'] as const
+const ORIGIN_BYTES_MAX = 1 << 20
+
+type GroupRestore = (outcome: PolicyOutcome) => void
 type Restore = (ctx: CommandContext, key: string) => void
 
 function takeCounter<Name extends string>(a: Args, names: readonly Name[]): { name: Name; value: number } {
@@ -35,9 +48,59 @@ function parseStreamState(a: Args): Restore {
   }
 }
 
+function parseGroupState(a: Args): Restore {
+  const group = a.text()
+  const restore = parseGroupPiece(a)
+  return (ctx, key) => PolicyOutcome.record(ctx, { key, ...groupToWrite(ctx, key, group) }, restore)
+}
+
+function parseGroupPiece(a: Args): GroupRestore {
+  if (a.take('HELD')) return parseHeld(a)
+  if (a.take('REDRIVEN')) return parseRedriven(a)
+  if (a.take('ORIGIN')) {
+    const origin = a.text()
+    if (origin.length > ORIGIN_BYTES_MAX) throw new ReplyError(`ERR an origin has at most ${ORIGIN_BYTES_MAX} bytes`)
+    return outcome => addOrigin(outcome, origin)
+  }
+  if (!a.take('COUNTER')) throw new ReplyError(replyErrors.syntax)
+  const { name, value } = takeCounter(a, COUNTERS)
+  // The request itself is journaled, and INFO does not count it.
+  return ({ ctx, target }) => ensureGroupPolicy(ctx, target.key, target.stream, target.group).setCounter(name, value)
+}
+
+function parseHeld(a: Args): GroupRestore {
+  const id = takeId(a)
+  const queue = Object.values(Queue).find(number => a.take(QUEUE_NAMES[number]))
+  if (queue === undefined) throw new ReplyError(`ERR the queue must be one of ${QUEUE_NAMES.join(', ')}`)
+  const dueMs = takeInRange(a, 'the due time', 0, queue === Queue.Retry ? TIME_MS_MAX : 0)
+  const hold = { queue, dueMs, consumer: a.text(), reason: a.text() }
+  return outcome => outcome.hold(id, pendingToRestore(outcome, id).deliveries, hold, undefined)
+}
+
+function parseRedriven(a: Args): GroupRestore {
+  const id = takeId(a)
+  if (a.remaining === 0 || a.remaining % 2 === 1) throw new ReplyError(replyErrors.wrongArity('xcfgrestore'))
+  const entry = encodeWords(
+    Array.from({ length: a.remaining }, () => a.bytes()),
+    id,
+  )
+  return outcome => {
+    pendingToRestore(outcome, id)
+    outcome.setPayload(id, entry)
+  }
+}
+
+/** Setting ORDERBY afterwards puts the restored entries in order. @throws ReplyError */
+function pendingToRestore({ target: { group } }: PolicyOutcome, id: StreamId): Pending {
+  if (group.delivery?.hasPolicy === true) throw new ReplyError("ERR restore entries before setting the group's policy")
+  const pending = group.pending(id)
+  if (pending === undefined) throw new ReplyError('ERR the entry is not pending')
+  return pending
+}
+
 export const xcfgrestore = defineCommand({
   name: 'xcfgrestore',
-  arity: -5,
+  arity: -4,
   flags: Flag.Write | Flag.DenyOom,
   categories: ['stream'],
   keys: keysAt(['RW', 'update'], 1),
@@ -45,9 +108,11 @@ export const xcfgrestore = defineCommand({
   since: '8.8.0',
   summary: 'Sets a counter or other state of a policy, for tools that rebuild streams.',
   complexity: 'O(log N)',
-  syntax: 'key <COUNTER name count | SCHEDULED token field value [field value ...]>',
+  syntax:
+    'key [GROUP group] <COUNTER name count | SCHEDULED token field value [field value ...] | ORIGIN name | ' +
+    'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason | REDRIVEN id field value [field value ...]>',
   parse(a) {
-    const options = { key: a.key(), restore: parseStreamState(a) }
+    const options = { key: a.key(), restore: a.take('GROUP') ? parseGroupState(a) : parseStreamState(a) }
     a.end()
     return options
   },

@@ -6,6 +6,7 @@ import type { IdempotenceLimits, Stream } from '../../types/stream/stream-api.js
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { DEAD_LETTER_KEY, parseGroupConfig, replyGroupConfig, setGroupConfig } from './group-config.js'
 import { attempt, granted, streamAt } from './stream-arguments.js'
 import { idempotenceDefaults, streamNeeded, takeIdempotenceLimit } from './stream-idempotence.js'
 import {
@@ -132,20 +133,24 @@ function replyStreamConfig(ctx: CommandContext, key: string): void {
 export const xcfgset = defineCommand({
   name: 'xcfgset',
   arity: -2,
-  flags: Flag.Write | Flag.Fast,
+  flags: Flag.Write | Flag.Fast | Flag.MovableKeys,
   categories: ['stream'],
-  keys: keysAt(['RW', 'update'], 1),
+  keys: [...keysAt(['RW', 'update'], 1), DEAD_LETTER_KEY],
   group: 'stream',
   since: '8.6.0',
   summary: 'Sets the idempotence limits or the policy of a stream, or the delivery policy of a group.',
   complexity: 'O(1); O(P) in the producers that a change of the idempotence limits forgets',
   syntax:
     'key [IDMP-DURATION seconds] [IDMP-MAXSIZE count] [MAXAGE ms] [MAXLEN entries:integer] [MAXBYTES bytes:integer] ' +
-    '[DROP <ACKED | ANY>] [MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>]',
+    '[DROP <ACKED | ANY>] [MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] ' +
+    '[GROUP group [ACKWAIT wait-ms:integer] [MAXDELIVER deliveries:integer] ' +
+    '[BACKOFF min-ms:integer max-ms:integer] [DEADLETTER target:key] [MAXPENDING pending:integer] ' +
+    '[CONSUMERTTL ttl-ms:integer] [ORDERBY field] [LOOKAHEAD waiting:integer]]',
   // Redis looks for the stream before it complains about the options.
-  parse: a => ({ key: a.key(), config: attempt(a, parseStreamConfig) }),
+  parse: a => ({ key: a.key(), config: a.take('GROUP') ? parseGroupConfig(a) : attempt(a, parseStreamConfig) }),
   run(ctx, { key, config }) {
-    setStreamConfig(ctx, key, streamNeeded(ctx, key), granted(config))
+    if ('group' in config) setGroupConfig(ctx, key, config)
+    else setStreamConfig(ctx, key, streamNeeded(ctx, key), granted(config))
   },
 })
 
@@ -162,10 +167,12 @@ export const xcfgget = defineCommand({
   syntax: 'key [GROUP group]',
   parse(a) {
     const key = a.key()
+    const group = a.take('GROUP') ? a.text() : undefined
     a.end()
-    return { key }
+    return { key, group }
   },
-  run(ctx, { key }) {
-    replyStreamConfig(ctx, key)
+  run(ctx, { key, group }) {
+    if (group === undefined) replyStreamConfig(ctx, key)
+    else replyGroupConfig(ctx, key, group)
   },
 })

@@ -3,6 +3,7 @@
 import type { Timer } from '../../types/stream/policy/timer-index.js'
 import type { Stream } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
+import { runGroupTimer } from './group-timer.js'
 import { runRetention } from './stream-retention.js'
 import { addDueEntries } from './stream-schedule.js'
 
@@ -11,8 +12,14 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): boolea
   const entry = ctx.db.peek(key)
   if (entry?.objectId !== timer.streamId) return false
   const stream = entry.value as Stream
+  if (timer.groupId !== 0) {
+    const group = stream.group(timer.groupName)
+    if (group?.object.id !== timer.groupId || group.policy === undefined) return false
+    group.policy.fire(timer.dueMs, ctx.nowMs, () => runGroupTimer(ctx, key, stream, group))
+    return true
+  }
   const { policy } = stream
-  if (policy === undefined || timer.groupId !== 0) return false
+  if (policy === undefined) return false
   policy.fire(timer.dueMs, ctx.nowMs, () => {
     const scheduleMs = addDueEntries(ctx, key, stream, policy)
     return Math.min(scheduleMs, runRetention(ctx, key, stream, policy))

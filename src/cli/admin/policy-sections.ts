@@ -1,0 +1,103 @@
+// Policies in a stream file. Each section holds the arguments of XCFGSET or XCFGRESTORE commands, so that the server
+// validates and authorizes whatever `load-stream` sends.
+
+import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
+import { originsOf } from '../../commands/stream/delivery/dead-letters.js'
+import { COUNTERS } from '../../commands/stream/delivery/policy-outcome.js'
+import { QUEUE_NAMES } from '../../commands/stream/stream-config-restore.js'
+import { parseOne } from '../../resp/request-parser.js'
+import { Request } from '../../resp/request.js'
+import type { ByteReader } from '../../storage/pages/byte-reader.js'
+import { wordsOf } from '../../types/stream/delivery/entry-fields.js'
+import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
+import { tokenOf } from '../../types/stream/policy/schedule.js'
+import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
+import type { ConsumerGroup, Stream } from '../../types/stream/stream-api.js'
+import { SECTION } from './stream-file.js'
+import type { SectionKind, StreamFileWriter } from './stream-file.js'
+
+const SECTION_BYTES = 1 << 16
+
+/** What follows the key. Strings are latin1. */
+type Arguments = readonly (Buffer | string | number)[]
+
+/** The order is that of loading: no timer has work before the state that it acts on is complete. */
+export function writePolicies(file: StreamFileWriter, stream: Stream, onSection: () => void): void {
+  const { policy } = stream
+  if (policy === undefined) return
+  const write = (kind: SectionKind, commands: Iterable<Arguments>): void => {
+    for (const batch of batches(commands)) {
+      file.section(kind, writer => {
+        writer.varint(batch.length)
+        for (const args of batch) {
+          writer.varint(args.length)
+          for (const arg of args) writer.sized(arg)
+        }
+      })
+      onSection()
+    }
+  }
+  const groups = stream.groups().filter(group => group.delivery !== undefined)
+  for (const group of groups) write(SECTION.policyState, groupState(group, group.delivery!))
+  write(
+    SECTION.policyState,
+    Object.entries(policy.state).map(([name, value]) => ['COUNTER', name, value]),
+  )
+  const options = Object.entries(policy.settings).flat()
+  if (options.length > 0) write(SECTION.streamOptions, [options])
+  write(SECTION.policyState, scheduledEntries(policy))
+  write(SECTION.groupOptions, groups.filter(group => group.delivery!.hasPolicy).map(groupOptions))
+}
+
+export function readPolicySection(body: ByteReader): Buffer[][] {
+  const commands: Buffer[][] = []
+  for (let left = body.varint(); left > 0; left--) {
+    const args: Buffer[] = []
+    for (let count = body.varint(); count > 0; count--) args.push(body.sized())
+    commands.push(args)
+  }
+  return commands
+}
+
+function* batches(commands: Iterable<Arguments>): Generator<Buffer[][]> {
+  let batch: Buffer[][] = []
+  let bytes = 0
+  for (const command of commands) {
+    const args = command.map(arg => (Buffer.isBuffer(arg) ? arg : Buffer.from(String(arg), 'latin1')))
+    batch.push(args)
+    for (const arg of args) bytes += arg.length
+    if (bytes < SECTION_BYTES) continue
+    yield batch
+    batch = []
+    bytes = 0
+  }
+  if (batch.length > 0) yield batch
+}
+
+function* scheduledEntries(policy: StreamPolicy): Generator<Arguments> {
+  const fields = new Request()
+  for (const { key, value } of policy.schedule.from()) {
+    parseOne(value, 0, fields)
+    yield ['SCHEDULED', tokenOf(key), ...Array.from({ length: fields.argc }, (_, i) => fields.bytes(i))]
+  }
+}
+
+function* groupState(group: ConsumerGroup, delivery: GroupDelivery): Generator<Arguments> {
+  const prefix = ['GROUP', group.name]
+  for (const name of COUNTERS) yield [...prefix, 'COUNTER', name, delivery.record.counter(name)]
+  for (const origin of originsOf(delivery)) yield [...prefix, 'ORIGIN', origin]
+  for (const { id } of group.pendingRange(ID_MIN, ID_MAX)) {
+    const payload = delivery.payloadOf(id)
+    if (payload !== undefined) yield [...prefix, 'REDRIVEN', formatId(id), ...wordsOf(payload)]
+    const hold = delivery.index.holdOf(id)
+    if (hold === undefined) continue
+    yield [...prefix, 'HELD', formatId(id), QUEUE_NAMES[hold.queue], hold.dueMs, hold.consumer, hold.reason]
+  }
+}
+
+/** Except for BACKOFF, a setting has the name of its option. */
+function groupOptions({ name, delivery }: ConsumerGroup): Arguments {
+  const { backoffMin, backoffMax = 0, ...others } = delivery!.policy
+  const backoff = backoffMin === undefined ? [] : ['BACKOFF', backoffMin, backoffMax]
+  return ['GROUP', name, ...Object.entries(others).flat(), ...backoff]
+}
