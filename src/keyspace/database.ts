@@ -185,6 +185,7 @@ export class Database {
   /** @param atMs Unix ms, may be past: then the key goes when it is next met; 0 takes the expiry away */
   setExpiry(entry: KeyEntry, atMs: number): void {
     assert(this.holds(entry), 'the entry is open and of this database')
+    if (entry.type === 'stream' && this.#keyspace.timers.streamCount > 0) noteStreamWrite(entry)
     this.#slot.rows.touch(entry)
     this.#slot.setDeadline(entry, atMs)
   }
@@ -400,6 +401,11 @@ export class Database {
     else entry.dropValue()
     if (entry.removed) entry.forgetValue()
   }
+}
+
+/** For FSYNC ALWAYS, of a change to the key that leaves the stream itself alone. */
+function noteStreamWrite(entry: KeyEntry): void {
+  unlessDamaged(() => (entry.value as Stream).policy?.noteWrite(), undefined)
 }
 
 function valueOf<T extends KeyValue>(entry: KeyEntry | undefined, type: TypeName): T | undefined {

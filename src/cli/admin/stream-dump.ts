@@ -22,6 +22,7 @@ import { Stream, streamType } from '../../types/stream/stream.js'
 import { quoted } from './finding-text.js'
 import { findKey } from './directory-walk.js'
 import { STORE_FILE } from './folder-check.js'
+import { writePolicies } from './policy-sections.js'
 import { Progress } from './progress.js'
 import { ReadRows } from '../../storage/read-rows.js'
 import { SECTION, StreamFileWriter } from './stream-file.js'
@@ -121,7 +122,7 @@ function dumpStream(environment: Environment, db: number, name: string, path: st
   if (row.quarantined) throw new UsageError(`The key ${quoted(name)} is quarantined: repair the folder first.`)
   if (row.typeCode !== streamType.code) throw new UsageError(`The key ${quoted(name)} is not a stream.`)
   const stream = Stream.load(rows, row.objectId)
-  const file = new StreamFileWriter(path)
+  const file = new StreamFileWriter(path, stream.policy !== undefined)
   try {
     const dump = new Dump(stream, file, rows, new Progress(output, systemClock, 'dumped % entries', stream.length))
     const words = dump.run(name, db, row.expireAtMs)
@@ -162,6 +163,7 @@ class Dump {
     this.#deleted(groups)
     this.#allEntries()
     for (const group of groups) this.#group(group)
+    writePolicies(this.#file, stream, () => this.#rows.cache.advance())
     const counts = [this.#entries, groups.length, this.#pending]
     this.#file.section(SECTION.end, writer => counts.forEach(count => writer.sizedText(String(count))))
     return `${this.#entries} entries, ${groups.length} groups, ${this.#pending} pending, ${this.#file.bytes} bytes`

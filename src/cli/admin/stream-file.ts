@@ -8,7 +8,7 @@ import { ByteReader } from '../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../storage/pages/byte-writer.js'
 
 export const STREAM_FILE_MAGIC = 'MILLSTRM'
-export const STREAM_FILE_VERSION = 1
+export const STREAM_FILE_VERSION = 2
 /** Kinds of sections, frozen. */
 export const SECTION = {
   stream: 'S',
@@ -17,6 +17,9 @@ export const SECTION = {
   group: 'G',
   consumer: 'C',
   pending: 'P',
+  policyState: 'R',
+  streamOptions: 'O',
+  groupOptions: 'Q',
   end: 'Z',
 } as const
 export type SectionKind = (typeof SECTION)[keyof typeof SECTION]
@@ -30,8 +33,8 @@ export class StreamFileWriter {
   readonly #fd: number
   bytes = 0
 
-  /** @param path must not exist. @throws UsageError */
-  constructor(path: string) {
+  /** @param path must not exist @param hasPolicy without one, earlier releases can read it @throws UsageError */
+  constructor(path: string, hasPolicy = false) {
     try {
       this.#fd = openSync(path, 'wx', 0o640)
     } catch (error) {
@@ -39,7 +42,7 @@ export class StreamFileWriter {
     }
     const head = Buffer.alloc(FILE_HEAD_BYTES)
     head.latin1Write(STREAM_FILE_MAGIC)
-    head.writeUInt32BE(STREAM_FILE_VERSION, STREAM_FILE_MAGIC.length)
+    head.writeUInt32BE(hasPolicy ? STREAM_FILE_VERSION : 1, STREAM_FILE_MAGIC.length)
     this.#write(head)
   }
 
@@ -106,8 +109,10 @@ function checkHead(fd: number, path: string): void {
     throw new UsageError(`The file ${path} is not one that millrace dump-stream wrote.`)
   }
   const version = head.readUInt32BE(STREAM_FILE_MAGIC.length)
-  if (version === STREAM_FILE_VERSION) return
-  throw new UsageError(`The file ${path} has version ${version}; this program reads version ${STREAM_FILE_VERSION}.`)
+  if (version >= 1 && version <= STREAM_FILE_VERSION) return
+  throw new UsageError(
+    `The file ${path} has version ${version}; this program reads versions 1 to ${STREAM_FILE_VERSION}.`,
+  )
 }
 
 function readSection(fd: number, at: number, size: number, path: string): Section & { bytes: number } {

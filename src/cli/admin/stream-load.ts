@@ -13,6 +13,7 @@ import { addConnectionOptions, connectTool, serverTarget, splitUrl } from '../..
 import type { ConnectionFlags } from '../../sdk/client/tool-connection.js'
 import type { ByteReader } from '../../storage/pages/byte-reader.js'
 import { quoted } from './finding-text.js'
+import { readPolicySection } from './policy-sections.js'
 import { readStreamFile, SECTION } from './stream-file.js'
 import { parsed, toolCommand } from './tool-arguments.js'
 
@@ -22,6 +23,7 @@ const IDS_PER_CLAIM = 1000
 interface Options extends ConnectionFlags {
   readonly key?: string
   readonly replace?: boolean
+  readonly policies: boolean
 }
 
 type Argument = string | number | Buffer
@@ -44,6 +46,7 @@ export const loadStreamTool: ToolRun = async (argv, output) => {
     .argument('[url]', 'the same as --url')
     .option('--key <name>', 'another name for the stream')
     .option('--replace', 'takes the place of the key if there is one')
+    .option('--no-policies', 'leaves out policies and scheduled entries, which Redis does not have')
   if (!parsed(addConnectionOptions(command), argv)) return 0
   const options = command.opts<Options>()
   const { url, rest } = splitUrl(command.args, options.url)
@@ -60,7 +63,7 @@ export const loadStreamTool: ToolRun = async (argv, output) => {
       heading,
       Buffer.from(`${key.latin1Slice()}:loading:${randomBelow(2 ** 40)}`, 'latin1'),
     )
-    const words = await load.run(key, options.replace === true)
+    const words = await load.run(key, options.replace === true, options.policies)
     output.out(`${quoted(key.latin1Slice())}: ${words}\n`)
   } catch (error) {
     if (error instanceof UsageError || error instanceof CorruptionError) throw error
@@ -124,6 +127,7 @@ class Load {
   /** Of each group that knows its entries-read: what XGROUP SETID wants behind the key. */
   readonly #progress: Argument[][] = []
   #pending = 0
+  #hasPolicies = false
 
   constructor(client: Redis, file: string, heading: Heading, key: Buffer) {
     this.#client = client
@@ -134,14 +138,16 @@ class Load {
   }
 
   /** Returns what was loaded, in words. */
-  async run(target: Buffer, replace: boolean): Promise<string> {
+  async run(target: Buffer, replace: boolean, policies: boolean): Promise<string> {
     if (!replace && (await this.#client.exists(target)) > 0) {
       throw new UsageError(`The server has the key ${quoted(target.latin1Slice())} already; --replace takes its place.`)
     }
     try {
       await this.#fill()
       const { expireAtMs, length, groups } = this.#heading
-      const renamed = await this.#client.call(replace ? 'RENAME' : 'RENAMENX', this.#key, target)
+      if (policies && this.#hasPolicies) await this.#loadPolicies()
+      this.#send(replace ? 'RENAME' : 'RENAMENX', this.#key, target)
+      const renamed = await this.#flush()
       if (renamed === 0)
         throw new UsageError(`The key ${quoted(target.latin1Slice())} was made by somebody else meanwhile.`)
       if (expireAtMs > 0) await this.#client.call('PEXPIREAT', target, expireAtMs)
@@ -166,6 +172,7 @@ class Load {
         if (kind === SECTION.group) this.#createGroup(body)
       } else if (kind === SECTION.consumer) this.#createConsumer(body)
       else if (kind === SECTION.pending) this.#claim(body)
+      else if (kind !== SECTION.stream) this.#hasPolicies = true
       if (this.#queued >= COMMANDS_PER_BATCH) await this.#flush()
     }
     const { lastId, entriesAdded, maxDeletedId } = this.#heading
@@ -174,6 +181,24 @@ class Load {
     // Now that the stream knows how many were added: what a group says to have read is bounded by it.
     for (const progress of this.#progress) this.#send('XGROUP', 'SETID', this.#key, ...progress)
     await this.#flush()
+  }
+
+  /** Leaves the groups' options in a transaction for the rename to join, so no dead letter has the temporary name. */
+  async #loadPolicies(): Promise<void> {
+    await this.#client.call('XCFGGET', this.#key).catch((error: Error) => {
+      if (!error.message.includes('unknown command')) return
+      throw new UsageError('The server has no policies or scheduled entries; --no-policies loads the rest.')
+    })
+    const transaction = this.#client.multi()
+    for (const { kind, body } of readStreamFile(this.#file)) {
+      if (kind !== SECTION.policyState && kind !== SECTION.streamOptions && kind !== SECTION.groupOptions) continue
+      for (const args of readPolicySection(body)) {
+        if (kind === SECTION.groupOptions) transaction.call('XCFGSET', [this.#key, ...args])
+        else this.#sendList(kind === SECTION.policyState ? 'XCFGRESTORE' : 'XCFGSET', [this.#key, ...args])
+      }
+      await this.#flush()
+    }
+    this.#batch = transaction
   }
 
   #readDeleted(body: ByteReader): void {
@@ -248,11 +273,14 @@ class Load {
     this.#queued++
   }
 
-  async #flush(): Promise<void> {
+  /** Returns the last reply. */
+  async #flush(): Promise<unknown> {
     const batch = this.#batch
     this.#batch = this.#client.pipeline()
     this.#queued = 0
-    for (const [error] of (await batch.exec()) ?? []) if (error !== null) throw error
+    const replies = (await batch.exec()) ?? []
+    for (const [error] of replies) if (error !== null) throw error
+    return replies.at(-1)?.[1]
   }
 }
 
