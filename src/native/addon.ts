@@ -9,12 +9,21 @@ import type { JournalIndexAddon } from './journal-index.js'
 import type { LuaAddon } from './lua.js'
 import type { MappedFileAddon } from './mapped-file.js'
 import type { PageItemsAddon } from './page-items.js'
+import type { RdbAddon } from './rdb.js'
 import type { ReactorAddon } from './reactor.js'
 import type { TurnMeterAddon } from './turn-meter.js'
 
 /** What native/src/addon.cc exports. Arguments are checked by the doors, not here. */
 export interface Addon
-  extends BusErrorAddon, JournalIndexAddon, LuaAddon, MappedFileAddon, PageItemsAddon, ReactorAddon, TurnMeterAddon {
+  extends
+    BusErrorAddon,
+    JournalIndexAddon,
+    LuaAddon,
+    MappedFileAddon,
+    PageItemsAddon,
+    RdbAddon,
+    ReactorAddon,
+    TurnMeterAddon {
   crc32c(bytes: Uint8Array, from: number, to: number): number
   writeRecords(fd: number, bytes: Uint8Array, length: number, offset: number): number
   beginWriteBack(fd: number): void
