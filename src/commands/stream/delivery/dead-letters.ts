@@ -49,11 +49,14 @@ export function deadLetter(outcome: PolicyOutcome, failure: Failure, entry: Wire
     return false
   }
   outcome.ack(failure.id, 'dead-lettered')
-  const origins = originsOf(delivery)
-  if (!origins.includes(target.key)) {
-    outcome.setValue(ORIGINS, JSON.stringify([...origins, target.key].slice(-ORIGINS_MAX)))
-  }
+  addOrigin(outcome, target.key)
   return true
+}
+
+export function addOrigin(outcome: PolicyOutcome, key: string): void {
+  const { delivery } = outcome.target.group
+  const origins = delivery === undefined ? [] : originsOf(delivery)
+  if (!origins.includes(key)) outcome.setValue(ORIGINS, JSON.stringify([...origins, key].slice(-ORIGINS_MAX)))
 }
 
 /** The latest names that the stream had when the group wrote letters. */
