@@ -1,51 +1,29 @@
-// Clients in SYNC: each is sent every change of the data from then on, as the commands that the journal holds, in the
-// order in which they happened. A sink before the store's, so that it misses nothing; while nobody follows it only
-// passes on. Used by: server.ts.
-//
-// The form is what Redis sends its replicas: SELECT before a command of another database, MULTI and EXEC around what
-// one transaction, script or command did. Outcomes are translated; other journal-only commands are left out.
+// The sink in front of the journal. While Redis replicas or SYNC clients follow, it also shows every effect to their
+// command stream; otherwise it only passes on.
 
-import { outcomeAsCommands } from '../commands/stream/stream-outcomes.js'
-import { requestOf } from '../resp/request.js'
+import { viewCommand } from '../recovery/replay.js'
+import { Request, requestOf } from '../resp/request.js'
 import type { EffectSink, Staging } from '../storage/wal/effects.js'
-import type { ClientSession } from '../exec/clients/session.js'
 
-type EffectArgument = Buffer | string | number | bigint
-
-interface Change {
-  readonly database: number
-  readonly bytes: Buffer
-  /** The removal of a key whose time has come: it belongs to nothing around it. */
-  readonly isExpiry: boolean
+export interface FeedListener {
+  /** `effect` owns its bytes. `isRemoval`: a DEL that no client sent, as for an expired key. */
+  effect(database: number, effect: Request, nowMs: number, isRemoval?: boolean): void
+  endRecord(): void
+  abandonRecord(): void
 }
-
-const MULTI = requestOf(['MULTI']).buffer
-const EXEC = requestOf(['EXEC']).buffer
 
 export class ChangeFeed implements EffectSink {
   /** The journal's; another one after a reload. */
   inner: EffectSink
-  readonly #isInternal: (name: string) => boolean
-  readonly #followers = new Set<ClientSession>()
-  #changes: Change[] = []
-  /** Database of the last change that was sent; -1 when a follower knows of none. */
-  #database = -1
+  listener: FeedListener | undefined = undefined
+  #nowMs = 0
 
-  /** @param isInternal tells commands that only the journal knows */
-  constructor(inner: EffectSink, isInternal: (name: string) => boolean) {
+  constructor(inner: EffectSink) {
     this.inner = inner
-    this.#isInternal = isInternal
   }
 
   get staging(): Staging | undefined {
-    return this.#followers.size > 0 ? undefined : this.inner.staging
-  }
-
-  /** From the next change on. */
-  follow(session: ClientSession): void {
-    session.following = true
-    this.#followers.add(session)
-    this.#database = -1
+    return this.listener === undefined ? this.inner.staging : undefined
   }
 
   reserve(bytes: number): void {
@@ -54,19 +32,17 @@ export class ChangeFeed implements EffectSink {
 
   begin(nowMs: number): void {
     this.inner.begin(nowMs)
+    if (this.listener !== undefined) this.#nowMs = nowMs
   }
 
   add(database: number, bytes: Buffer, from: number, to: number): void {
     this.inner.add(database, bytes, from, to)
-    if (this.#followers.size > 0) this.#keep(database, Buffer.from(bytes.subarray(from, to)))
+    if (this.listener !== undefined) this.#show(database, Buffer.from(bytes.subarray(from, to)))
   }
 
-  addArguments(database: number, args: readonly EffectArgument[]): void {
+  addArguments(database: number, args: readonly (Buffer | string | number | bigint)[]): void {
     this.inner.addArguments(database, args)
-    if (this.#followers.size === 0) return
-    const request = requestOf(args)
-    if (!this.#isInternal(String(args[0]))) this.#keep(database, request.buffer, args.length === 2 && args[0] === 'DEL')
-    else for (const command of outcomeAsCommands(request) ?? []) this.#keep(database, requestOf(command).buffer)
+    this.listener?.effect(database, requestOf(args), this.#nowMs, args.length === 2 && args[0] === 'DEL')
   }
 
   addSpliced(
@@ -80,46 +56,24 @@ export class ChangeFeed implements EffectSink {
     pieceBytes: number,
   ): void {
     this.inner.addSpliced(database, bytes, from, to, cutFrom, cutTo, piece, pieceBytes)
-    if (this.#followers.size === 0) return
+    if (this.listener === undefined) return
     const parts = [bytes.subarray(from, cutFrom), piece.subarray(0, pieceBytes), bytes.subarray(cutTo, to)]
-    this.#keep(database, Buffer.concat(parts))
+    this.#show(database, Buffer.concat(parts))
   }
 
   end(): void {
     this.inner.end()
-    if (this.#changes.length > 0) this.#send()
+    this.listener?.endRecord()
   }
 
   abandon(): void {
     this.inner.abandon()
-    this.#changes = []
+    this.listener?.abandonRecord()
   }
 
-  #keep(database: number, bytes: Buffer, isExpiry = false): void {
-    this.#changes.push({ database, bytes, isExpiry })
-  }
-
-  #send(): void {
-    const changes = this.#changes
-    this.#changes = []
-    const chunks: Buffer[] = []
-    const isGroup = changes.length > 1 && changes.some(change => !change.isExpiry)
-    this.#select(changes[0].database, chunks)
-    if (isGroup) chunks.push(MULTI)
-    for (const { database, bytes } of changes) {
-      this.#select(database, chunks)
-      chunks.push(bytes)
-    }
-    if (isGroup) chunks.push(EXEC)
-    for (const session of this.#followers) {
-      if (session.closing) this.#followers.delete(session)
-      else session.push(chunks)
-    }
-  }
-
-  #select(database: number, chunks: Buffer[]): void {
-    if (database === this.#database) return
-    this.#database = database
-    chunks.push(requestOf(['SELECT', database]).buffer)
+  #show(database: number, bytes: Buffer): void {
+    const request = new Request()
+    viewCommand(request, bytes)
+    this.listener?.effect(database, request, this.#nowMs)
   }
 }

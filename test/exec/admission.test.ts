@@ -30,7 +30,7 @@ function setUp() {
     pause: { mode: undefined as PauseMode | undefined },
     server: {
       durability: { writeFault: undefined as string | undefined, congested: false },
-      config: { values: { minReplicasToWrite: 0 } },
+      replication: { admitWrite: (): string | undefined => undefined },
       scripts: { commandFlags: () => state.announced },
     },
     /** Flags that a script announces. */
@@ -87,7 +87,7 @@ t.test('short memory refuses what needs more, a journal that fails all writes', 
 
 t.test('replicas that are wanted and never come refuse all writes', async t => {
   const { state, refusal } = setUp()
-  state.server.config.values.minReplicasToWrite = 1
+  state.server.replication.admitWrite = () => 'NOREPLICAS'
   t.equal(refusal('set'), 'NOREPLICAS')
   t.equal(refusal('get'), undefined)
 })

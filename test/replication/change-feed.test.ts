@@ -1,105 +1,89 @@
+// From effects to the command stream that Redis replicas get.
+
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
 import { ChangeFeed } from '../../src/replication/change-feed.js'
-import type { ClientSession } from '../../src/exec/clients/session.js'
+import { CommandStream } from '../../src/replication/command-stream.js'
+import { Spool } from '../../src/replication/spool.js'
 import { requestOf } from '../../src/resp/request.js'
 import { FakeSink } from '../support/exec-harness.js'
+import { tempDir } from '../support/temp-dir.js'
+import { words } from './harness.js'
+
+const dir = tempDir(t)
+mkdirSync(join(dir, 'journal'))
 
 function setUp() {
   const inner = new FakeSink()
-  const feed = new ChangeFeed(inner, name => ['XNODELIMITS', 'XDELIVERED'].includes(name))
-  const follower = () => {
-    const client = { following: false, closing: false, sent: '' }
-    const push = (chunks: readonly Buffer[]) => void (client.sent += Buffer.concat([...chunks]).toString('latin1'))
-    return Object.assign(client, { push }) as unknown as ClientSession & { sent: string; closing: boolean }
-  }
-  /** One record of commands: [database, word …]. */
-  const record = (...changes: (readonly [number, ...string[]])[]) => {
+  const feed = new ChangeFeed(inner)
+  const stream = (feed.listener = new CommandStream(new Spool(dir), {
+    addReplica: () => undefined,
+    translate: (_database, effect) => (effect.is(0, 'XNODELIMITS') ? [] : [effect.buffer]),
+  }))
+  t.teardown(() => stream.spool.close())
+  const sentBy = (addEffects: () => void): string => {
+    const { offset } = stream
     feed.begin(1)
-    for (const [database, ...words] of changes) {
-      const request = requestOf(words)
-      feed.add(database, request.buffer, request.from, request.to)
-    }
+    addEffects()
     feed.end()
+    stream.flush()
+    const bytes = Buffer.alloc(stream.offset - offset)
+    stream.spool.read(bytes, offset)
+    return words(bytes)
   }
-  const words = (client: { sent: string }) => {
-    const text = client.sent.split('\r\n').filter(line => line !== '' && !/^[*$]/.test(line))
-    client.sent = ''
-    return text.join(' ')
-  }
-  return { inner, feed, follower, record, words }
+  /** One record of effects, each a database and a command. */
+  const record = (...effects: string[]): string =>
+    sentBy(() => effects.forEach(effect => feed.addArguments(Number(effect[0]), effect.split(' ').slice(1))))
+  return { inner, feed, stream, sentBy, record }
 }
 
-t.test('everything reaches the journal; a follower gets what comes after it began', async t => {
-  const { inner, feed, follower, record, words } = setUp()
-  record([0, 'SET', 'a', '1'])
-  const client = follower()
-  feed.follow(client)
-  t.ok(client.following)
-  record([0, 'SET', 'b', '2'])
-  record([0, 'SET', 'c', '3'])
-  t.equal(words(client), 'SELECT 0 SET b 2 SET c 3')
-  t.same(inner.records, [['0:SET a 1'], ['0:SET b 2'], ['0:SET c 3']])
+t.test('SELECT precedes another database, and MULTI and EXEC enclose a record', async t => {
+  const { inner, stream, record } = setUp()
+  t.equal(record('1 SET a 1', '1 SET b 1', '2 SET c 1'), 'SELECT 1 MULTI SET a 1 SET b 1 SELECT 2 SET c 1 EXEC')
+  t.same(inner.records, [['1:SET a 1', '1:SET b 1', '2:SET c 1']])
+  t.equal(record('2 DEL a'), 'DEL a')
+  stream.mark()
+  t.equal(record('2 DEL a'), 'SELECT 2 DEL a', 'a new replica is told the database')
 })
 
-t.test('SELECT stands before another database, MULTI and EXEC around what belongs together', async t => {
-  const { feed, follower, record, words } = setUp()
-  const client = follower()
-  feed.follow(client)
-  record([1, 'SET', 'a', '1'], [1, 'SET', 'b', '1'], [2, 'SET', 'c', '1'])
-  t.equal(words(client), 'SELECT 1 MULTI SET a 1 SET b 1 SELECT 2 SET c 1 EXEC')
-  const later = follower()
-  feed.follow(later)
-  record([2, 'DEL', 'a'])
-  t.same([words(client), words(later)], ['SELECT 2 DEL a', 'SELECT 2 DEL a'], 'who is new is told the database')
+t.test('a record without commands for Redis sends nothing', async t => {
+  const { record } = setUp()
+  t.equal(record('0 XNODELIMITS 1 2', '0 SET a 1'), 'SELECT 0 SET a 1')
+  t.equal(record('0 XNODELIMITS 1 2'), '')
 })
 
-t.test('keys that expire belong to nothing around them; commands of the journal are left out', async t => {
-  const { feed, follower, words } = setUp()
-  const client = follower()
-  feed.follow(client)
-  feed.begin(1)
-  feed.addArguments(0, ['XNODELIMITS', 1, 2])
-  feed.addArguments(0, ['DEL', 'a'])
-  feed.addArguments(0, ['DEL', Buffer.from('b')])
-  feed.end()
-  t.equal(words(client), 'SELECT 0 DEL a DEL b')
-  feed.begin(1)
-  feed.addArguments(0, ['XNODELIMITS', 1, 2])
-  feed.end()
-  t.equal(words(client), '')
-  feed.begin(1)
-  feed.addArguments(0, ['XDELIVERED', 's', 'g', 'c', Buffer.from('0701'.padStart(66, '0'), 'hex')])
-  feed.end()
-  t.equal(words(client), 'XREADGROUP GROUP g c COUNT 7 NOACK STREAMS s >', 'outcomes are translated')
+t.test('deletions that no client sent need no transaction', async t => {
+  const { feed, sentBy, record } = setUp()
+  t.equal(record('0 DEL a', '0 DEL b'), 'SELECT 0 DEL a DEL b')
+  const { buffer } = requestOf(['DEL', 'a'])
+  t.equal(
+    sentBy(() => [1, 2].forEach(() => feed.add(0, buffer, 0, buffer.length))),
+    'MULTI DEL a DEL a EXEC',
+  )
 })
 
-t.test('spliced effects arrive whole, abandoned records not at all', async t => {
-  const { feed, follower, words } = setUp()
-  const client = follower()
-  feed.follow(client)
+t.test('spliced effects arrive whole, and an abandoned record ends the stream', async t => {
+  const { feed, stream, sentBy, record } = setUp()
   const request = requestOf(['XADD', 's', '*', 'f', 'v'])
-  const cut = request.headerOf(2)
   const piece = Buffer.from('$3\r\n1-1\r\nrest')
-  feed.begin(1)
-  feed.addSpliced(0, request.buffer, request.from, request.to, cut, request.headerOf(3), piece, 9)
-  feed.end()
-  t.equal(words(client), 'SELECT 0 XADD s 1-1 f v')
+  const sent = sentBy(() =>
+    feed.addSpliced(0, request.buffer, 0, request.to, request.headerOf(2), request.headerOf(3), piece, 9),
+  )
+  t.equal(sent, 'SELECT 0 XADD s 1-1 f v')
   feed.begin(1)
   feed.addArguments(0, ['DEL', 'a'])
   feed.abandon()
-  feed.begin(1)
-  feed.addArguments(0, ['DEL', 'b'])
-  feed.end()
-  t.equal(words(client), 'DEL b')
+  t.equal(record('0 DEL b'), '')
+  t.ok(stream.failure)
 })
 
-t.test('who has gone is forgotten', async t => {
-  const { feed, follower, record } = setUp()
-  const client = follower()
-  feed.follow(client)
-  client.closing = true
-  record([0, 'SET', 'a', '1'])
-  client.closing = false
-  record([0, 'SET', 'b', '1'])
-  t.equal(client.sent, '')
+t.test('a spool keeps what was not discarded', async t => {
+  const spool = new Spool(dir, 100)
+  t.teardown(() => spool.close())
+  for (let i = 0; i < 5; i++) spool.append(Buffer.alloc(600_000, i))
+  spool.discardBefore(1_800_100)
+  const bytes = Buffer.alloc(2)
+  t.same([spool.start, spool.read(bytes, 1_800_099), ...bytes], [1_200_100, 2, 2, 3])
+  t.throws(() => spool.read(bytes, 100), /not in the backlog/)
 })

@@ -4,6 +4,7 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
+import type { WaitRequest } from '../table/replication.js'
 import type { Server } from '../table/server.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
@@ -41,52 +42,15 @@ function timeoutMsOf(args: Args): number {
   return ms
 }
 
-interface WaitAof {
-  readonly local: number
-  readonly replicas: number
-  readonly timeoutMs: number
+const NOT_ON_REPLICAS = {
+  wait: 'ERR WAIT cannot be used with replica instances. Writes to a replica are local and are not propagated.',
+  waitaof: 'ERR WAITAOF cannot be used with replica instances. Writes to a replica are local and are not propagated.',
 }
 
-/** Resolves after `ms`; for ever when 0. `stop` lets the process end earlier. */
-function timeout(ms: number): { passed: Promise<void>; stop(): void } {
-  let timer: NodeJS.Timeout | undefined
-  const passed = new Promise<void>(resolve => {
-    if (ms > 0) timer = setTimeout(resolve, ms)
-  })
-  return { passed, stop: () => clearTimeout(timer) }
-}
-
-function waitAof(ctx: CommandContext, { local, replicas, timeoutMs }: WaitAof): void {
-  const answer = (synced: boolean) => {
-    ctx.reply.array(2)
-    ctx.reply.integer(synced ? 1 : 0)
-    ctx.reply.integer(0)
-  }
-  const { server } = ctx
-  if (!ctx.mayBlock || (local === 0 && replicas === 0)) {
-    answer(server.config.values.appendfsync === 'always')
-    return
-  }
-  let synced = false
-  const time = timeout(timeoutMs)
-  // A failed sync is tried again by the store: it does not end the wait, the time does.
-  const localDone = server.durability.synced().then(
-    () => {
-      synced = true
-    },
-    () => time.passed,
-  )
-  // Replicas never come: whoever asks for one waits until the time is up.
-  const enough = replicas > 0 ? time.passed : Promise.race([localDone, time.passed])
-  server.later(
-    ctx.session,
-    enough.finally(() => time.stop()),
-    reply => {
-      reply.array(2)
-      reply.integer(synced ? 1 : 0)
-      reply.integer(0)
-    },
-  )
+function wait(ctx: CommandContext, request: WaitRequest): void {
+  const { replication } = ctx.server
+  if (replication.isReplica) throw new ReplyError(NOT_ON_REPLICAS[request.local === undefined ? 'wait' : 'waitaof'])
+  replication.wait(ctx, request)
 }
 
 export const durabilityCommands: readonly CommandSpec<never>[] = [
@@ -156,22 +120,11 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     categories: ['connection'],
     group: 'generic',
     since: '3.0.0',
-    summary: 'Waits for replicas. There are none: 0 once the time is up.',
+    summary: 'Waits until a number of replicas have journaled everything executed before.',
     complexity: 'O(1)',
     tips: ['request_policy:all_shards', 'response_policy:agg_min'],
     parse: args => ({ replicas: args.integer(), timeoutMs: timeoutMsOf(args) }),
-    run(ctx, { replicas, timeoutMs }) {
-      if (replicas <= 0 || !ctx.mayBlock) ctx.reply.integer(0)
-      else {
-        ctx.block({
-          keys: [],
-          timeoutMs,
-          kind: 'wait',
-          serve: () => false,
-          onTimeout: reply => reply.integer(0),
-        })
-      }
-    },
+    run: wait,
   }),
   defineCommand({
     ...COMMON,
@@ -184,13 +137,13 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     summary: 'Waits until everything executed before is on the device: the count of local copies, then of replicas.',
     complexity: 'O(1)',
     tips: ['request_policy:all_shards', 'response_policy:agg_min'],
-    parse(args): WaitAof {
+    parse(args): WaitRequest {
       const local = args.integer()
       if (local < 0 || local > 1) throw new ReplyError('ERR value is out of range, value must between 0 and 1')
       const replicas = args.integer('ERR value is out of range, must be positive')
       if (replicas < 0) throw new ReplyError('ERR value is out of range, must be positive')
       return { local, replicas, timeoutMs: timeoutMsOf(args) }
     },
-    run: waitAof,
+    run: wait,
   }),
 ]

@@ -1,27 +1,99 @@
-// SYNC: all data as an RDB file, then every change as it happens. For tools that copy or watch the data; replicas ask
-// with PSYNC, which is not there.
+// The commands of the replication protocol: REPLCONF, PSYNC, SYNC, and the journal-only XUPSTREAM.
 
-import { rdbFileOf } from '../../rdb/rdb-file.js'
+import { quoting, ReplyError, replyErrors } from '../../base/errors.js'
+import { Args } from '../table/args.js'
+import type { CommandContext } from '../table/context.js'
+import { UPSTREAM_COMMAND } from '../table/replication.js'
+import type { Handshake } from '../table/replication.js'
 import { defineCommand, Flag } from '../table/spec.js'
+import type { CommandSpec } from '../table/spec.js'
+import { isHost } from './replication.js'
 
-export const syncCommand = defineCommand({
-  name: 'sync',
-  arity: 1,
-  flags: Flag.Admin | Flag.NoScript | Flag.NoAsyncLoading | Flag.NoMulti,
-  categories: [],
-  keys: [],
-  group: 'server',
-  since: '1.0.0',
-  summary: 'Sends all data in the form of an RDB file, then every change.',
-  complexity: 'O(N) in the bytes of all data, which are in memory once more meanwhile',
-  parse: () => undefined,
-  run(ctx) {
-    if (ctx.session.following) return
-    const file = rdbFileOf(ctx.keyspace, ctx.server.config.values.protoMaxBulkLen)
-    // Not a reply: there is no line end behind the bytes.
-    const head = Buffer.from(`$${file.length}\r\n`)
-    ctx.reply.wire(head, 0, head.length)
-    ctx.reply.wire(file, 0, file.length)
-    ctx.server.follow(ctx.session)
-  },
-})
+const COMMON = { categories: [], keys: [], group: 'server' } as const
+const SYNC_FLAGS = Flag.Admin | Flag.NoScript | Flag.NoAsyncLoading | Flag.NoMulti
+const CAPABILITIES_MAX = 16
+const WORD_BYTES_MAX = 64
+
+function replconf({ request, reply, session, server: { replication } }: CommandContext): void {
+  const args = new Args(request, 1)
+  if (args.remaining % 2 !== 0) throw new ReplyError(replyErrors.syntax)
+  while (args.remaining > 0) {
+    const isAck = args.take('ACK')
+    if (isAck || args.take('GETACK')) {
+      // Neither has a reply, but a transaction needs one for each command.
+      if (session.inMulti || session.isScript) break
+      const offset = Number(args.text())
+      const synced = args.remaining > 0 && args.take('FACK') ? Number(args.text()) : -1
+      if (isAck && Number.isSafeInteger(offset) && Number.isSafeInteger(synced)) {
+        replication.acknowledged(session, offset, synced)
+      }
+      return
+    }
+    readOption(args, replication.handshakeOf(session))
+  }
+  reply.ok()
+}
+
+function readOption(args: Args, handshake: Handshake): void {
+  if (args.take('LISTENING-PORT')) handshake.port = args.integer()
+  else if (args.take('MILLRACE')) handshake.format = args.integer()
+  else if (args.take('RDB-ONLY')) handshake.snapshotOnly = args.integer() !== 0
+  else if (args.take('VERSION')) handshake.version = args.text().slice(0, WORD_BYTES_MAX)
+  else if (args.take('CAPA')) {
+    const name = args.text().slice(0, WORD_BYTES_MAX).toLowerCase()
+    if (handshake.capabilities.size < CAPABILITIES_MAX) handshake.capabilities.add(name)
+  } else if (args.take('IP-ADDRESS')) {
+    const host = args.text()
+    if (!isHost(host)) throw new ReplyError('ERR REPLCONF ip-address is not a host name or address')
+    handshake.host = host
+  } else if (args.take('RDB-FILTER-ONLY')) {
+    if (!args.take('FUNCTIONS')) throw new ReplyError(quoting`ERR Unsupported rdb-filter-only option: ${args.text()}`)
+    handshake.functionsOnly = true
+  } else throw new ReplyError(quoting`ERR Unrecognized REPLCONF option: ${args.text()}`)
+}
+
+export const syncCommands: readonly CommandSpec<never>[] = [
+  defineCommand({
+    ...COMMON,
+    name: 'sync',
+    arity: 1,
+    flags: SYNC_FLAGS,
+    since: '1.0.0',
+    summary: 'Sends all data in the form of an RDB file, then every change.',
+    complexity: 'O(N) in the bytes of all data',
+    parse: () => undefined,
+    run: ({ server, session }) => server.replication.sync(session),
+  }),
+  defineCommand({
+    ...COMMON,
+    name: 'psync',
+    arity: -3,
+    flags: SYNC_FLAGS,
+    since: '2.8.0',
+    summary: 'Sends a replica the changes after its offset, or all data first.',
+    complexity: 'O(N) in the bytes sent',
+    parse: args => ({ id: args.text(), offset: args.integer(), failover: args.remaining > 0 && args.take('FAILOVER') }),
+    run: ({ server, session }, request) => server.replication.sync(session, request),
+  }),
+  defineCommand({
+    ...COMMON,
+    name: 'replconf',
+    arity: -1,
+    flags: Flag.Admin | Flag.NoScript | Flag.Loading | Flag.Stale | Flag.AllowBusy,
+    since: '3.0.0',
+    summary: "A replica's options and acknowledgements.",
+    complexity: 'O(1)',
+    parse: () => undefined,
+    run: replconf,
+  }),
+  defineCommand({
+    ...COMMON,
+    name: UPSTREAM_COMMAND.toLowerCase(),
+    arity: 5,
+    flags: Flag.Write | Flag.Internal,
+    since: '7.0.0',
+    summary: "Records how much of a Redis primary's stream has been applied.",
+    parse: args => ({ sequence: args.integer(), id: args.text(), offset: args.integer(), database: args.integer() }),
+    run: ({ server }, { sequence, ...position }) => server.replication.reached(position, sequence),
+  }),
+]

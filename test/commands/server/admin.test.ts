@@ -10,8 +10,8 @@ t.test('SHUTDOWN, ROLE and REPLICAOF answer as redis-server', t =>
     'ROLE',
     'REPLICAOF NO ONE',
     'SLAVEOF no one',
-    'REPLICAOF 1.2.3.4 abc',
-    'REPLICAOF 1.2.3.4 99999',
+    'REPLICAOF 127.0.0.1 abc',
+    'REPLICAOF 127.0.0.1 99999',
     'TIME x',
   ]),
 )
@@ -24,10 +24,6 @@ t.test('SHUTDOWN passes its options on and is not answered', async t => {
     'shutdown {"save":false,"now":true,"force":false}',
     'shutdown {"save":true,"now":false,"force":true}',
   ])
-})
-
-t.test('a master to follow is refused', async t => {
-  t.equal(new FakeServer().ask('REPLICAOF', '1.2.3.4', '6379'), '-ERR replication is not supported\r\n')
 })
 
 t.test('TIME tells seconds and microseconds of the clock', async t => {

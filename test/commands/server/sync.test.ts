@@ -133,7 +133,7 @@ t.test('snapshot and changes together are the data', { skip: findRedisServer() =
   }
 })
 
-t.test('who follows is no ordinary client, and what does not fit is refused', async t => {
+t.test('who follows is no ordinary client', async t => {
   const { port, connect } = await startInProcess(t, tempDir(t))
   const speaker = await connect()
   const follower = new Follower(port)
@@ -143,8 +143,5 @@ t.test('who follows is no ordinary client, and what does not fit is refused', as
   t.equal(await speaker.text('MULTI'), '+OK\r\n')
   t.equal(await speaker.text('SYNC'), '-ERR Command not allowed inside a transaction\r\n')
   await speaker.text('DISCARD')
-  await speaker.text('CONFIG', 'SET', 'proto-max-bulk-len', 1024 * 1024)
-  for (let i = 0; i < 2; i++) await speaker.text('SET', `k${i}`, 'x'.repeat(700_000))
-  t.match(await speaker.text('SYNC'), /^-ERR the value is too large/)
   t.equal(await speaker.text('PING'), '+PONG\r\n')
 })

@@ -1,0 +1,200 @@
+// Runs a primary's effects on the live keyspace and journals them. They run as in recovery, with their record's clock
+// and no expiry, but wake blocked clients and reach WATCH, tracking, notifications and MONITOR.
+
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { ReplyError } from '../base/errors.js'
+import { STAGE_COMMAND, STAGED_COMMAND } from '../commands/server/staged.js'
+import { Flag } from '../commands/table/spec.js'
+import type { TableRow } from '../commands/table/table.js'
+import type { ClientSession } from '../exec/clients/session.js'
+import type { ExecContext } from '../exec/context.js'
+import { refuseQuarantined } from '../exec/quarantine.js'
+import { SinkReply } from '../recovery/sink-reply.js'
+import type { Request } from '../resp/request.js'
+import type { Epoch } from '../storage/wal/history.js'
+import { settingsEffect } from './apply-state.js'
+import type { ReplicationParts } from './parts.js'
+import { StagedCopy } from './staged-copy.js'
+
+/** The stream cannot be continued from here; only a full sync helps. */
+export class DivergedError extends Error {}
+
+const EFFECTS_PER_CHECK = 32
+const SLICE_US = 2000
+const WAIT_MS = 2
+const DATABASES_MAX = 1 << 24
+
+/** Bound to one connection and to the keyspace that was open when it was made. */
+export class Applier {
+  readonly staged: StagedCopy
+  readonly #parts: ReplicationParts
+  readonly #signal: AbortSignal
+  readonly #context: ExecContext
+  readonly #reply = new SinkReply()
+  #recordOpen = false
+  #recordIsEmpty = true
+  /** The journal's next sequence number after the last record written here. */
+  #nextSequence = 0
+  #untilCheck = 0
+  #sliceEndUs = 0
+
+  constructor(parts: ReplicationParts, session: ClientSession, signal: AbortSignal) {
+    this.#parts = parts
+    this.#signal = signal
+    this.staged = new StagedCopy(parts)
+    const context = (this.#context = parts.executor.runner.replayContext())
+    context.replaying = context.live = true
+    context.session = session
+    context.reply = this.#reply
+    context.settings = parts.dataset.applyState.carried.settings
+    parts.dataset.applyState.inUse = true
+    parts.dataset.store.archive.enable()
+  }
+
+  /**
+   * Calls `step` until it returns false, in time slices and no faster than checkpoints allow. Only a step may call the
+   * other methods. Rejects with DivergedError when a step throws.
+   */
+  async run(step: () => boolean): Promise<void> {
+    const { executor, clock, budget } = this.#parts
+    for (let more = true; more;) {
+      if (clock.monotonicUs() > this.#sliceEndUs) {
+        await nextTurn()
+        this.#sliceEndUs = clock.monotonicUs() + SLICE_US
+      }
+      while (!this.#signal.aborted && this.#mustWait) await sleep(WAIT_MS)
+      this.#signal.throwIfAborted()
+      more = this.#runBatch(step)
+      budget.enforce()
+    }
+    executor.tick.endIfDue()
+  }
+
+  /** @param epoch the primary's, if the record keeps its sequence number; otherwise it becomes a local record */
+  begin(nowMs: number, epoch?: Epoch): void {
+    const { store, feed } = this.#parts.dataset
+    const { journal } = store.sink
+    if (epoch === undefined) journal.ownEpoch()
+    else if (epoch !== journal.epoch) journal.followEpoch(epoch)
+    this.#context.nowMs = this.#context.keyspace.nowMs = nowMs
+    feed.begin(nowMs)
+    this.#recordOpen = this.#recordIsEmpty = true
+    if (epoch === undefined && this.#nextSequence !== journal.nextSequence) this.#journalSettings()
+  }
+
+  effect(database: number, request: Request): void {
+    if (request.is(0, STAGE_COMMAND)) {
+      if (this.staged.addChunks(request)) this.#journal(database, request)
+    } else if (request.is(0, STAGED_COMMAND)) {
+      const { command, journaled } = this.staged.resolve(request)
+      this.#write(database, command, journaled)
+      // A checkpoint that was put off can start before the next argument does.
+      this.#untilCheck = this.#sliceEndUs = 0
+    } else this.#write(database, request, request)
+  }
+
+  end(): void {
+    const { store, feed } = this.#parts.dataset
+    // A record without effects would not take its sequence number.
+    if (this.#recordIsEmpty) this.#journalSettings()
+    feed.end()
+    this.#recordOpen = false
+    this.#nextSequence = store.sink.journal.nextSequence
+  }
+
+  /** False when `request` is neither PUBLISH nor SPUBLISH. */
+  publish(request: Request): boolean {
+    if (request.argc !== 3 || !(request.is(0, 'PUBLISH') || request.is(0, 'SPUBLISH'))) return false
+    this.#perform(this.#parts.executor.table.lookup(request)!, 0, request)
+    return true
+  }
+
+  get #mustWait(): boolean {
+    const { executor } = this.#parts
+    const { store } = this.#parts.dataset
+    if (executor.held || executor.runner.dead || executor.pause.mode !== undefined) return true
+    if (store.congested || store.writeFault !== undefined) return true
+    // The disk reserve is used first: the stream may bring the deletions that free space.
+    return store.reserveExhausted || (!store.lastCheckpointOk && store.growthRefusal(0) !== undefined)
+  }
+
+  #runBatch(step: () => boolean): boolean {
+    const { executor, dataset } = this.#parts
+    const { runner, keyspace } = executor
+    let more = true
+    let failure: Error | undefined
+    if (runner.wakeups.size > 0) runner.wakeups.flush()
+    runner.background(() => {
+      const { nowMs } = keyspace
+      keyspace.replaying = true
+      this.#context.session.lastInteractionMs = nowMs
+      this.#untilCheck = EFFECTS_PER_CHECK
+      try {
+        do more = step()
+        while (more && --this.#untilCheck > 0 && !runner.blocked.hasReady)
+      } catch (error) {
+        failure = error as Error
+        this.#closeAsDiverged()
+      }
+      keyspace.replaying = false
+      keyspace.nowMs = nowMs
+      dataset.applyState.carried.settings = this.#context.settings
+      dataset.nodeLimits.makeDue()
+    })
+    if (failure !== undefined) throw new DivergedError(failure.message)
+    return more
+  }
+
+  /** What ran of a failed record is journaled in a local epoch, so that not even a restart can resume after it. */
+  #closeAsDiverged(): void {
+    if (!this.#recordOpen) return
+    this.#parts.dataset.store.sink.journal.ownEpoch()
+    this.end()
+  }
+
+  #write(database: number, command: Request, journaled: Request): void {
+    const { executor, dataset } = this.#parts
+    const row = executor.table.lookup(command)
+    if (row === undefined || (row.flags & Flag.Write) === 0 || !row.takes(command.argc) || database >= DATABASES_MAX) {
+      throw new Error(`unsupported command '${command.text(0).slice(0, 64)}'`)
+    }
+    dataset.feed.reserve(journaled.to - journaled.from)
+    try {
+      this.#perform(row, database, command)
+    } catch (error) {
+      // On a replica that its clients write to, conflicts are expected.
+      if (error instanceof ReplyError && !executor.server.replication.holdsExpiry) return
+      throw new Error(`${row.name} failed: ${(error as Error).message}`)
+    }
+    this.#journal(database, journaled)
+  }
+
+  #perform(row: TableRow, database: number, request: Request): void {
+    const { runner, monitors } = this.#parts.executor
+    const context = this.#context
+    const { keyspace, session } = context
+    if (keyspace.hasQuarantined) refuseQuarantined(keyspace, row, request, database)
+    context.db = keyspace.database(database)
+    context.request = request
+    session.databaseIndex = database
+    this.#reply.clear()
+    context.begin()
+    row.perform(context, request)
+    if (this.#reply.failure !== undefined) throw new ReplyError(this.#reply.failure)
+    if ((row.flags & Flag.Internal) !== 0) return
+    session.lastCommand = row.name
+    const startUs = runner.clock.lastUs
+    runner.accounting.called(row, runner.clock.read() - startUs, false)
+    if (monitors.size > 0) monitors.after(session, row, request)
+  }
+
+  #journalSettings(): void {
+    this.#journal(0, settingsEffect(this.#context.settings))
+  }
+
+  #journal(database: number, { buffer, from, to }: Request): void {
+    this.#parts.dataset.feed.add(database, buffer, from, to)
+    if (!this.#recordIsEmpty) this.#untilCheck--
+    this.#recordIsEmpty = false
+  }
+}

@@ -1,0 +1,186 @@
+// Follows a Redis or Valkey primary: imports its RDB file and applies its commands as local journal records. Such a
+// primary buffers in memory and drops a slow replica, so its stream is read as it comes and queued on disk.
+
+import { join } from 'node:path'
+import { journaledLimits } from '../commands/stream/node-limits.js'
+import type { RedisPosition } from '../commands/table/replication.js'
+import { LargeRequest } from '../resp/large-request.js'
+import { RequestParser } from '../resp/request-parser.js'
+import type { Request } from '../resp/request.js'
+import type { Applier } from './applier.js'
+import { settingsEffect, upstreamEffect } from './apply-state.js'
+import { CHUNK_BYTES } from './frames.js'
+import type { LinkSocket } from './link-socket.js'
+import type { ReplicationParts } from './parts.js'
+import { fullSync, receiveFile } from './receiver.js'
+import type { Receiver, ReceiverHost } from './receiver.js'
+import { effectsOf, importFile } from './redis-formats.js'
+import { SpooledInput } from './spooled-input.js'
+
+const COMMANDS_PER_RECORD = 32
+const BULK_BYTES_MAX = 2000 << 20
+
+/** The state of reading one connection's stream. */
+interface Reading {
+  readonly applier: Applier
+  readonly parser: RequestParser
+  /** The offset of the last byte that the parser was fed. */
+  fedOffset: number
+  transaction: Request[] | undefined
+  recordOpen: boolean
+  acknowledgementDue: boolean
+}
+
+export class CommandReceiver implements Receiver {
+  id = '?'
+  offset = 0
+  /** The selected database at `offset`, which is never inside a transaction. */
+  database = 0
+  readonly #parts: ReplicationParts
+
+  /** @param position by default, where the journal says that the data is */
+  constructor(parts: ReplicationParts, position?: RedisPosition) {
+    this.#parts = parts
+    const { upstream } = parts.dataset.applyState
+    const isCurrent = upstream?.sequence === parts.dataset.store.sink.journal.nextSequence - 1
+    Object.assign(this, position ?? (isCurrent ? upstream.position : {}))
+  }
+
+  forget(): void {
+    this.id = '?'
+  }
+
+  async follow(host: ReceiverHost, reply: string): Promise<never> {
+    const full = /^\+FULLRESYNC (\w{40}) (\d{1,16})$/.exec(reply)
+    const partial = /^\+CONTINUE(?: (\w{40}))?$/.exec(reply)
+    if (full === null && (partial === null || this.id === '?')) throw new Error(`unexpected reply to PSYNC: ${reply}`)
+    const input = new SpooledInput(this.#parts, host.socket)
+    try {
+      if (full !== null) await this.#importFile(host, input, full[1], Number(full[2]))
+      else {
+        this.id = partial?.[1] ?? this.id
+        void input.start()
+      }
+      return await this.#applyStream(host, input)
+    } finally {
+      input.close()
+    }
+  }
+
+  async #importFile(host: ReceiverHost, input: SpooledInput, id: string, offset: number): Promise<void> {
+    const { config } = this.#parts
+    const { socket } = host
+    const header = await socket.line()
+    const [, delimiter, length = '-1'] = /^\$(?:EOF:(.{40})|(\d{1,15}))$/.exec(header) ?? []
+    if (delimiter === undefined && length === '-1') throw new Error(`expected an RDB file, got: ${header}`)
+    const chunks = delimiter === undefined ? counted(socket, Number(length)) : delimited(socket, delimiter)
+    let database = 0
+    // Starts the stream and keeps the link alive, without counting for WAIT.
+    const acknowledgeNothing = (): void => socket.send(['REPLCONF', 'ACK', 0])
+    let keepAlive: NodeJS.Timeout | undefined
+    const installed = (): void => void Object.assign(this, { id, offset, database })
+    await fullSync(host, config.values.dir, installed, async ({ root, data }) => {
+      const path = join(root, 'dump.rdb')
+      await receiveFile(host, path, Number(length), chunks)
+      acknowledgeNothing()
+      keepAlive = setInterval(acknowledgeNothing, 1000)
+      void input.start()
+      database = await importFile(this.#parts, path, data, socket.signal)
+    }).finally(() => clearInterval(keepAlive))
+  }
+
+  async #applyStream(host: ReceiverHost, input: SpooledInput): Promise<never> {
+    const applier = host.beginStreaming()
+    const parser = new RequestParser(BULK_BYTES_MAX)
+    const reading: Reading = {
+      applier,
+      parser,
+      fedOffset: this.offset,
+      transaction: undefined,
+      recordOpen: false,
+      acknowledgementDue: false,
+    }
+    // The position is journaled at once, so that a restart can resume even if the primary is idle.
+    await applier.run(() => {
+      this.#openRecord(reading)
+      return this.#applySome(reading)
+    })
+    for (const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES); ;) {
+      const length = await input.read(buffer)
+      reading.fedOffset += length
+      parser.feed(buffer, 0, length)
+      await applier.run(() => this.#applySome(reading))
+      parser.settle()
+      if (reading.acknowledgementDue) host.acknowledge()
+      reading.acknowledgementDue = false
+    }
+  }
+
+  /** Writes at most one record. False when more input is needed. */
+  #applySome(reading: Reading): boolean {
+    const { parser, applier } = reading
+    let request: Request | undefined
+    for (let i = 0; i < COMMANDS_PER_RECORD && (request = parser.next()) !== undefined; i++) {
+      this.#take(reading, request instanceof LargeRequest ? request.whole() : request)
+      if (reading.transaction === undefined) this.offset = reading.fedOffset - parser.bufferedBytes
+    }
+    if (parser.fault !== undefined) throw new Error(`${parser.fault} after offset ${this.offset}`)
+    if (reading.recordOpen) {
+      applier.effect(0, upstreamEffect(this, this.#parts.dataset.store.sink.journal.nextSequence))
+      applier.end()
+      reading.recordOpen = false
+    }
+    return request !== undefined
+  }
+
+  #take(reading: Reading, request: Request): void {
+    const { transaction } = reading
+    if (transaction === undefined) {
+      if (request.is(0, 'MULTI')) reading.transaction = []
+      else this.#execute(reading, request)
+    } else if (request.is(0, 'EXEC')) {
+      reading.transaction = undefined
+      for (const queued of transaction) this.#execute(reading, queued)
+    } else transaction.push(request.detach())
+  }
+
+  #execute(reading: Reading, request: Request): void {
+    if (request.is(0, 'PING') || reading.applier.publish(request)) return
+    if (request.is(0, 'REPLCONF')) reading.acknowledgementDue = true
+    else if (request.is(0, 'SELECT')) {
+      if (request.argc !== 2 || !/^\d{1,7}$/.test(request.text(1))) throw new Error('SELECT names no database')
+      this.database = Number(request.text(1))
+    } else {
+      if (!reading.recordOpen) this.#openRecord(reading)
+      const db = this.#parts.executor.keyspace.database(this.database)
+      for (const effect of effectsOf(request, db)) reading.applier.effect(this.database, effect)
+    }
+  }
+
+  #openRecord(reading: Reading): void {
+    const { config, executor, dataset } = this.#parts
+    reading.applier.begin(executor.nowMs)
+    reading.recordOpen = true
+    const inForce = journaledLimits(dataset.applyState.carried.settings)
+    if (journaledLimits(config.values).some((limit, i) => limit !== inForce[i])) {
+      reading.applier.effect(0, settingsEffect(config.values))
+    }
+  }
+}
+
+async function* counted(socket: LinkSocket, length: number): AsyncGenerator<Buffer, void, undefined> {
+  for (let left = length; left > 0;) {
+    const chunk = await socket.some(left)
+    left -= chunk.length
+    yield chunk
+  }
+}
+
+/** The primary sends nothing after the delimiter until it is acknowledged. */
+async function* delimited(socket: LinkSocket, delimiter: string): AsyncGenerator<Buffer, void, undefined> {
+  for (let tail = Buffer.alloc(0); tail.latin1Slice() !== delimiter;) {
+    const bytes = Buffer.concat([tail, await socket.some()])
+    tail = bytes.subarray(-delimiter.length)
+    yield bytes.subarray(0, bytes.length - tail.length)
+  }
+}

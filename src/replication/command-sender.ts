@@ -1,0 +1,98 @@
+// Sends a Redis replica or a SYNC client an RDB file if it needs one, then the command stream.
+
+import { randomBytes } from 'node:crypto'
+import type { StoreSnapshot } from '../storage/lmdb/store-snapshot.js'
+import type { CommandStream } from './command-stream.js'
+import { encodeSnapshot } from './redis-formats.js'
+import { Sender } from './sender.js'
+import type { SenderParts } from './sender.js'
+import { Spool } from './spool.js'
+
+export class CommandSender extends Sender {
+  readonly kind = 'commands'
+  sentOffset: number
+  readonly #stream: CommandStream
+  readonly #closing = new AbortController()
+  /** While it waits for a checkpoint: stream offsets by the journal positions that the checkpoint may have. */
+  #marks: Map<number, number> | undefined
+
+  /** @param offset what the replica has; undefined for a full sync */
+  constructor(parts: SenderParts, stream: CommandStream, offset: number | undefined) {
+    super(parts)
+    this.#stream = stream
+    this.sentOffset = offset ?? stream.offset
+    if (offset === undefined) this.#marks = new Map()
+    this.snapshotPoint()
+  }
+
+  snapshotPoint(): void {
+    this.#marks?.set(this.parts.dataset.store.sink.journal.nextSequence, this.#stream.mark())
+  }
+
+  override close(error?: Error): void {
+    this.#closing.abort()
+    super.close(error)
+  }
+
+  protected async transfer(): Promise<void> {
+    const { handshake, session } = this.parts
+    if (this.#marks === undefined) {
+      this.send(handshake.capabilities.has('psync2') ? `+CONTINUE ${this.#stream.id}\r\n` : '+CONTINUE\r\n')
+      this.state = 'online'
+      this.streaming = true
+      return
+    }
+    const snapshot = await this.takeSnapshot()
+    this.sentOffset = this.#marks.get(snapshot.sequence)!
+    this.#marks = undefined
+    if (this.acknowledges) this.send(`+FULLRESYNC ${this.#stream.id} ${this.sentOffset}\r\n`)
+    const isDelimited = handshake.capabilities.has('eof')
+    await (isDelimited ? this.#sendDelimited(snapshot) : this.#sendWithLength(snapshot))
+    if (handshake.snapshotOnly) return session.close('after-reply')
+    // A replica finds the delimiter only at the end of a read, so commands wait for its first acknowledgement.
+    this.streaming = !isDelimited
+    if (this.streaming && !this.acknowledges) this.state = 'online'
+  }
+
+  protected sendSome(): boolean {
+    const { spool } = this.#stream
+    if (this.sentOffset >= spool.end) return false
+    const length = spool.read(this.buffer, this.sentOffset)
+    this.sentOffset += length
+    this.sendBuffer(length)
+    return true
+  }
+
+  async #sendDelimited(snapshot: StoreSnapshot): Promise<void> {
+    const delimiter = randomBytes(20).toString('hex')
+    this.state = 'send_bulk'
+    this.send(`$EOF:${delimiter}\r\n`)
+    await this.#produce(snapshot, chunk => this.send(chunk))
+    this.send(delimiter)
+  }
+
+  async #sendWithLength(snapshot: StoreSnapshot): Promise<void> {
+    const file = new Spool(this.parts.config.values.dir)
+    try {
+      await this.#produce(snapshot, chunk => file.append(chunk))
+      this.state = 'send_bulk'
+      this.send(`$${file.end}\r\n`)
+      for (let at = 0; at < file.end;) {
+        await this.writable()
+        const length = file.read(this.buffer, at)
+        this.sendBuffer(length)
+        file.discardBefore((at += length))
+      }
+    } finally {
+      file.close()
+    }
+  }
+
+  async #produce(snapshot: StoreSnapshot, take: (chunk: Buffer) => void): Promise<void> {
+    for await (const chunk of encodeSnapshot(this.parts, snapshot, this.parts.handshake, this.#closing.signal)) {
+      if (chunk.length > 0) take(chunk)
+      await this.writable()
+    }
+    snapshot.close()
+  }
+}

@@ -1,0 +1,35 @@
+// Connects to a primary and does everything that precedes PSYNC.
+
+import { connect } from 'node:net'
+import { connect as connectTls } from 'node:tls'
+import type { Address } from '../commands/table/replication.js'
+import { replicationTlsOptions } from '../config/tls-options.js'
+import { FOLDER_VERSION } from '../storage/data-folder.js'
+import { LinkSocket } from './link-socket.js'
+import type { LinkParts } from './parts.js'
+
+/** Valkey sends hashes with field expiry only to replicas that announce at least this version. */
+const VALKEY_VERSION = '9.1.0'
+
+export function openSocket(parts: LinkParts, { host, port }: Address): LinkSocket {
+  const options = replicationTlsOptions(parts.config.values, host)
+  if (options === undefined) return new LinkSocket(parts, connect({ host, port }))
+  return new LinkSocket(parts, connectTls({ host, port, ...options }))
+}
+
+/** Resolves with whether the primary is Millrace. */
+export async function handshake({ config, executor }: LinkParts, socket: LinkSocket): Promise<boolean> {
+  const { masterauth, masteruser, replicaAnnounceIp, replicaAnnouncePort, tlsReplication, tlsPort } = config.values
+  if (masterauth !== '') {
+    const reply = await socket.call(masteruser === '' ? ['AUTH', masterauth] : ['AUTH', masteruser, masterauth])
+    if (reply !== '+OK') throw new Error(`Unable to AUTH to MASTER: ${reply.replaceAll(masterauth, '(redacted)')}`)
+  }
+  const port = replicaAnnouncePort || (tlsReplication && tlsPort) || executor.server.tcpPort
+  const reply = await socket.call(['REPLCONF', 'listening-port', port])
+  if (reply !== '+OK') throw new Error(`the primary answered: ${reply}`)
+  if (replicaAnnounceIp !== '') await socket.call(['REPLCONF', 'ip-address', replicaAnnounceIp])
+  if ((await socket.call(['REPLCONF', 'millrace', FOLDER_VERSION])) === '+OK') return true
+  await socket.call(['REPLCONF', 'capa', 'eof', 'capa', 'psync2'])
+  await socket.call(['REPLCONF', 'version', VALKEY_VERSION])
+  return false
+}

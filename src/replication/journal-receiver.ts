@@ -1,0 +1,137 @@
+// Follows a Millrace primary: installs its checkpoint and applies its records under their own sequence numbers and
+// epochs, so that any two servers of a group can later find what they have in common.
+
+import { join } from 'node:path'
+import { RECORD } from '../native/journal-write.js'
+import { viewCommand } from '../recovery/replay.js'
+import { Request } from '../resp/request.js'
+import { verifyMetaPages } from '../storage/lmdb/meta-pages.js'
+import { DATA_FILE } from '../storage/lmdb/store-files.js'
+import { continues } from '../storage/wal/history.js'
+import type { Epoch } from '../storage/wal/history.js'
+import { readRecord, recordBytesAt } from '../storage/wal/journal-record.js'
+import { decodeSegmentHeader } from '../storage/wal/journal-segment.js'
+import type { Applier } from './applier.js'
+import { FrameType, readFrame } from './frames.js'
+import type { LinkSocket } from './link-socket.js'
+import type { ReplicationParts } from './parts.js'
+import { epochName, positionIn } from './position.js'
+import type { JournalPosition } from './position.js'
+import { fullSync, receiveFile } from './receiver.js'
+import type { Receiver, ReceiverHost } from './receiver.js'
+
+export class JournalReceiver implements Receiver {
+  readonly #parts: ReplicationParts
+  readonly #request = new Request()
+  /** The journal's own, until a client writes to this replica. */
+  #position: JournalPosition
+  #epoch: (Epoch & { readonly name: string }) | undefined
+  /** A record that continues in the next frame. */
+  #partial: { readonly bytes: Buffer; filled: number } | undefined
+
+  constructor(parts: ReplicationParts) {
+    this.#parts = parts
+    this.#position = positionIn(parts.dataset.store.sink.journal)
+  }
+
+  get id(): string {
+    return this.#position.id
+  }
+
+  get offset(): number {
+    return this.#position.sequence - 1
+  }
+
+  forget(): void {
+    this.#position.id = '?'
+  }
+
+  async follow(host: ReceiverHost, reply: string): Promise<never> {
+    const fileBytes = /^\+CHECKPOINT (\d{1,15})$/.exec(reply)?.[1]
+    if (fileBytes !== undefined) await this.#copyCheckpoint(host, Number(fileBytes))
+    else if (reply !== '+CONTINUE' || this.id === '?') throw new Error(`unexpected reply to PSYNC: ${reply}`)
+    this.#epoch = this.#partial = undefined
+    const applier = host.beginStreaming()
+    for (;;) {
+      const { type, body } = await readFrame(host.socket)
+      if (type === FrameType.Records) await this.#applyFrame(applier, body)
+      else if (type === FrameType.Epoch) this.#enterEpoch(body)
+      else if (type === FrameType.Ping || type === FrameType.Sync) host.acknowledge(type === FrameType.Sync)
+      else if (type === FrameType.Message && viewCommand(this.#request, body)) {
+        await applier.run(() => {
+          applier.publish(this.#request)
+          return false
+        })
+      } else throw new Error(`unexpected frame of type ${type}`)
+    }
+  }
+
+  async #copyCheckpoint(host: ReceiverHost, fileBytes: number): Promise<void> {
+    const { config, dataset } = this.#parts
+    const installed = (): void => void (this.#position = positionIn(dataset.store.sink.journal))
+    await fullSync(host, config.values.dir, installed, async ({ store }) => {
+      const path = join(store, DATA_FILE)
+      await receiveFile(host, path, fileBytes, fileChunks(host.socket, fileBytes))
+      verifyMetaPages(path)
+    })
+  }
+
+  #enterEpoch(header: Buffer): void {
+    const epoch = decodeSegmentHeader(header)?.epoch
+    if (epoch === undefined || this.#partial !== undefined) throw new Error('an epoch frame is malformed')
+    this.#epoch = { ...epoch, name: epochName(epoch) }
+  }
+
+  #applyFrame(applier: Applier, body: Buffer): Promise<void> {
+    let at = 0
+    return applier.run(() => {
+      if (this.#partial === undefined) {
+        const length = body.length - at < RECORD.BODY ? 0 : body.readInt32LE(at + RECORD.LENGTH)
+        if (at + length <= body.length) {
+          this.#applyRecord(applier, body, at)
+          return (at += length) < body.length
+        }
+        this.#partial = { bytes: Buffer.allocUnsafe(length), filled: 0 }
+      }
+      const partial = this.#partial
+      const copied = body.copy(partial.bytes, partial.filled, at)
+      if ((partial.filled += copied) === partial.bytes.length) {
+        this.#partial = undefined
+        this.#applyRecord(applier, partial.bytes, 0)
+      }
+      return (at += copied) < body.length
+    })
+  }
+
+  #applyRecord(applier: Applier, bytes: Buffer, at: number): void {
+    const { journal } = this.#parts.dataset.store.sink
+    const [position, epoch, request] = [this.#position, this.#epoch, this.#request]
+    const length = recordBytesAt(bytes, at)
+    const record = length === 0 ? undefined : readRecord(bytes, at, length)
+    if (record?.sequence !== position.sequence) throw new Error(`record ${position.sequence} is corrupt`)
+    const isCopy = journal.nextSequence === record.sequence
+    if (
+      epoch === undefined ||
+      (isCopy && epoch !== journal.epoch && !continues(journal.history, epoch, record.sequence))
+    ) {
+      throw new Error(`record ${record.sequence} belongs to another history`)
+    }
+    applier.begin(record.nowMs, isCopy ? epoch : undefined)
+    for (const effect of record.effects) {
+      if (!viewCommand(request, effect.bytes)) throw new Error(`record ${record.sequence} holds no command`)
+      applier.effect(effect.database, request)
+    }
+    applier.end()
+    position.id = epoch.name
+    position.sequence++
+  }
+}
+
+async function* fileChunks(socket: LinkSocket, fileBytes: number): AsyncGenerator<Buffer, void, undefined> {
+  for (let left = fileBytes; left > 0;) {
+    const { type, body } = await readFrame(socket)
+    if (type !== FrameType.File || body.length > left) throw new Error('the checkpoint is not of the announced length')
+    left -= body.length
+    yield body
+  }
+}

@@ -1,0 +1,90 @@
+// Sends a Millrace replica a checkpoint if it needs one, then the journal and published messages.
+
+import { encodeFrame, FRAME, FrameType, sealFrame } from './frames.js'
+import { JournalCursor } from './journal-cursor.js'
+import { Sender } from './sender.js'
+import type { SenderParts } from './sender.js'
+
+const PING = encodeFrame(FrameType.Ping)
+const SYNC = encodeFrame(FrameType.Sync)
+/** Messages are not journaled. A replica that lets more of them wait is disconnected. */
+const QUEUE_BYTES_MAX = 32 << 20
+const QUEUE_ENTRY_BYTES = 160
+
+export class JournalSender extends Sender {
+  readonly kind = 'journal'
+  readonly #isPartial: boolean
+  #cursor: JournalCursor
+  /** Frames that must follow all records below their `sequence`. */
+  readonly #queue: { readonly sequence: number; readonly frame: Buffer }[] = []
+  #queuedBytes = 0
+
+  /** @param sequence the first record to send; undefined for a full sync */
+  constructor(parts: SenderParts, sequence: number | undefined) {
+    super(parts)
+    this.#isPartial = sequence !== undefined
+    this.#cursor = this.#cursorAt(sequence ?? parts.dataset.store.sink.journal.nextSequence)
+  }
+
+  get sentOffset(): number {
+    return this.#cursor.sequence - 1
+  }
+
+  /** Sends a frame after everything executed until now. */
+  enqueue(frame: Buffer): void {
+    if (!this.streaming) return
+    if (this.#queuedBytes > QUEUE_BYTES_MAX) return this.close(new Error('too many messages are waiting for it'))
+    this.#queue.push({ sequence: this.parts.dataset.store.sink.journal.nextSequence, frame })
+    this.#queuedBytes += frame.length + QUEUE_ENTRY_BYTES
+  }
+
+  requestAcknowledgement(synced: boolean): void {
+    this.enqueue(synced ? SYNC : PING)
+  }
+
+  override tick(): void {
+    super.tick()
+    if (this.streaming && this.parts.session.transport.unsentBytes === 0) this.send(PING)
+  }
+
+  override close(error?: Error): void {
+    this.#cursor.close()
+    super.close(error)
+  }
+
+  protected async transfer(): Promise<void> {
+    const snapshot = this.#isPartial ? undefined : await this.takeSnapshot()
+    this.state = 'send_bulk'
+    if (snapshot === undefined) this.send('+CONTINUE\r\n')
+    else {
+      this.#cursor = this.#cursorAt(snapshot.sequence)
+      this.send(`+CHECKPOINT ${snapshot.fileBytes}\r\n`)
+      for await (const length of snapshot.readInto(this.buffer.subarray(FRAME.BODY))) {
+        this.sendBuffer(sealFrame(this.buffer, FrameType.File, length))
+        await this.writable()
+      }
+    }
+    this.streaming = true
+  }
+
+  protected sendSome(): boolean {
+    const cursor = this.#cursor
+    if (this.#queue.length > 0 && this.#queue[0].sequence <= cursor.sequence) {
+      const due = this.#queue.findIndex(({ sequence }) => sequence > cursor.sequence)
+      const frames = this.#queue.splice(0, due < 0 ? this.#queue.length : due).map(({ frame }) => frame)
+      const bytes = frames.length === 1 ? frames[0] : Buffer.concat(frames)
+      this.#queuedBytes -= bytes.length + frames.length * QUEUE_ENTRY_BYTES
+      this.send(bytes)
+      return true
+    }
+    if (cursor.atEnd) return false
+    const length = cursor.read()
+    if (length > 0) this.sendBuffer(sealFrame(this.buffer, FrameType.Records, length))
+    return true
+  }
+
+  #cursorAt(sequence: number): JournalCursor {
+    const sendEpoch = (header: Buffer): void => this.send(encodeFrame(FrameType.Epoch, header))
+    return new JournalCursor(this.parts.dataset.store, sequence, this.buffer.subarray(FRAME.BODY), sendEpoch)
+  }
+}

@@ -1,0 +1,194 @@
+// A replica's link to its primary: connects, synchronizes, acknowledges, and reconnects until it is stopped.
+
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import type { Address, RedisPosition } from '../commands/table/replication.js'
+import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
+import { ClientSession } from '../exec/clients/session.js'
+import { Applier, DivergedError } from './applier.js'
+import { CommandReceiver } from './command-receiver.js'
+import { handshake, openSocket } from './handshake.js'
+import { JournalReceiver } from './journal-receiver.js'
+import type { LinkSocket } from './link-socket.js'
+import { secondsSince } from './parts.js'
+import type { LinkParts } from './parts.js'
+import type { Receiver } from './receiver.js'
+
+export interface PrimaryLinkParts extends LinkParts {
+  /** Replaces the data with the incoming store. */
+  install(): Promise<void>
+}
+
+/** Makes the first PSYNC ask the other server to promote itself. */
+export interface Handover {
+  /** The end of the command stream, in case the other server is Redis. */
+  readonly position: RedisPosition | undefined
+  settled(failure?: string): void
+}
+
+const RETRY_MS_MIN = 50
+const RETRY_MS_MAX = 1000
+/** A full sync is expensive for the primary, so failing ones are spaced further apart. */
+const FULL_SYNC_RETRY_MS_MAX = 30_000
+/** A link that lasted so long is retried at once. */
+const STABLE_SECONDS = 10
+
+export class PrimaryLink {
+  readonly address: Address
+  /** As ROLE shows it. */
+  state: 'connect' | 'handshake' | 'sync' | 'connected' = 'connect'
+  receiver: Receiver | undefined
+  socket: LinkSocket | undefined
+  transfer = { totalBytes: -1, readBytes: 0 }
+  /** When the link was last up, on the monotonic clock. */
+  lostUs: number | undefined
+  /** Why the last attempt failed; empty while the link is up. */
+  lastError = ''
+  /** The primary has found that the data needs a full sync, which has not succeeded yet. */
+  isDiverged = false
+
+  readonly #parts: PrimaryLinkParts
+  readonly #stopping = new AbortController()
+  #handover: Handover | undefined
+  #session: ClientSession | undefined
+  #applier: Applier | undefined
+  #writtenOffset = 0
+  #syncedOffset = -1
+
+  constructor(parts: PrimaryLinkParts, address: Address, handover?: Handover) {
+    this.#parts = parts
+    this.address = address
+    this.#handover = handover
+  }
+
+  /** Resolves after stop(), when nothing of the link is running. */
+  async run(): Promise<void> {
+    const { clock } = this.#parts
+    const { signal } = this.#stopping
+    await nextTurn()
+    for (let retryMs = 0; !signal.aborted;) {
+      const startUs = clock.monotonicUs()
+      const error = await this.#connect().catch((reason: Error) => reason)
+      const isCostly = this.state === 'sync' || error instanceof DivergedError
+      if (this.state === 'connected' && (!isCostly || secondsSince(clock, startUs) >= STABLE_SECONDS)) retryMs = 0
+      retryMs = Math.min(Math.max(2 * retryMs, RETRY_MS_MIN), isCostly ? FULL_SYNC_RETRY_MS_MAX : RETRY_MS_MAX)
+      this.#disconnected(error)
+      await sleep(retryMs, undefined, { signal }).catch(() => undefined)
+    }
+  }
+
+  /** Nothing is applied after this call. */
+  stop(): void {
+    this.#stopping.abort()
+    this.socket?.close('replication was stopped')
+  }
+
+  /** Once a second. */
+  tick(): void {
+    const { replTimeout, appendfsync } = this.#parts.config.values
+    if ((this.socket?.silentSeconds ?? 0) > replTimeout) this.socket?.socket.destroy(new Error('timeout'))
+    if (this.state !== 'connected') return
+    this.#applier?.staged.tick()
+    // Redis has no way to ask for a sync, so its WAITAOF is served from here.
+    this.#acknowledge(appendfsync !== 'no' && this.receiver instanceof CommandReceiver)
+  }
+
+  async #connect(): Promise<never> {
+    const parts = this.#parts
+    const socket = (this.socket = openSocket(parts, this.address))
+    socket.socket.once('connect', () => (this.state = 'handshake'))
+    const receiver = (this.receiver = this.#receiverFor(await handshake(parts, socket)))
+    const psync = ['PSYNC', receiver.id, receiver.id === '?' ? -1 : receiver.offset + 1]
+    const reply = await socket.call(this.#handover === undefined ? psync : [...psync, 'FAILOVER'])
+    if (!reply.startsWith('+')) throw new Error(`the primary answered: ${reply}`)
+    this.#settleHandover()
+    this.state = 'sync'
+    this.transfer = { totalBytes: -1, readBytes: 0 }
+    this.isDiverged = !reply.startsWith('+CONTINUE')
+    parts.log.notice(`${this.isDiverged ? 'Full' : 'Partial'} sync from primary ${this.#name}`)
+    const host = {
+      socket,
+      transfer: this.transfer,
+      install: () => parts.install(),
+      beginStreaming: () => this.#beginStreaming(socket),
+      acknowledge: (synced = false) => this.#acknowledge(synced),
+    }
+    return receiver.follow(host, reply)
+  }
+
+  get #name(): string {
+    return `${this.address.host}:${this.address.port}`
+  }
+
+  #receiverFor(isMillrace: boolean): Receiver {
+    const { receiver } = this
+    if (receiver !== undefined && receiver instanceof JournalReceiver === isMillrace) return receiver
+    return isMillrace ? new JournalReceiver(this.#parts) : new CommandReceiver(this.#parts, this.#handover?.position)
+  }
+
+  #beginStreaming(link: LinkSocket): Applier {
+    link.signal.throwIfAborted()
+    const { sessions, executor, log } = this.#parts
+    const { socket } = link
+    const close = (): void => link.close('the connection was killed')
+    const transport = {
+      ...NO_TRANSPORT,
+      address: `${socket.remoteAddress}:${socket.remotePort}`,
+      localAddress: `${socket.localAddress}:${socket.localPort}`,
+      destroy: close,
+      endAfterSend: close,
+    }
+    const session = (this.#session = new ClientSession(sessions.newId(), transport, executor))
+    session.isPrimary = session.noEvict = true
+    sessions.add(session)
+    this.#applier = new Applier(this.#parts, session, link.signal)
+    this.state = 'connected'
+    this.lastError = ''
+    this.isDiverged = false
+    this.#writtenOffset = 0
+    this.#syncedOffset = -1
+    this.#acknowledge(false)
+    log.notice(`In sync with primary ${this.#name}`)
+    return this.#applier
+  }
+
+  /** Reports what is in the journal. With `synced`, reports again when that is on the device. */
+  #acknowledge(synced: boolean): void {
+    const { socket } = this
+    const { store } = this.#parts.dataset
+    if (socket === undefined || socket.signal.aborted) return
+    this.#parts.executor.tick.endIfDue()
+    const { writtenSequence, nextSequence } = store.sink.journal
+    if (writtenSequence === nextSequence) this.#writtenOffset = this.receiver!.offset
+    const offset = this.#writtenOffset
+    socket.send(['REPLCONF', 'ACK', offset, 'FACK', this.#syncedOffset])
+    if (!synced || offset === this.#syncedOffset) return
+    const report = (): void => {
+      if (socket.signal.aborted) return
+      this.#syncedOffset = Math.max(this.#syncedOffset, offset)
+      this.#acknowledge(false)
+    }
+    store.synced().then(report, () => undefined)
+  }
+
+  #disconnected(error: Error): void {
+    const { clock, log } = this.#parts
+    // A host with several addresses fails with an AggregateError, which has only a code.
+    const reason = error.message || String((error as NodeJS.ErrnoException).code)
+    if (this.state === 'connected') this.lostUs = clock.monotonicUs()
+    this.state = 'connect'
+    this.socket?.close(reason)
+    this.#session?.onClose()
+    this.#applier?.staged.release()
+    this.socket = this.#session = this.#applier = undefined
+    if (error instanceof DivergedError) this.receiver?.forget()
+    if (this.#stopping.signal.aborted) return
+    if (reason !== this.lastError) log.warning(`Replication from ${this.#name} failed and will be retried: ${reason}`)
+    this.lastError = reason
+    this.#settleHandover(reason)
+  }
+
+  #settleHandover(failure?: string): void {
+    this.#handover?.settled(failure)
+    this.#handover = undefined
+  }
+}

@@ -1,0 +1,84 @@
+// What the two ways of following a primary, Millrace's and Redis', have in common.
+
+import { open, rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { FILE_MODE, makeDirectory } from '../base/durable-file.js'
+import { volumeOf } from '../storage/disk/volume.js'
+import { incomingPaths } from '../storage/store-swap.js'
+import type { Applier } from './applier.js'
+import type { LinkSocket } from './link-socket.js'
+
+/** One connection, as a receiver sees it. */
+export interface ReceiverHost {
+  readonly socket: LinkSocket
+  /** Progress of a full sync, for INFO. */
+  readonly transfer: { totalBytes: number; readBytes: number }
+  /** Replaces the data with the incoming store. */
+  install(): Promise<void>
+  /** Marks the link as up. */
+  beginStreaming(): Applier
+  acknowledge(synced?: boolean): void
+}
+
+/** Keeps its position from one connection to the next. */
+export interface Receiver {
+  /** For PSYNC; '?' asks for a full sync. */
+  readonly id: string
+  /** What has been applied, in the primary's unit. */
+  readonly offset: number
+  /** Follows the primary, which has answered PSYNC with `reply`, until that fails. */
+  follow(host: ReceiverHost, reply: string): Promise<never>
+  /** The position no longer describes the data. */
+  forget(): void
+}
+
+/** Spreads the write-back, which would otherwise delay the journal's syncs at the end. */
+const SYNC_BYTES = 64 << 20
+
+/**
+ * Has `fill` build the incoming store, installs it, and deletes what is left either way.
+ * @param installed called before any client runs a command on the new data
+ */
+export async function fullSync(
+  host: ReceiverHost,
+  dir: string,
+  installed: () => void,
+  fill: (paths: ReturnType<typeof incomingPaths>) => Promise<void>,
+): Promise<void> {
+  const paths = incomingPaths(dir)
+  try {
+    await fill(paths)
+    host.socket.signal.throwIfAborted()
+    await host.install()
+    installed()
+  } finally {
+    await rm(paths.root, { recursive: true, force: true })
+  }
+}
+
+/** Writes a file durably. @param totalBytes -1 when unknown */
+export async function receiveFile(
+  { transfer }: ReceiverHost,
+  path: string,
+  totalBytes: number,
+  chunks: AsyncIterable<Buffer>,
+): Promise<void> {
+  transfer.totalBytes = totalBytes
+  makeDirectory(dirname(path))
+  const { freeBytes } = volumeOf(dirname(path))
+  if (totalBytes > freeBytes) throw new Error(`a full sync needs ${totalBytes} bytes of disk; ${freeBytes} are free`)
+  const file = await open(path, 'w', FILE_MODE)
+  try {
+    let syncedBytes = 0
+    for await (const chunk of chunks) {
+      await file.writeFile(chunk)
+      transfer.readBytes += chunk.length
+      if (transfer.readBytes - syncedBytes < SYNC_BYTES) continue
+      await file.datasync()
+      syncedBytes = transfer.readBytes
+    }
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+}

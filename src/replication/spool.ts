@@ -1,0 +1,52 @@
+// A queue of bytes on disk, addressed by offset. Its files have no names, so they go with the process.
+
+import { randomUUID } from 'node:crypto'
+import { close, openSync, readSync, unlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { FILE_MODE, writeAll } from '../base/durable-file.js'
+
+const FILE_BYTES_MIN = 1 << 20
+/** Files grow with the queue, which keeps their number small. */
+const FILE_SHARE = 1 / 8
+
+export class Spool {
+  end: number
+  readonly #folder: string
+  readonly #files: { readonly fd: number; readonly start: number }[] = []
+
+  constructor(dataDirectory: string, offset = 0) {
+    this.#folder = join(dataDirectory, 'journal')
+    this.end = offset
+  }
+
+  get start(): number {
+    return this.#files[0]?.start ?? this.end
+  }
+
+  /** @throws the system's error */
+  append(bytes: Buffer): void {
+    let file = this.#files.at(-1)
+    if (file === undefined || this.end - file.start >= Math.max(FILE_BYTES_MIN, (this.end - this.start) * FILE_SHARE)) {
+      const path = join(this.#folder, `spool-${randomUUID()}`)
+      this.#files.push((file = { fd: openSync(path, 'wx+', FILE_MODE), start: this.end }))
+      unlinkSync(path)
+    }
+    writeAll(file.fd, bytes, this.end - file.start)
+    this.end += bytes.length
+  }
+
+  /** Reads some bytes from `offset`, which is below `end`, and returns their number. @throws when they are gone */
+  read(buffer: Buffer, offset: number): number {
+    const file = this.#files.findLast(({ start }) => start <= offset)
+    if (file === undefined) throw new Error(`offset ${offset} is not in the backlog`)
+    return readSync(file.fd, buffer, 0, Math.min(buffer.length, this.end - offset), offset - file.start)
+  }
+
+  discardBefore(offset: number): void {
+    while (this.#files[1]?.start <= offset) close(this.#files.shift()!.fd, () => undefined)
+  }
+
+  close(): void {
+    for (const { fd } of this.#files.splice(0)) close(fd, () => undefined)
+  }
+}

@@ -1,0 +1,63 @@
+// A committed checkpoint, held for a full sync. Its read transaction keeps LMDB from reusing the checkpoint's pages, so
+// the file can be copied byte for byte while later checkpoints are written. Only the meta pages change in place.
+
+import { open } from 'node:fs/promises'
+import { join } from 'node:path'
+import { withFile } from '../../base/durable-file.js'
+import { Table } from '../row.js'
+import type { Environment, ReadTransaction } from './environment.js'
+import { readMetaPages } from './meta-pages.js'
+import { DATA_FILE } from './store-files.js'
+import { decodePosition, POSITION_KEY } from './store-position.js'
+
+export class StoreSnapshot {
+  readonly environment: Environment
+  readonly transaction: ReadTransaction
+  /** The first journal record that it does not contain. */
+  readonly sequence: number
+  readonly fileBytes: number
+  readonly #path: string
+  readonly #metaPages: Buffer
+  #closed = false
+
+  /** No checkpoint may commit during this call. @throws CorruptionError, or the system's error */
+  constructor(environment: Environment, folder: string) {
+    this.environment = environment
+    this.#path = join(folder, DATA_FILE)
+    environment.refresh()
+    this.transaction = environment.beginRead()
+    try {
+      this.sequence = decodePosition(environment.read(Table.Meta, POSITION_KEY, this.transaction)!).sequence
+      const { bytes, fileBytes } = withFile(this.#path, 'r', readMetaPages)
+      this.#metaPages = bytes
+      this.fileBytes = fileBytes
+    } catch (error) {
+      this.close()
+      throw error
+    }
+  }
+
+  /** Reads the file into `buffer`, a part at a time, and yields the length of each. */
+  async *readInto(buffer: Buffer): AsyncGenerator<number, void, undefined> {
+    yield this.#metaPages.copy(buffer)
+    const file = await open(this.#path, 'r')
+    try {
+      for (let at = this.#metaPages.length; at < this.fileBytes;) {
+        const wanted = Math.min(buffer.length, this.fileBytes - at)
+        const { bytesRead } = await file.read(buffer, 0, wanted, at)
+        if (this.#closed) throw new Error('the snapshot is closed')
+        // LMDB never writes last pages that it allocated and freed in one transaction.
+        if (bytesRead === 0) buffer.fill(0)
+        at += bytesRead || wanted
+        yield bytesRead || wanted
+      }
+    } finally {
+      await file.close()
+    }
+  }
+
+  close(): void {
+    if (!this.#closed) this.transaction.done()
+    this.#closed = true
+  }
+}
