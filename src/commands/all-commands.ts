@@ -18,7 +18,7 @@ import { setCommands } from './set/set-commands.js'
 import type { CommandSpec } from './table/spec.js'
 import { streamCommands } from './stream/stream-commands.js'
 import { sortCommands } from './keys/sort.js'
-import { syncCommand } from './server/sync.js'
+import { syncCommands } from './server/sync.js'
 import { stringCommands } from './string/string-commands.js'
 import { CommandTable } from './table/table.js'
 import { transactionCommands } from './connection/transaction.js'
@@ -37,7 +37,8 @@ const FAMILIES: readonly (readonly CommandSpec<never>[])[] = [
   sortCommands,
   transactionCommands,
   pubsubCommands,
-  [monitorCommand, syncCommand, aclCommand],
+  [monitorCommand, aclCommand],
+  syncCommands,
   scriptCommands,
   functionCommands,
   clusterCommands,

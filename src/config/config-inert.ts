@@ -1,9 +1,9 @@
 // Directives of Redis that are accepted, kept, shown and rewritten, but change nothing here; each with the reason.
-// Some values would promise what we cannot keep (a master to follow): those are refused. Used by: config.
+// Values that would promise what the server cannot do are refused.
 
 import { INT32_MAX, count, integer, memory, oneOf, text, yesNo } from './config-types.js'
-import { master, oomScores, savePoints, titleFault } from './config-special.js'
 import { NEWER_INERT } from './config-newer.js'
+import { oomScores, savePoints, titleFault } from './config-special.js'
 import { option } from './config-options.js'
 import type { Option } from './config-options.js'
 
@@ -18,7 +18,7 @@ const word = (initial: string, why: string, traits = {}) => option(text(), initi
 
 const RDB = 'There are no RDB files: checkpoints go to LMDB.'
 const AOF = 'The journal takes the place of the append-only file and has no rewrite of its own.'
-const REPLICATION = 'There is no replication.'
+const FULL_SYNC = 'A full sync starts at once, is streamed, and keeps the old data until the new data has loaded.'
 const CLUSTER = 'There is no cluster mode.'
 const ALLOCATOR = 'Memory is managed by the JavaScript engine and the page cache.'
 const LAZY = 'Dropped objects are always reclaimed in background slices.'
@@ -61,33 +61,18 @@ const persistence = {
 }
 
 const replication = {
-  replicaof: option(master, '', REPLICATION, {
-    immutable: true,
-    aliases: ['slaveof'],
-    refuse: refuseText('following a master'),
-  }),
-  masterauth: word('', REPLICATION),
-  masteruser: word('', REPLICATION),
-  'min-replicas-max-lag': option(integer(0, INT32_MAX), 10, REPLICATION, { aliases: ['min-slaves-max-lag'] }),
-  'repl-backlog-size': option(memory(1, LONG_MAX), MIB, REPLICATION),
-  'repl-backlog-ttl': option(count(), 3600, REPLICATION),
-  'repl-disable-tcp-nodelay': flag(false, REPLICATION),
-  'repl-diskless-load': option(oneOf('disabled', 'on-empty-db', 'swapdb'), 'disabled', REPLICATION),
-  'repl-diskless-sync': flag(true, REPLICATION),
-  'repl-diskless-sync-delay': int(5, REPLICATION),
-  'repl-diskless-sync-max-replicas': int(0, REPLICATION),
-  'repl-ping-replica-period': option(integer(1, INT32_MAX), 10, REPLICATION, { aliases: ['repl-ping-slave-period'] }),
-  'repl-timeout': int(60, REPLICATION, 1),
-  'replica-announce-ip': word('', REPLICATION, { aliases: ['slave-announce-ip'] }),
-  'replica-announce-port': option(integer(0, PORT_MAX), 0, REPLICATION, { aliases: ['slave-announce-port'] }),
-  'replica-announced': flag(true, REPLICATION),
-  'replica-ignore-disk-write-errors': flag(false, REPLICATION),
-  'replica-ignore-maxmemory': flag(true, REPLICATION, { aliases: ['slave-ignore-maxmemory'] }),
-  'replica-lazy-flush': flag(false, REPLICATION, { aliases: ['slave-lazy-flush'] }),
-  'replica-priority': option(integer(0, INT32_MAX), 100, REPLICATION, { aliases: ['slave-priority'] }),
-  'replica-read-only': flag(true, REPLICATION, { aliases: ['slave-read-only'] }),
-  'replica-serve-stale-data': flag(true, REPLICATION, { aliases: ['slave-serve-stale-data'] }),
-  'propagation-error-behavior': option(oneOf('ignore', 'panic', 'panic-on-replicas'), 'ignore', REPLICATION),
+  'repl-disable-tcp-nodelay': flag(false, 'The replication stream is batched by the server.'),
+  'repl-diskless-load': option(oneOf('disabled', 'on-empty-db', 'swapdb'), 'disabled', FULL_SYNC),
+  'repl-diskless-sync': flag(true, FULL_SYNC),
+  'repl-diskless-sync-delay': int(5, FULL_SYNC),
+  'repl-diskless-sync-max-replicas': int(0, FULL_SYNC),
+  'replica-ignore-disk-write-errors': flag(false, 'A replica that cannot write waits until it can.'),
+  'replica-lazy-flush': flag(false, FULL_SYNC, { aliases: ['slave-lazy-flush'] }),
+  'propagation-error-behavior': option(
+    oneOf('ignore', 'panic', 'panic-on-replicas'),
+    'ignore',
+    'A command that fails on a replica causes a full sync.',
+  ),
 }
 
 const cluster = {
@@ -157,7 +142,6 @@ const processRows = {
   'dynamic-hz': flag(true, 'Background work always adapts to the load.'),
   'enable-module-command': option(oneOf('no', 'yes', 'local'), 'no', 'There are no modules.', FIXED),
   'ignore-warnings': word('', 'There is no start-up check to silence.'),
-  'shutdown-timeout': int(10, 'There are no replicas to wait for.'),
   'socket-mark-id': option(integer(0, 4294967295), 0, 'Socket marks are not supported.', FIXED),
   'syslog-enabled': flag(false, SYSLOG, FIXED),
   'syslog-facility': option(
@@ -167,10 +151,6 @@ const processRows = {
     FIXED,
   ),
   'syslog-ident': word('redis', SYSLOG, FIXED),
-}
-
-function refuseText(what: string): (value: string) => string | undefined {
-  return value => (value === '' ? undefined : `${what} is not supported`)
 }
 
 export const INERT_PARTS: Record<string, Record<string, Option>> = {

@@ -19,7 +19,7 @@ import {
 } from './config-types.js'
 import { memoryLimit } from '../base/process-limits.js'
 import type { OptionType } from './config-types.js'
-import { eventLetters, outputLimits, percentiles } from './config-special.js'
+import { eventLetters, master, outputLimits, percentiles } from './config-special.js'
 
 export interface Option<V = unknown> {
   readonly type: OptionType<V>
@@ -270,12 +270,58 @@ const durability = {
   ),
   'shutdown-on-sigint': option(signals(), [], 'SHUTDOWN options to apply on SIGINT.', VALKEY_SIGNALS),
   'shutdown-on-sigterm': option(signals(), [], 'SHUTDOWN options to apply on SIGTERM.', VALKEY_SIGNALS),
-  'min-replicas-to-write': option(
+}
+
+const replication = {
+  replicaof: option(master, '', 'The primary to follow. REPLICAOF changes it.', { ...FIXED, aliases: ['slaveof'] }),
+  masterauth: option(text(), '', 'Password for the primary.', { aliases: ['primaryauth'] }),
+  masteruser: option(text(), '', 'ACL user on the primary; it needs PSYNC and REPLCONF.', { aliases: ['primaryuser'] }),
+  'min-replicas-to-write': option(integer(0, INT32_MAX), 0, 'Writes are refused with fewer good replicas.', {
+    aliases: ['min-slaves-to-write'],
+  }),
+  'min-replicas-max-lag': option(
     integer(0, INT32_MAX),
-    0,
-    'Replicas required for a write. There is no replication, so any value above 0 refuses all writes.',
-    { aliases: ['min-slaves-to-write'] },
+    10,
+    'Seconds for which a replica counts as good after an acknowledgement; 0 disables min-replicas-to-write.',
+    { aliases: ['min-slaves-max-lag'] },
   ),
+  'repl-backlog-size': option(
+    memory(1, 2 ** 63),
+    1024 * MIB,
+    'Disk space for changes kept for replicas that reconnect.',
+  ),
+  'repl-backlog-ttl': option(
+    count(),
+    86_400,
+    'Seconds without replicas after which a primary deletes its backlog; 0 for never.',
+  ),
+  'repl-ping-replica-period': option(
+    integer(1, INT32_MAX),
+    10,
+    'Seconds between pings to Redis replicas. Millrace replicas get one every second.',
+    { aliases: ['repl-ping-slave-period'] },
+  ),
+  'repl-timeout': option(integer(1, INT32_MAX), 60, 'Seconds of silence after which either side drops the link.'),
+  'replica-announce-ip': option(text(), '', 'Address under which the primary lists this replica.', {
+    aliases: ['slave-announce-ip'],
+  }),
+  'replica-announce-port': option(integer(0, 65535), 0, 'Port under which the primary lists this replica.', {
+    aliases: ['slave-announce-port'],
+  }),
+  'replica-announced': option(yesNo(), true, 'Whether Sentinel lists this replica to clients.'),
+  'replica-ignore-maxmemory': option(yesNo(), true, 'A replica leaves eviction to its primary.', {
+    aliases: ['slave-ignore-maxmemory'],
+  }),
+  'replica-priority': option(integer(0, INT32_MAX), 100, 'Sentinel promotes the lowest first, and never 0.', {
+    aliases: ['slave-priority'],
+  }),
+  'replica-read-only': option(yesNo(), true, 'A replica refuses writes from clients.', {
+    aliases: ['slave-read-only'],
+  }),
+  'replica-serve-stale-data': option(yesNo(), true, 'A replica serves reads while its link is down.', {
+    aliases: ['slave-serve-stale-data'],
+  }),
+  'shutdown-timeout': option(integer(0, INT32_MAX), 10, 'Seconds that a shutdown waits for replicas to catch up.'),
 }
 
 const dataTypes = {
@@ -423,6 +469,7 @@ export const OPTION_PARTS = {
   TLS: tls,
   Memory: memoryOptions,
   Durability: durability,
+  Replication: replication,
   'Data types': dataTypes,
   Users: users,
   Execution: execution,
@@ -434,6 +481,7 @@ export const OPTIONS = {
   ...tls,
   ...memoryOptions,
   ...durability,
+  ...replication,
   ...dataTypes,
   ...users,
   ...execution,

@@ -115,6 +115,11 @@ export class Config {
     this.#listeners.set(name, listeners)
   }
 
+  /** REPLICAOF changes this directive, which CONFIG SET may not. */
+  setReplicaOf(text: string): void {
+    this.#put('replicaof', text)
+  }
+
   /** The text CONFIG GET shows for a name or an alias in any case; undefined when there is none. */
   get(name: string): string | undefined {
     const known = this.#names.get(name.toLowerCase())
@@ -318,6 +323,7 @@ export class Config {
   #lines(name: string): string[] {
     const option = this.#options.get(name)!
     const text = this.#text(name)
+    if (name === 'replicaof' && text === '') return ['replicaof no one']
     if (option.type === savePoints && text !== '') return pieces(text, 2).map(piece => `save ${piece}`)
     if (option.type === outputLimits) return pieces(text, 4).map(piece => `${name} ${piece}`)
     return [`${name} ${option.type.words && text !== '' ? splitText(text).map(quoteWord).join(' ') : quoteWord(text)}`]

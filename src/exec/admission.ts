@@ -3,6 +3,7 @@
 
 import { replyErrors } from '../base/errors.js'
 import { denialText, logDenial } from '../commands/acl/acl-log.js'
+import { MASTER_DOWN } from '../commands/table/replication.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { TableRow } from '../commands/table/table.js'
@@ -29,11 +30,15 @@ const NOT_AUTHENTICATED = 'NOAUTH Authentication required.'
 export const LOADING = 'LOADING Redis is loading the dataset in memory'
 const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'."
 const NOT_IN_MULTI = 'ERR Command not allowed inside a transaction'
-export const NO_REPLICAS = 'NOREPLICAS Not enough good replicas to write.'
 /** Redis counts a client in MONITOR among its replicas. */
 const NOT_FOR_FOLLOWERS = "ERR Replica can't interact with the keyspace"
 
 const TOUCHES_KEYS = Flag.Write | Flag.ReadOnly | Flag.MayReplicate
+
+/** A paused or stopping primary still needs to hear from its replicas. */
+function isAcknowledgement(session: ClientSession, row: TableRow): boolean {
+  return session.following && row.name === 'replconf'
+}
 
 export class Admission {
   readonly #state: AdmissionState
@@ -64,6 +69,7 @@ export class Admission {
       const isExec = multi !== undefined && row === this.#execRow
       const fault =
         durability.writeFault ??
+        state.server.replication.admitWrite() ??
         (isExec ? transactionDiskRefusal(durability, multi) : diskRefusal(durability, row, request))
       if (fault !== undefined) return fault
       const { keyspace } = state
@@ -71,7 +77,6 @@ export class Admission {
         ? transactionNewKeyRefusal(keyspace, session.databaseIndex, multi)
         : newKeyRefusal(keyspace, session.databaseIndex, row, request)
       if (noRoom !== undefined && !state.loading) return noRoom
-      if (state.server.config.values.minReplicasToWrite > 0) return NO_REPLICAS
     }
     if (session.subscriber && session.protocol === 2 && !row.whileSubscribed) {
       return (
@@ -79,9 +84,15 @@ export class Admission {
         'are allowed in this context'
       )
     }
+    if (state.server.replication.refusesStale && this.#needsFreshData(session, row)) return MASTER_DOWN
     if (state.loading && (flags & Flag.Loading) === 0) return LOADING
     if ((session.monitoring || session.following) && (flags & TOUCHES_KEYS) !== 0) return NOT_FOR_FOLLOWERS
     return undefined
+  }
+
+  #needsFreshData({ multi }: ClientSession, row: TableRow): boolean {
+    const calls = multi !== undefined && row === this.#execRow ? multi.commands : [{ row }]
+    return calls.some(call => (call.row.flags & Flag.Stale) === 0)
   }
 
   /** A queue can take any amount of memory: what would join it is refused, what ends it is not. */
@@ -101,10 +112,10 @@ export class Admission {
   /** Kept back by CLIENT PAUSE, by a reload, or, if it writes, by a checkpoint that has too much to bring in. */
   mustWait(session: ClientSession, row: TableRow, request: Request): boolean {
     const state = this.#state
-    if (state.held) return true
+    if (state.held) return !isAcknowledgement(session, row)
     const mode = state.pause.mode
     if (mode === undefined && !this.#isCongested(request)) return false
-    if (mode === 'all') return true
+    if (mode === 'all') return !isAcknowledgement(session, row)
     const queued = row === this.#execRow ? session.multi : undefined
     const flags = queued?.flags ?? this.flagsOf(row, request)
     return (flags & (Flag.Write | Flag.MayReplicate)) !== 0

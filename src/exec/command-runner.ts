@@ -182,7 +182,7 @@ export class CommandRunner implements ContextParts {
     context.db = this.keyspace.database(database)
     context.nowMs = this.clock.nowMs
     this.keyspace.nowMs = context.nowMs
-    this.keyspace.expiryHeld = this.#pause.mode !== undefined
+    this.keyspace.expiryHeld = this.#pause.mode !== undefined || this.server.replication.holdsExpiry
   }
 
   /** Returns the microseconds it took. */
@@ -232,6 +232,7 @@ export class CommandRunner implements ContextParts {
     this.beginTick()
     this.context.nowMs = this.clock.nowMs
     this.keyspace.nowMs = this.context.nowMs
+    this.keyspace.expiryHeld = this.#pause.mode !== undefined || this.server.replication.holdsExpiry
     assert(!this.running, 'background work runs between commands')
     this.running = true
     work()

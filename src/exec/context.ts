@@ -60,6 +60,8 @@ export class ExecContext implements CommandContext {
   settings: WriteSettings
   nowMs = 0
   replaying = false
+  /** The replayed effects come from a primary and happen now: clients are told of them. */
+  live = false
   mayBlock = false
   /** Error replies of commands inside others that did not fail themselves (EVAL, EXEC), ever. */
   caughtErrors = 0
@@ -245,7 +247,7 @@ export class ExecContext implements CommandContext {
 
   touched(key: string, db: Database = this.db): void {
     // What is replayed late had happened before anybody watched or waited.
-    if (this.replaying) return
+    if (this.replaying && !this.live) return
     const { watched, tracking, blocked } = this.#parts
     if (watched.size > 0) watched.touch(db.index, key)
     if (tracking.active) tracking.touch(key, this.session)
@@ -285,12 +287,12 @@ export class ExecContext implements CommandContext {
 
   flushed(): void {
     const { tracking } = this.#parts
-    if (tracking.active && !this.replaying) tracking.flush()
+    if (tracking.active && (!this.replaying || this.live)) tracking.flush()
   }
 
   notify(kind: string, event: string, key: string, db: Database = this.db): void {
     const notifier = this.#parts.notifier
-    if (notifier !== undefined && !this.replaying) notifier(kind, event, key, db.index)
+    if (notifier !== undefined && (!this.replaying || this.live)) notifier(kind, event, key, db.index)
   }
 
   block(wait: Wait): void {

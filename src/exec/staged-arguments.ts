@@ -36,6 +36,14 @@ export function argumentsOf(request: Request): (Buffer | LargeArgument)[] {
 export class StagedArguments {
   readonly #pieces = new Map<number, Buffer[]>()
 
+  get ids(): number[] {
+    return [...this.#pieces.keys()]
+  }
+
+  discard(id: number): void {
+    this.#pieces.delete(id)
+  }
+
   /** STAGE. False when what came before is missing. */
   take(request: Request): boolean {
     const [id, first] = [Number(request.text(1)), Number(request.text(2))]

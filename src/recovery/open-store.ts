@@ -17,7 +17,7 @@ const DATABASE_HEAP_BYTES = 3072
  */
 export function openStore(
   { values, files }: Config,
-  parts: Pick<StoreOptions, 'log' | 'clock' | 'onCut' | 'onRelieved' | 'took' | 'journalFiles'>,
+  parts: Pick<StoreOptions, 'log' | 'clock' | 'onCut' | 'onRelieved' | 'took' | 'journalFiles' | 'extraRows' | 'swap'>,
   dirtyBytesMax: number,
   limits: Parameters<Store['limitMemory']>[0],
 ): Store {

@@ -19,6 +19,8 @@ export interface RecoveredParts extends PostponedParts {
   readonly clock: Clock
   readonly log: Log
   readonly budget: { enforce(): void }
+  /** Called before the first record is replayed. */
+  readonly onReplay?: (replay: Replay) => void
 }
 
 /** What a stream with deferred records takes once they have run, apart from the records. */
@@ -52,6 +54,7 @@ export function* recoverySteps(
   replay.onKeyless = () => postponed.endStretch()
   let records: number
   try {
+    parts.onReplay?.(replay)
     const start = store.replayStart
     let keepFrom = start.sequence
     for (const record of yield* carriedEffects(start.folder, start.sequence)) {

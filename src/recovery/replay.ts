@@ -34,7 +34,7 @@ export class Replay {
   readonly #quarantine: Pick<Quarantine, 'take'>
   readonly #reply = new SinkReply()
   readonly #request = new Request()
-  readonly #staged = new StagedArguments()
+  readonly staged = new StagedArguments()
   #isVersion1 = false
   /** Effects run so far. */
   effects = 0
@@ -89,11 +89,11 @@ export class Replay {
     const request = this.#request
     if (!viewCommand(request, bytes)) throw refused(sequence, 'is not a command')
     if (request.is(0, STAGE_COMMAND)) {
-      if (!this.#staged.take(request)) throw refused(sequence, 'goes on with bytes that did not begin')
+      if (!this.staged.take(request)) throw refused(sequence, 'goes on with bytes that did not begin')
       return
     }
     if (!request.is(0, STAGED_COMMAND)) return this.#run(sequence, database, request)
-    const command = this.#staged.command(request)
+    const command = this.staged.command(request)
     if (command === undefined) throw refused(sequence, 'refers to bytes that did not come before')
     this.#run(sequence, database, command)
   }

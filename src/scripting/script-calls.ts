@@ -65,6 +65,7 @@ export interface Registered extends LibraryFunction {
 const LOG_BYTES_MAX = 64 * 1024
 
 const UNKNOWN = 'ERR Unknown Redis command called from script'
+const STALE = 'ERR Can not execute the command on a stale replica'
 const WRONG_ARITY = 'ERR Wrong number of args calling Redis command from script'
 const NOT_ALLOWED = 'ERR This Redis command is not allowed from script'
 const READ_ONLY = 'ERR Write commands are not allowed from read-only scripts.'
@@ -251,6 +252,7 @@ export class ScriptCalls {
     if ((flags & Flag.NoScript) !== 0 && !this.mayCallAll) return NOT_ALLOWED
     const denied = this.#denied(row)
     if (denied !== undefined) return denied
+    if (host.executor.server.replication.refusesStale && (flags & Flag.Stale) === 0) return STALE
     if (host.executor.loading && (flags & Flag.Loading) === 0) return LOADING
     if ((flags & Flag.Write) !== 0) {
       if (rules.readOnly) return READ_ONLY

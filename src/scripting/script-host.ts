@@ -24,6 +24,7 @@ import { requireEntries } from '../base/working-memory.js'
 import type { BusyClients } from '../exec/clients/busy-clients.js'
 import type { ExecContext } from '../exec/context.js'
 import { FunctionLibraries } from './function-libraries.js'
+import { MASTER_DOWN } from '../commands/table/replication.js'
 import { ScriptCache, type CachedScript } from './script-cache.js'
 import { ScriptCalls } from './script-calls.js'
 import type { CallHost } from './script-calls.js'
@@ -272,6 +273,9 @@ export class ScriptHost implements Scripts {
     if (this.#run !== undefined) throw new ReplyError('ERR a script cannot run inside another')
     const { flags } = code
     const { executor } = this.#parts
+    if (executor.server.replication.refusesStale && ((flags ?? 0) & ScriptFlag.AllowStale) === 0) {
+      throw new ReplyError(MASTER_DOWN)
+    }
     const outOfMemory = executor.runner.outOfMemory
     if (flags !== undefined && (flags & ScriptFlag.NoWrites) === 0) {
       const fault = this.#parts.writeFault()

@@ -1,13 +1,16 @@
 // The open data directory: store, keyspace and the sink for effects. Recovers them at startup, and replaces them on
-// DEBUG RELOAD.
+// DEBUG RELOAD and after a full sync.
 
 import type { Clock } from '../base/clock.js'
 import type { Config } from '../config/config.js'
 import { ReplyError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
-import { Flag } from '../commands/table/spec.js'
 import { LOADING } from '../exec/admission.js'
 import { ChangeFeed } from '../replication/change-feed.js'
+import { ApplyState } from '../replication/apply-state.js'
+import type { DatasetObserver } from '../replication/parts.js'
+import { commitSwap } from '../storage/store-swap.js'
+import type { EffectArgument } from '../exec/context.js'
 import type { Executor } from '../exec/executor.js'
 import { Loading } from '../recovery/loading.js'
 import type { MemoryControl } from './memory-control.js'
@@ -38,6 +41,8 @@ export interface DatasetParts {
 export class Dataset {
   readonly nodeLimits: NodeLimitsJournal
   readonly feed: ChangeFeed
+  readonly applyState = new ApplyState()
+  observer: DatasetObserver | undefined
   store: Store
   keyspace: Keyspace
   /** Progress of the recovery at startup, while it runs. */
@@ -50,6 +55,7 @@ export class Dataset {
   readonly #parts: DatasetParts
   /** Commits that were asked for while the store was being reopened. */
   #uncommitted: Done[] | undefined
+  #closing = false
 
   /** @throws UsageError, CorruptionError */
   constructor(parts: DatasetParts) {
@@ -57,7 +63,7 @@ export class Dataset {
     this.nodeLimits = new NodeLimitsJournal(parts.config.values)
     this.store = this.#openStore()
     this.keyspace = this.#newKeyspace()
-    this.feed = new ChangeFeed(this.store.sink, name => ((parts.table.row(name)?.flags ?? 0) & Flag.Internal) !== 0)
+    this.feed = new ChangeFeed(this.store.sink)
   }
 
   /** Recovers in time slices. Clients that `listen` lets in get -LOADING until then. */
@@ -76,24 +82,73 @@ export class Dataset {
     if (this.loading !== undefined) throw new ReplyError(LOADING)
     const executor = this.#parts.executor()
     executor.hold(true)
-    executor.streams.endAll()
     try {
+      await this.observer?.reloading()
       // The tick that asked for it must be in the journal before that is closed.
       await new Promise(resolve => setImmediate(resolve))
       if (options.checkpoint) await this.store.checkpoint()
-      this.#uncommitted = []
-      await this.store.close({ checkpoint: false })
-      this.store = this.#openStore()
-      this.keyspace = this.#newKeyspace()
-      this.feed.inner = this.store.sink
-      executor.runner.adopt(this.keyspace, this.feed)
+      await this.#reopen(false)
       for (const step of this.#recovery()) void step
     } finally {
-      const waiting = this.#uncommitted ?? []
-      this.#uncommitted = undefined
-      for (const done of waiting) this.store.commit(done)
-      executor.hold(false)
+      this.#resume()
+      this.observer?.reloaded()
     }
+  }
+
+  /** Puts the store that a full sync received in place of the data. Rejects with the old data restored. */
+  async replace(): Promise<void> {
+    const executor = this.#parts.executor()
+    executor.runner.wakeups.flush()
+    try {
+      await this.#reopenAndLoad(true)
+      commitSwap(this.#parts.config.values.dir)
+    } catch (error) {
+      await this.#reopenAndLoad(false).catch((fatal: unknown) => {
+        if (!this.#closing) executor.runner.failures.stop(fatal, 'undoing a full sync')
+      })
+      throw error
+    }
+  }
+
+  async #reopenAndLoad(swap: boolean): Promise<void> {
+    this.#parts.executor().hold(true)
+    await new Promise(resolve => setImmediate(resolve))
+    await this.#reopen(swap)
+    await this.load(async () => {
+      if (this.#closing) this.cancelLoading()
+      this.#resume()
+    })
+  }
+
+  async #reopen(swap: boolean): Promise<void> {
+    const executor = this.#parts.executor()
+    executor.streams.endAll()
+    this.#uncommitted ??= []
+    await this.store.close({ checkpoint: false })
+    this.store = this.#openStore(swap)
+    this.keyspace = this.#newKeyspace()
+    this.feed.inner = this.store.sink
+    executor.runner.adopt(this.keyspace, this.feed)
+  }
+
+  #resume(): void {
+    const waiting = this.#uncommitted ?? []
+    this.#uncommitted = undefined
+    for (const done of waiting) this.commit(done, 1)
+    if (!this.#closing) this.#parts.executor().hold(false)
+  }
+
+  /** The server is shutting down. */
+  cancelLoading(): void {
+    this.#closing = true
+    this.loading?.cancel()
+  }
+
+  /** See ContextParts. Applying a primary's records makes it due, so the first local write begins an epoch. */
+  preamble(): readonly EffectArgument[] | undefined {
+    const limits = this.nodeLimits.take()
+    if (limits !== undefined) this.store.sink.journal.ownEpoch()
+    return limits
   }
 
   /** As Store.commit, in every phase of the dataset's life. */
@@ -101,7 +156,10 @@ export class Dataset {
     if (this.#uncommitted !== undefined) this.#uncommitted.push(done)
     else if (this.stopped) done('the store is closed')
     else if (this.loading !== undefined) done()
-    else this.store.commit(done, clients)
+    else {
+      this.store.commit(done, clients)
+      this.observer?.committed()
+    }
   }
 
   async close(checkpoint: boolean): Promise<void> {
@@ -109,13 +167,17 @@ export class Dataset {
     this.stopped = true
   }
 
-  #openStore(): Store {
+  #openStore(swap = false): Store {
     const { config, log, clock, took, overrides, memory } = this.#parts
-    const onCut = (): void => this.nodeLimits.makeDue()
+    const onCut = (): void => {
+      this.nodeLimits.makeDue()
+      this.observer?.snapshotPoint()
+    }
+    const extraRows: StoreOptions['extraRows'] = () => this.applyState.rows()
     const onRelieved = (): void => this.#parts.executor().releasePostponed()
     return openStore(
       config,
-      { log, clock, took, ...overrides, onCut, onRelieved },
+      { log, clock, took, ...overrides, onCut, onRelieved, extraRows, swap },
       memory.dirtyBytesMax,
       memory.budget.plan,
     )
@@ -131,7 +193,11 @@ export class Dataset {
   *#recovery(): Generator<void | Promise<void>, void, undefined> {
     const { config, clock, log } = this.#parts
     const parts = { store: this.store, keyspace: this.keyspace, executor: this.#parts.executor(), config, clock, log }
-    this.replayedRecords = yield* recoverySteps({ ...parts, budget: this.#parts.memory.budget }, this.loading)
+    this.replayedRecords = yield* recoverySteps(
+      { ...parts, budget: this.#parts.memory.budget, onReplay: replay => this.applyState.restore(this.store, replay) },
+      this.loading,
+    )
+    this.applyState.recovered(config.values.replicaof !== '')
     this.nodeLimits.makeDue()
   }
 }

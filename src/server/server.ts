@@ -12,7 +12,6 @@ import { AclUsers } from '../commands/acl/acl-users.js'
 import { authenticateByCertificate } from '../commands/acl/authentication.js'
 import { commandTable } from '../commands/all-commands.js'
 import type { Durability, PubSub, Server } from '../commands/table/server.js'
-import { NO_REPLICAS } from '../exec/admission.js'
 import { Damages } from '../exec/damages.js'
 import { Executor } from '../exec/executor.js'
 import { TimerDriver } from '../exec/timers/timer-driver.js'
@@ -33,6 +32,7 @@ import type { Transport } from '../exec/clients/transport.js'
 import { Listener } from '../net/listener.js'
 import type { Reply } from '../resp/reply.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
+import { ReplicationManager } from '../replication/manager.js'
 import { Dataset } from './dataset.js'
 import type { StoreOverrides } from './dataset.js'
 import { connectionPolicy, listenOptions, publicAddress } from './endpoints.js'
@@ -68,6 +68,7 @@ export class MillraceServer implements Server {
   readonly users: AclUsers
   readonly scripts: ScriptHost
   readonly timers: TimerDriver
+  readonly replication: ReplicationManager
   readonly startedAtMs: number
   activeExpire = true
 
@@ -104,6 +105,7 @@ export class MillraceServer implements Server {
     server.#expireCycle.start()
     server.timers.start()
     server.#memory.start()
+    server.replication.start()
     return server
   }
 
@@ -134,13 +136,22 @@ export class MillraceServer implements Server {
     this.#outputLimits = new OutputLimits(values.clientOutputBufferLimit, message => log.warning(message))
     this.#damages = new Damages(this.table, log)
     this.#executor = this.#newExecutor()
+    this.replication = new ReplicationManager({
+      config,
+      log,
+      clock: this.clock,
+      dataset: this.#dataset,
+      executor: this.#executor,
+      sessions: this.#sessions,
+      budget: this.#memory.budget,
+    })
     this.scripts = new ScriptHost({
       executor: this.#executor,
       table: this.table,
       stats: this.stats,
       log,
       clock: this.clock,
-      writeFault: () => this.#dataset.store.writeFault ?? (values.minReplicasToWrite > 0 ? NO_REPLICAS : undefined),
+      writeFault: () => this.#dataset.store.writeFault ?? this.replication.admitWrite(),
       deprecatedApi: values.luaEnableDeprecatedApi,
       lookNow: () => this.#listener.lookNow(),
     })
@@ -159,6 +170,7 @@ export class MillraceServer implements Server {
       listener: this.#listener,
       tasks: [this.tls, this.loopDelay, this.#expireCycle, this.timers, this.#memory, this.#outputLimits],
       onStopping: options.onStopping,
+      replication: this.replication,
       onStopped: options.onStopped,
     })
     this.#outputLimits.watch(this.#sessions, () => this.clock.nowMs())
@@ -188,7 +200,12 @@ export class MillraceServer implements Server {
   }
 
   infoFields(): Readonly<Record<string, string | number>> {
-    return { ...this.scripts.infoFields(), ...this.#memory.infoFields(), ...this.#damages.infoFields() }
+    return {
+      ...this.scripts.infoFields(),
+      ...this.#memory.infoFields(),
+      ...this.#damages.infoFields(),
+      ...this.replication.stats,
+    }
   }
 
   loadingFields(): Readonly<Record<string, string | number>> {
@@ -217,10 +234,6 @@ export class MillraceServer implements Server {
 
   monitor(session: ClientSession): void {
     this.#executor.monitors.add(session)
-  }
-
-  follow(session: ClientSession): void {
-    this.#dataset.feed.follow(session)
   }
 
   session(id: number): ClientSession | undefined {
@@ -293,7 +306,7 @@ export class MillraceServer implements Server {
       memory: this.#memory.guard,
       budget: this.#memory.budget,
       clientMemory: this.#memory.clients,
-      preamble: () => this.#dataset.nodeLimits.take(),
+      preamble: () => this.#dataset.preamble(),
       panic: (error, doing) => this.#shutdown.panic(error, doing),
       damaged: (error, doing, request) => this.#damages.refuse(error, doing, request),
       streamTimeoutMs: () => values.replyStallTimeout * 1000,
@@ -326,8 +339,8 @@ export class MillraceServer implements Server {
       clock: this.clock,
       keyspace: () => this.#dataset.keyspace,
       background: work => executor.runner.background(work),
-      congested: () => this.#dataset.store.congested,
-      mayExpire: () => this.activeExpire && this.#mayRemoveKeys,
+      congested: () => this.#dataset.store.congested || executor.held || executor.loading,
+      mayExpire: () => this.activeExpire && this.#mayWrite && !this.replication.holdsExpiry,
       took: ms => this.#took('expire-cycle', ms),
     })
     cycle.roundsPerSecond = this.config.values.hz
@@ -359,12 +372,17 @@ export class MillraceServer implements Server {
       executor: () => this.#executor,
       store: () => this.#dataset.store,
       scripts: () => this.scripts,
-      mayEvict: () => this.#mayRemoveKeys,
+      mayEvict: () => (this.config.values.replicaIgnoreMaxmemory ? this.#mayRemoveKeys : this.#mayWrite),
     })
   }
 
-  /** Keys may go by themselves: nothing is loading, paused, or in the way of journaling it. */
+  /** Keys may change by themselves. A replica leaves that to its primary. */
   get #mayRemoveKeys(): boolean {
+    return this.#mayWrite && !this.replication.isReplica
+  }
+
+  /** Nothing is loading, paused, or in the way of the journal. */
+  get #mayWrite(): boolean {
     const { held, loading, pause } = this.#executor
     return !held && !loading && pause.mode === undefined && this.#dataset.store.writeFault === undefined
   }

@@ -18,6 +18,7 @@ export interface ShutdownParts {
   readonly executor: Pick<Executor, 'hold' | 'deadlines' | 'runner'>
   readonly scripts: Pick<ScriptHost, 'busyText' | 'end'>
   readonly listener: Pick<Listener, 'stopAccepting' | 'close'>
+  readonly replication: { drain(): Promise<void>; stop(): Promise<void> }
   /** Background tasks. */
   readonly tasks: readonly { stop(): void }[]
   /** See ServerOptions. */
@@ -83,10 +84,11 @@ export class Shutdown {
     const { log, clock, dataset, listener, executor, sessions, onStopped } = this.#parts
     log.notice('User requested shutdown...')
     this.#parts.onStopping?.()
-    dataset.loading?.cancel()
+    dataset.cancelLoading()
     listener.stopAccepting()
     executor.hold(true)
     await new Promise(resolve => setImmediate(resolve))
+    if (!now) await this.#parts.replication.drain()
     for (const session of Array.from(sessions)) session.close('after-reply')
     const untilMs = clock.monotonicUs() / 1000 + DRAIN_MS_MAX
     while (!now && sessions.size > 0 && clock.monotonicUs() / 1000 < untilMs) {
@@ -100,6 +102,7 @@ export class Shutdown {
   async #release(save: boolean): Promise<void> {
     const { tasks, listener, executor, dataset } = this.#parts
     for (const task of tasks) task.stop()
+    await this.#parts.replication.stop()
     await listener.close()
     executor.deadlines.close()
     await dataset.close(save)

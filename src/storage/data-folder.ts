@@ -12,6 +12,7 @@ import { UsageError } from '../base/errors.js'
 import { fileBytes } from './disk/volume.js'
 import { allocateReaderTable, DATA_FILE } from './lmdb/store-files.js'
 import { FolderLock, LOCK_NAME } from './lock.js'
+import { beginSwap, isSwapping, recoverSwap } from './store-swap.js'
 import { systemErrorText } from './system-error.js'
 
 export { syncPath } from '../base/durable-file.js'
@@ -37,6 +38,9 @@ export interface FolderPlaces {
 /** A data folder for reading, beside a server or alone. @throws UsageError, one sentence, when it is none */
 export function placesIn(path: string): FolderPlaces {
   if (!isFormatted(path)) throw new UsageError(`${path} is not a Millrace data folder: it has no file ${FORMAT_NAME}.`)
+  if (isSwapping(path)) {
+    throw new UsageError(`A full sync is replacing the data in ${path}. Wait for it, or start the server to undo it.`)
+  }
   return { path, journal: join(path, 'journal'), store: join(path, 'store'), inUse: FolderLock.isHeld(path) }
 }
 
@@ -46,8 +50,12 @@ export class DataFolder {
   readonly store: string
   readonly #lock: FolderLock
 
-  /** Opens and locks the folder, and makes it if need be. @throws UsageError, one sentence, when it cannot be ours */
-  constructor(path: string, isCompanion?: (name: string) => boolean) {
+  /**
+   * Opens and locks the folder, and makes it if need be.
+   * @param swap puts the incoming store in place of the data; see store-swap.ts
+   * @throws UsageError, one sentence, when it cannot be ours
+   */
+  constructor(path: string, isCompanion?: (name: string) => boolean, swap = false) {
     this.path = path
     this.journal = join(path, 'journal')
     this.store = join(path, 'store')
@@ -62,6 +70,8 @@ export class DataFolder {
         makeDirectory(this.journal)
         makeDirectory(this.store)
         rmSync(join(this.store, COMPACTION_NAME), { recursive: true, force: true })
+        if (swap) beginSwap(path)
+        else recoverSwap(path)
         makePrivate(path)
         allocateReaderTable(this.store)
       })

@@ -39,6 +39,8 @@ import { CheckpointCoordinator } from './checkpoint/checkpoint-coordinator.js'
 import type { CheckpointEvents } from './checkpoint/checkpoint-coordinator.js'
 import type { DirtyLimits } from './checkpoint/dirty-memory.js'
 import { ObjectIds } from './checkpoint/object-ids.js'
+import { SegmentArchive } from './wal/segment-archive.js'
+import { StoreSnapshot } from './lmdb/store-snapshot.js'
 import { JournalSink } from './wal/journal-sink.js'
 
 export interface StoreOptions extends CheckpointEvents {
@@ -49,6 +51,8 @@ export interface StoreOptions extends CheckpointEvents {
   readonly clock: Clock
   readonly fsync: FsyncPolicy
   readonly cacheBytesMax: number
+  /** See DataFolder. */
+  readonly swap?: boolean
   /** File operations of the journal, for tests that let them fail. */
   readonly journalFiles?: JournalFiles | undefined
   /** Replaces the checkpoint thread, for tests that control when a checkpoint advances. */
@@ -61,6 +65,7 @@ export class Store implements Rows {
   readonly misses = new PageMisses()
   readonly sink = new JournalSink()
   readonly disk: DiskSpace
+  readonly archive: SegmentArchive
   readonly triggers: CheckpointTriggers
 
   readonly #options: StoreOptions
@@ -76,7 +81,7 @@ export class Store implements Rows {
 
   /** @throws UsageError, CorruptionError: one sentence why this folder cannot be opened */
   static open(options: StoreOptions): Store {
-    const folder = new DataFolder(options.folder, options.isCompanion)
+    const folder = new DataFolder(options.folder, options.isCompanion, options.swap)
     let environment: Environment | undefined
     try {
       environment = new Environment(folder.store)
@@ -94,6 +99,7 @@ export class Store implements Rows {
     this.#fsync = options.fsync
     this.#folder = folder
     this.#environment = environment
+    this.archive = new SegmentArchive(folder.journal, options.log)
     this.#ids = new ObjectIds(firstFreeId(environment), environment.countOf(Table.Retired))
     this.cache = new ClockCache(options.cacheBytesMax)
     this.arena = new PageArena(this.cache)
@@ -145,7 +151,8 @@ export class Store implements Rows {
   ): Generator<ReplayPoint, number, undefined> {
     assert(this.sink.opened === undefined, 'the journal was replayed already')
     const { log, clock, journalFiles } = this.#options
-    const start = { ...this.#coordinator.position, keepFrom }
+    const retain = (path: string): boolean => this.archive.take(path)
+    const start = { ...this.#coordinator.position, keepFrom, retain }
     const recovered = yield* recoveryOf(this.#folder.journal, start, log, apply, postpone)
     // Only now: the previous release can still open a folder whose replay failed.
     upgradeFormat(this.#folder.path)
@@ -158,6 +165,7 @@ export class Store implements Rows {
       nextSequence: recovered.nextSequence,
       segments: recovered.segments,
       history: recovered.history,
+      retain,
       onRecordsLost: () => this.#checkpoints.wantSoon(),
     })
     this.#environment.guard()
@@ -327,6 +335,24 @@ export class Store implements Rows {
   /** Starts a checkpoint, or joins the running one. Rejects with the reason when it fails. */
   checkpoint(): Promise<void> {
     return this.#checkpoints.join()
+  }
+
+  /** Checkpoints everything executed until now. The caller must close the result before the store is closed. */
+  async snapshot(): Promise<StoreSnapshot> {
+    // A copy needs the history id, which only a checkpoint with a change stores.
+    if (this.#coordinator.position.history === undefined) this.newId()
+    await this.#checkpoints.request()
+    if (this.closed) throw new Error('the store is closed')
+    return new StoreSnapshot(this.#environment, this.#folder.store)
+  }
+
+  /** No checkpoint starts until the result is called, once. */
+  holdCheckpoints(): () => void {
+    this.sink.staging.holders++
+    return () => {
+      this.sink.staging.holders--
+      setImmediate(() => this.#checkpoints.startIfWanted())
+    }
   }
 
   get checkpointRunning(): boolean {

@@ -100,7 +100,6 @@ t.test('what cannot work is refused with a reason', async t => {
   t.throws(() => config.set([['activedefrag', 'yes']]), /Active defragmentation cannot be enabled/)
   for (const argv of [
     ['--cluster-enabled', 'yes'],
-    ['--replicaof', 'host', '1'],
     ['--loadmodule', 'x.so'],
   ]) {
     t.throws(() => Config.fromCommandLine(argv), { name: 'UsageError', message: /support/ }, argv.join(' '))
@@ -190,7 +189,7 @@ t.test('defaults, names and errors are those of redis-server', { skip: findRedis
   t.teardown(() => client.close())
   const config = new Config()
   const lines = (await client.text('CONFIG', 'GET', '*')).split('\r\n').filter((_, i) => i > 0 && i % 2 === 0)
-  const differs = new Set(['port', 'bind', 'dir', 'save', 'appendonly'])
+  const differs = new Set(['port', 'bind', 'dir', 'save', 'appendonly', 'repl-backlog-size', 'repl-backlog-ttl'])
   for (let i = 0; i < lines.length; i += 2) {
     if (!differs.has(lines[i])) t.equal(config.get(lines[i]), lines[i + 1], lines[i])
   }

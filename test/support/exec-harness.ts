@@ -21,6 +21,7 @@ import { ServerStats } from '../../src/metrics/stats.js'
 import type { Transport } from '../../src/exec/clients/transport.js'
 import { requestOf } from '../../src/resp/request.js'
 import type { EffectSink } from '../../src/storage/wal/effects.js'
+import { STANDALONE } from './standalone.js'
 import { MemoryRows } from './memory-rows.js'
 import { Keyspace } from '../../src/keyspace/keyspace.js'
 import { Seeded } from './seeded.js'
@@ -150,6 +151,7 @@ export class ExecHarness {
       config: this.config,
       users: new AclUsers(this.table, this.config),
       durability: this.durability,
+      replication: STANDALONE,
       get pubsub() {
         return executor().pubsub
       },

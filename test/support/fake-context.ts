@@ -16,6 +16,7 @@ import { requestOf } from '../../src/resp/request.js'
 import type { LongReply } from '../../src/commands/shared/long-reply.js'
 import type { Request } from '../../src/resp/request.js'
 import { ReplyWriter } from '../../src/resp/reply-writer.js'
+import { STANDALONE } from './standalone.js'
 import { MemoryRows } from './memory-rows.js'
 import { Keyspace } from '../../src/keyspace/keyspace.js'
 import type { Database } from '../../src/keyspace/keyspace.js'
@@ -29,7 +30,12 @@ export class FakeContext implements CommandContext {
   readonly keyspace = new Keyspace({ rows: this.rows, databases: 16, clock: this.clock })
   readonly reply = new ReplyWriter()
   readonly session = { databaseIndex: 0, protocol: 2, account: { name: 'default', unrestricted: true } } as Session
-  readonly server = { clock: this.clock, config: this.config, keyspace: this.keyspace } as unknown as Server
+  readonly server = {
+    clock: this.clock,
+    config: this.config,
+    keyspace: this.keyspace,
+    replication: STANDALONE,
+  } as unknown as Server
   readonly transaction = {} as Transaction
   readonly table: CommandTable
   request: Request = requestOf(['PING'])

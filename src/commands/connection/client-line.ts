@@ -16,12 +16,14 @@ export function clientTypeOf(word: string): ClientType | undefined {
 }
 
 export function typeOfSession(session: Session): ClientType {
+  if (session.isPrimary) return 'master'
   if (session.following) return 'replica'
   return session.subscriber ? 'pubsub' : 'normal'
 }
 
 function flagsOf(session: Session): string {
   let flags = ''
+  if (session.isPrimary) flags += 'M'
   if (session.following) flags += 'S'
   if (session.monitoring) flags += 'O'
   if (typeOfSession(session) === 'pubsub') flags += 'P'

@@ -75,7 +75,8 @@ function publishing(name: string, { kind, ...row }: Row): CommandSpec<never> {
     channels: { first: 1, last: 1, pattern: false },
     group: 'pubsub',
     parse: args => ({ channel: args.text(), message: args.bytes() }),
-    run({ server: { pubsub }, reply }, { channel, message }) {
+    run({ server: { pubsub, replication }, reply, db, request }, { channel, message }) {
+      replication.published(db.index, request)
       reply.integer(kind === 'shard' ? pubsub.publishToShard(channel, message) : pubsub.publish(channel, message))
     },
   })

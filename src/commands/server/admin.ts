@@ -1,4 +1,4 @@
-// SHUTDOWN, TIME, ROLE, REPLICAOF, LOLWUT; and the list of all commands about the server.
+// SHUTDOWN, TIME, LOLWUT; and the list of all commands about the server.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { MILLRACE_VERSION, REDIS_VERSION } from '../../base/version.js'
@@ -10,13 +10,13 @@ import { infoCommand } from './info.js'
 import { latencyCommand } from './latency.js'
 import { memoryCommand } from './memory.js'
 import { moduleCommand } from './module.js'
+import { replicationCommands } from './replication.js'
 import { slowlogCommand } from './slowlog.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
 const COMMON = { categories: [], keys: [], group: 'server' } as const
 const nothing = (): undefined => undefined
-const PORT_MAX = 65535
 
 interface Shutdown {
   readonly save: boolean
@@ -40,31 +40,6 @@ function parseShutdown(args: Args): Shutdown {
   return { save: !given.nosave, now: given.now, force: given.force, abort: given.abort }
 }
 
-function parseMaster(args: Args): 'none' | 'some' {
-  const host = args.text()
-  const port = args.text()
-  if (host.toLowerCase() === 'no' && port.toLowerCase() === 'one') return 'none'
-  if (!/^\d{1,5}$/.test(port) || Number(port) > PORT_MAX) throw new ReplyError('ERR Invalid master port')
-  return 'some'
-}
-
-function replicaOf(name: string, since: string): CommandSpec<never> {
-  return defineCommand({
-    ...COMMON,
-    name,
-    arity: 3,
-    flags: Flag.Admin | Flag.NoScript | Flag.Stale | Flag.NoAsyncLoading,
-    since,
-    summary: 'Accepts only NO ONE: replication is not supported.',
-    complexity: 'O(1)',
-    parse: parseMaster,
-    run({ reply }, master) {
-      if (master === 'some') throw new ReplyError('ERR replication is not supported')
-      reply.ok()
-    },
-  })
-}
-
 export const serverCommands: readonly CommandSpec<never>[] = [
   configCommand,
   infoCommand,
@@ -74,8 +49,7 @@ export const serverCommands: readonly CommandSpec<never>[] = [
   debugCommand,
   moduleCommand,
   ...durabilityCommands,
-  replicaOf('replicaof', '5.0.0'),
-  replicaOf('slaveof', '1.0.0'),
+  ...replicationCommands,
   defineCommand({
     ...COMMON,
     name: 'shutdown',
@@ -105,23 +79,6 @@ export const serverCommands: readonly CommandSpec<never>[] = [
       reply.array(2)
       reply.latin1(String(Math.floor(us / 1e6)))
       reply.latin1(String(us % 1e6))
-    },
-  }),
-  defineCommand({
-    ...COMMON,
-    name: 'role',
-    arity: 1,
-    flags: Flag.NoScript | Flag.Loading | Flag.Stale | Flag.Fast,
-    categories: ['admin', 'dangerous'],
-    since: '2.8.12',
-    summary: 'master, an offset of 0, and no replicas.',
-    complexity: 'O(1)',
-    parse: nothing,
-    run({ reply }) {
-      reply.array(3)
-      reply.latin1('master')
-      reply.integer(0)
-      reply.array(0)
     },
   }),
   defineCommand({

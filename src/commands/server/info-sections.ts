@@ -1,5 +1,5 @@
 // The sections of INFO: Redis' field names, in its order, with what is true here. Fields of things that do not exist
-// here (replicas, forks, defragmentation) keep the value that tools take for "none".
+// here (forks, defragmentation) keep the value that tools take for "none".
 
 import { arch, release, totalmem, type as systemName } from 'node:os'
 import { MILLRACE_VERSION, REDIS_VERSION } from '../../base/version.js'
@@ -267,19 +267,7 @@ function loopFields({ loopDelay }: Server): Fields {
 }
 
 export function replicationFields(server: Server): Fields {
-  return {
-    role: 'master',
-    connected_slaves: 0,
-    master_failover_state: 'no-failover',
-    master_replid: server.runId,
-    master_replid2: '0'.repeat(40),
-    master_repl_offset: 0,
-    second_repl_offset: -1,
-    repl_backlog_active: 0,
-    repl_backlog_size: 0,
-    repl_backlog_first_byte_offset: 0,
-    repl_backlog_histlen: 0,
-  }
+  return server.replication.info()
 }
 
 export function cpuFields(): Fields {

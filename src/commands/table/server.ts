@@ -5,6 +5,7 @@ import type { Config } from '../../config/config.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'
 import type { AclUser } from '../acl/acl-user.js'
 import type { AclUsers } from '../acl/acl-users.js'
+import type { Replication } from './replication.js'
 import type { Scripts } from './scripts.js'
 import type { CommandTable } from './table.js'
 
@@ -26,8 +27,10 @@ export interface Session {
   readonly isScript?: boolean
   /** In MONITOR. */
   readonly monitoring?: boolean
-  /** In SYNC. */
+  /** In SYNC or PSYNC. */
   readonly following?: boolean
+  /** Stands for the link to this server's primary. */
+  readonly isPrimary?: boolean
   /** CLIENT TRACKING; undefined when it is off. */
   readonly tracking?: TrackingState
   protocol: 2 | 3
@@ -250,6 +253,7 @@ export interface Server {
   readonly stats: Stats
   readonly durability: Durability
   readonly timers?: PolicyTimers
+  readonly replication: Replication
   readonly slowlog: Slowlog
   readonly latency: LatencyMonitor
   readonly pubsub: PubSub
@@ -270,8 +274,6 @@ export interface Server {
   readonly blockedCount: number
   /** MONITOR: the client is shown every command from now on. */
   monitor(session: Session): void
-  /** SYNC: the client is sent every change from now on. */
-  follow(session: Session): void
   /** CLIENT PAUSE until `untilMs`; writes only, or everything. */
   pause(untilMs: number, mode: 'write' | 'all'): void
   unpause(): void

@@ -10,6 +10,7 @@ export class Pause {
   readonly #onEnd: () => void
   #end: Deadline | undefined
   #untilMs = 0
+  #failingOver = false
   /** Undefined when nothing is paused. */
   mode: PauseMode | undefined = undefined
 
@@ -24,7 +25,7 @@ export class Pause {
 
   /** Pauses until `untilMs` at the earliest. A running pause is made longer or stricter, never shorter or milder. */
   begin(untilMs: number, mode: PauseMode, nowMs: number): void {
-    if (this.mode === undefined) {
+    if (this.#end === undefined) {
       this.mode = mode
       this.#untilMs = untilMs
     } else {
@@ -35,9 +36,16 @@ export class Pause {
     this.#end = this.#deadlines.add(Math.max(this.#untilMs - nowMs, 0), () => this.end())
   }
 
+  /** FAILOVER pauses writes independently of CLIENT PAUSE and UNPAUSE. */
+  set failingOver(on: boolean) {
+    this.#failingOver = on
+    if (on) this.mode ??= 'write'
+    else if (this.#end === undefined) this.end()
+  }
+
   end(): void {
     if (this.mode === undefined) return
-    this.mode = undefined
+    this.mode = this.#failingOver ? 'write' : undefined
     if (this.#end !== undefined) this.#deadlines.cancel(this.#end)
     this.#end = undefined
     this.#onEnd()

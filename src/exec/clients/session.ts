@@ -111,6 +111,10 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   monitoring = false
   /** Sent every change, see change-feed.ts. */
   following = false
+  /** Sends to this replica. */
+  link: { drained(): void; close(): void } | undefined = undefined
+  /** Stands for the link to this server's primary. */
+  isPrimary = false
   /** Its command is running: a message must not stand inside the reply, nor be taken back with it. */
   speaking = false
   /** Unix ms since when the output has been above the soft limit; 0 when it is not. */
@@ -266,11 +270,13 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     this.#sealed = []
     this.#sealedBytes = 0
     this.streaming?.end()
+    this.link?.close()
     this.#host.closed(this)
   }
 
   onDrain(): void {
     this.streaming?.drained()
+    this.link?.drained()
     this.#host.noteMemory(this)
     if (!this.closing) this.#host.overOutputLimit(this)
   }

@@ -24,6 +24,8 @@ import { WriteThrottle } from './write-throttle.js'
 export interface CheckpointEvents {
   /** Called right after each cut: what is recorded now stands at the head of the new segment. */
   readonly onCut?: () => void
+  /** Further records for the checkpoint, as of its snapshot point. */
+  readonly extraRows?: () => readonly ExtraRow[]
   /** Writes that waited for a checkpoint (see `congested`) may go on. */
   readonly onRelieved?: () => void
   /** What a piece of a checkpoint took that others waited for, in ms; as LATENCY has it. */
@@ -302,10 +304,15 @@ export class CheckpointCoordinator {
       history: (point ?? sink.journal).history,
     }
     const retired = ids.snapshot()
+    const extra = this.#parts.extraRows?.() ?? []
     onCut?.()
     this.#snapshotSequence = point?.sequence ?? sink.journal.nextSequence
     this.#snapshotBytes = (point ?? sink.journal).bytes
-    return [{ table: Table.Meta, key: POSITION_KEY, value: encodePosition(this.#snapshotPosition) }, ...retired]
+    return [
+      { table: Table.Meta, key: POSITION_KEY, value: encodePosition(this.#snapshotPosition) },
+      ...extra,
+      ...retired,
+    ]
   }
 
   #committed(): void {

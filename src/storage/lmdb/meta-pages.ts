@@ -29,6 +29,16 @@ export function verifyMetaPages(path: string): void {
   throw damagedStore(path, damage!)
 }
 
+/** Both meta pages of a store that is being written, and the length of the file that they describe. */
+export function readMetaPages(fd: number): { bytes: Buffer; fileBytes: number } {
+  const pageBytes = readHeader(fd, 0)!.readUInt32LE(META.FREE_TREE + TREE.PAGE_BYTES)
+  const [bytes, again] = [Buffer.alloc(META_PAGES * pageBytes), Buffer.alloc(META_PAGES * pageBytes)]
+  do for (const copy of [bytes, again]) readSync(fd, copy, 0, copy.length, 0)
+  while (!bytes.equals(again))
+  const lastPage = Math.max(integer(bytes, META.LAST_PAGE), integer(bytes, pageBytes + META.LAST_PAGE))
+  return { bytes, fileBytes: (lastPage + 1) * pageBytes }
+}
+
 export function damagedStore(path: string, reason: string): CorruptionError {
   return new CorruptionError(`The file ${path} is damaged: ${reason}. Restore the data folder from a backup.`)
 }

@@ -30,15 +30,22 @@ export function newEpoch(previous?: Epoch): Epoch {
   }
 }
 
-/** Whether records of `epoch` may come next in `history`. */
-export function continues(history: History, epoch: Epoch): boolean {
-  const last = history.at(-1)
-  if (last === undefined) return true
-  return last.historyId === epoch.historyId && (last.id === epoch.id || last.number < epoch.number)
+/** The epoch of a record; undefined when the record is older than `history`. */
+export function epochOf(history: History, sequence: number): History[number] | undefined {
+  return history.findLast(({ first }) => first <= sequence)
+}
+
+/** Whether record `sequence` may belong to `epoch`. A replica's own epoch has no records and gives way. */
+export function continues(history: History, epoch: Epoch, sequence = Infinity): boolean {
+  if (history.length > 0 && history[0].historyId !== epoch.historyId) return false
+  const last = epochOf(history, sequence - 1)
+  return last === undefined || last.id === epoch.id || last.number < epoch.number
 }
 
 /** `history` with record `sequence` belonging to `epoch`. An earlier epoch without records is dropped. */
 export function withEpoch(history: History, epoch: Epoch, sequence: number): History {
   if (history.at(-1)?.id === epoch.id) return history
-  return [...history.filter(({ first }) => first < sequence), { ...epoch, first: sequence }].slice(-EPOCHS_KEPT)
+  const earlier = history.filter(({ first }) => first < sequence)
+  if (earlier.at(-1)?.id === epoch.id) return earlier
+  return [...earlier, { ...epoch, first: sequence }].slice(-EPOCHS_KEPT)
 }

@@ -42,6 +42,8 @@ export interface JournalOptions {
   readonly segments: readonly FoundSegment[]
   /** Acknowledged records may be lost with the power: only a checkpoint can make their effects durable. */
   readonly onRecordsLost: () => void
+  /** See SegmentChain. */
+  readonly retain?: (path: string) => boolean
 }
 
 const EVERYSEC_MS = 1000
@@ -51,9 +53,9 @@ const RETRY_MS_MIN = 100
 const RETRY_MS_MAX = 1000
 
 export class Journal implements EffectSink {
-  /** The epoch of every record written here, and the history that ends with it. */
-  readonly epoch: Epoch
-  readonly history: History
+  /** The epoch of the next record, and the history that ends with it. */
+  epoch: Epoch
+  history: History
   policy: FsyncPolicy
   /** Sequence number of the next record. */
   nextSequence: number
@@ -86,6 +88,7 @@ export class Journal implements EffectSink {
   #retryTimer: NodeJS.Timeout | undefined
   #retryMs = RETRY_MS_MIN
   #closing = false
+  #ownsEpoch = true
 
   constructor(options: JournalOptions) {
     this.#log = options.log
@@ -93,10 +96,37 @@ export class Journal implements EffectSink {
     this.epoch = newEpoch(options.history.at(-1))
     this.history = withEpoch(options.history, this.epoch, options.nextSequence)
     this.#segments = new SegmentChain(options.folder, options.files, options.log, options.segments, this.epoch)
+    this.#segments.retain = options.retain
     this.#group = new SyncGroup(options.clock, () => this.#syncForWaiting())
     this.policy = options.policy
     this.nextSequence = options.nextSequence
     this.#sequenceAtCommit = options.nextSequence
+  }
+
+  // --- replication
+
+  /** The next records are copies of those that a primary wrote in `epoch`. */
+  followEpoch(epoch: Epoch): void {
+    this.epoch = epoch
+    this.history = this.#segments.history = withEpoch(this.history, epoch, this.nextSequence)
+    this.#ownsEpoch = false
+  }
+
+  /** The open or next record originates here. */
+  ownEpoch(): void {
+    if (this.#ownsEpoch) return
+    this.followEpoch(newEpoch(this.epoch))
+    this.#ownsEpoch = true
+  }
+
+  /** Lowest first. */
+  get segments(): FoundSegment[] {
+    return this.#segments.all
+  }
+
+  /** The records below it can be read from the segments. */
+  get writtenSequence(): number {
+    return this.#firstUnwritten()
   }
 
   // --- recording

@@ -36,6 +36,8 @@ export type ReplayStart =
       readonly history?: History
       /** Segments with this earlier record or later ones are not deleted. */
       readonly keepFrom?: number
+      /** Is offered each segment that would be deleted; true when it took the file. */
+      readonly retain?: (path: string) => boolean
     }
 
 /** A place inside a segment, between two records. */
@@ -147,7 +149,9 @@ export function* recoveryOf(
   const position = typeof start === 'number' ? start : start.sequence
   let history = typeof start === 'number' ? [] : (start.history ?? [])
   const keepFrom = typeof start === 'number' ? start : (start.keepFrom ?? position)
-  const found = deleteSuperfluous(listSegments(folder), keepFrom, mending)
+  const found = deleteSuperfluous(listSegments(folder), keepFrom, path => {
+    if (typeof start === 'number' || start.retain?.(path) !== true) mending.remove(path)
+  })
   const passed = found.splice(
     0,
     found.findLastIndex(({ first }) => first <= position),
@@ -186,11 +190,11 @@ export function* recoveryOf(
 function deleteSuperfluous<S extends { first: number; path: string }>(
   found: S[],
   position: number,
-  mending: Mending,
+  remove: (path: string) => void,
 ): S[] {
   return found.filter((segment, i) => {
     if (i + 1 >= found.length || found[i + 1].first > position) return true
-    mending.remove(segment.path)
+    remove(segment.path)
     return false
   })
 }
@@ -280,7 +284,7 @@ class SegmentReader {
   }
 
   #enter(epoch: Epoch): void {
-    if (!continues(this.history, epoch)) {
+    if (!continues(this.history, epoch, this.#first)) {
       throw new CorruptionError(
         `The journal segment ${this.#path} (history ${epoch.historyId}, epoch ${epoch.number}) does not continue ` +
           'the data before it: it comes from another data folder. Restore store and journal from the same copy.',

@@ -5,7 +5,9 @@
 
 import { join } from 'node:path'
 import type { Log } from '../../base/log.js'
-import type { Epoch } from './history.js'
+import { RECORD } from '../../native/journal-write.js'
+import { epochOf } from './history.js'
+import type { Epoch, History } from './history.js'
 import { sequenceAt } from './journal-record.js'
 import type { RecordBuffer } from './journal-record.js'
 import { encodeSegmentHeader, SEGMENT, segmentName, ZEROS_BYTES } from './journal-segment.js'
@@ -41,10 +43,15 @@ interface Segment {
 }
 
 export class SegmentChain {
+  /** The epochs of the records to be written. A segment holds records of one epoch. */
+  history: History
+  /** Is offered each segment that a checkpoint contains; true when it took the file. */
+  retain: ((path: string) => boolean) | undefined
   readonly #folder: string
   readonly #files: JournalFiles
   readonly #log: Log
-  readonly #epoch: Epoch
+  /** Records below it were written by a call that failed in a later epoch. */
+  #resumeAt = 0
   #current: Segment | undefined
   #old: Segment[]
   /** Given up after a failed sync, to be removed: the records of a new segment would not be read in their place. */
@@ -54,7 +61,7 @@ export class SegmentChain {
 
   /** @param found segments of an earlier run, lowest first; they are only ever deleted */
   constructor(folder: string, files: JournalFiles, log: Log, found: readonly FoundSegment[], epoch: Epoch) {
-    this.#epoch = epoch
+    this.history = [{ ...epoch, first: 0 }]
     this.#folder = folder
     this.#files = files
     this.#log = log
@@ -66,6 +73,11 @@ export class SegmentChain {
     let sum = this.#current?.bytes ?? 0
     for (const segment of this.#old) sum += segment.bytes
     return sum
+  }
+
+  /** The segments on disk, lowest first. */
+  get all(): FoundSegment[] {
+    return this.#current === undefined ? [...this.#old] : [...this.#old, this.#current]
   }
 
   get count(): number {
@@ -81,7 +93,31 @@ export class SegmentChain {
    * @throws Error with the system's reason; then the next call overwrites whatever part of the bytes reached the file
    */
   write(records: RecordBuffer, from: number): void {
-    const length = records.used - from
+    const { history } = this
+    const epochStart = history[history.length - 1].first
+    if (this.#resumeAt === 0 && this.#current !== undefined && this.#current.first >= epochStart) {
+      this.#append(records, from, records.used)
+    } else this.#writeByEpoch(records, from)
+  }
+
+  #writeByEpoch(records: RecordBuffer, from: number): void {
+    for (let at = offsetOf(records, from, this.#resumeAt); at < records.used;) {
+      const sequence = (this.#resumeAt = sequenceAt(records.bytes, at))
+      const nextEpoch = this.history.find(({ first }) => first > sequence)
+      const end = nextEpoch === undefined ? records.used : offsetOf(records, at, nextEpoch.first)
+      if ((this.#current?.first ?? Infinity) < this.#epochOf(sequence).first) this.rotate()
+      this.#append(records, at, end)
+      at = end
+    }
+    this.#resumeAt = 0
+  }
+
+  #epochOf(sequence: number): History[number] {
+    return epochOf(this.history, sequence) ?? this.history[0]
+  }
+
+  #append(records: RecordBuffer, from: number, to: number): void {
+    const length = to - from
     if (length === 0) return
     const bytesBefore = this.#current?.bytes ?? 0
     if (bytesBefore > SEGMENT.BODY && bytesBefore + length > SEGMENT_BYTES_MAX) this.rotate()
@@ -136,7 +172,7 @@ export class SegmentChain {
     // A crash can leave a segment without records under this name. Deleting it later would delete the new one.
     if (this.#old.at(-1)?.first === first) this.#close(this.#old.pop()!)
     try {
-      this.#files.writeHeader(fd, encodeSegmentHeader(first, this.#epoch))
+      this.#files.writeHeader(fd, encodeSegmentHeader(first, this.#epochOf(first)))
     } catch (error) {
       this.#files.close(fd)
       throw error
@@ -206,6 +242,7 @@ export class SegmentChain {
    * None must be syncing.
    */
   abandon(first: number): void {
+    this.#resumeAt = 0
     this.rotate()
     for (const segment of this.#old) {
       segment.dirty = false
@@ -231,7 +268,7 @@ export class SegmentChain {
     for (const segment of passed) {
       segment.dirty = false
       this.#close(segment)
-      this.#remove(segment)
+      if (this.retain?.(segment.path) !== true) this.#remove(segment)
     }
   }
 
@@ -263,6 +300,13 @@ export class SegmentChain {
       this.#log.warning(`Deleting ${segment.path} failed: ${String(error)}`)
     }
   }
+}
+
+/** Offset of the first record at or after `from` whose number is at least `sequence`. */
+function offsetOf({ bytes, used }: RecordBuffer, from: number, sequence: number): number {
+  let at = from
+  while (at < used && sequenceAt(bytes, at) < sequence) at += bytes.readUInt32LE(at + RECORD.LENGTH)
+  return at
 }
 
 function newSegment(first: number, path: string, fd: number, bytes: number, dirty: boolean): Segment {
