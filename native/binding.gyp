@@ -1,5 +1,5 @@
 # Builds native/build/Release/millrace.node: what TypeScript cannot do, or not fast enough. Loaded by src/native/addon.ts only.
-# Run by scripts/install.mjs as `node-gyp rebuild --directory=native`.
+# Built by scripts/install/native.mjs.
 {
   "targets": [
     {
@@ -54,7 +54,8 @@
       "include_dirs": ["src", "/usr/include/luajit-2.1", "/usr/local/include/luajit-2.1"],
       "libraries": ["-lluajit-5.1"],
       "cflags": ["-Wall", "-Wextra", "-Werror", "-O3", "-fno-plt", "-flto", "-fvisibility=hidden"],
-      "ldflags": ["-flto=auto"],
+      # LuaJIT is shipped beside the addon. Detached threads may outlive the worker that loaded it, so it stays loaded.
+      "ldflags": ["-flto=auto", "-Wl,-rpath,'$$ORIGIN'", "-Wl,-z,nodelete"],
       # A Node linked to a shared libuv keeps uv.h in the include directory of its prefix.
       "cflags_cc": ["-std=c++17", "-idirafter<(node_root_dir)/include"],
       "defines": ["NAPI_VERSION=8"],

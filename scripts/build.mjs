@@ -9,31 +9,40 @@ import { fileURLToPath } from 'node:url'
 import { setFlagsFromString } from 'node:v8'
 import { Script } from 'node:vm'
 import { rollup } from 'rollup'
+import { buildCommonJs } from './build-commonjs.mjs'
+import { programTarget } from './install/program.mjs'
 import { withPlainMembers } from './plain-members.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const dist = join(root, 'dist')
 /** Those that src/millrace.ts hands in. */
 const APART = ['cli/tools.js', 'base/errors.js'].map(path => join(dist, path))
+const LIBRARIES = ['mailbox', 'queue', 'worker']
+
+const pathInDist = path => `./${relative(dist, path).replaceAll('\\', '/')}`
+
+// This build is incremental and may leave stale files, so `npm pack` must not take it for a clean one.
+programTarget.stamp().clear()
 
 const compiler = createRequire(import.meta.url).resolve('typescript/bin/tsc')
 const compiled = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.build.json'], { cwd: root, stdio: 'inherit' })
 if (compiled.status !== 0) process.exit(1)
 
 // The libraries' public paths do not follow the layout of src/.
-for (const library of ['mailbox', 'queue', 'worker']) {
+for (const library of LIBRARIES) {
   mkdirSync(join(dist, library), { recursive: true })
   for (const file of ['index.js', 'index.d.ts']) {
     writeFileSync(join(dist, library, file), `export * from '../sdk/${library}/index.js'\n`)
   }
 }
 writeFileSync(join(dist, 'main.js'), "import './cli/main.js'\n")
+await buildCommonJs(dist, ['index', ...LIBRARIES.map(library => `${library}/index`)])
 
 /** Modules find the addon, the checkpoint's thread and package.json from where they lie themselves. */
 const ownPlaces = {
   name: 'own-places',
   resolveImportMeta: (property, { moduleId }) =>
-    property === 'url' ? `new URL('./${relative(dist, moduleId)}', programUrl).href` : null,
+    property === 'url' ? `new URL('${pathInDist(moduleId)}', programUrl).href` : null,
 }
 
 let modules = 0
@@ -65,7 +74,7 @@ const program = await rollup({
 })
 // Node's global Buffer is a getter, which compiled code calls each time.
 const banner = "(function (require, programUrl) { 'use strict'; const { Buffer } = require('node:buffer');"
-const paths = id => (isAbsolute(id) ? `./${relative(dist, id)}` : id)
+const paths = id => (isAbsolute(id) ? pathInDist(id) : id)
 const { output } = await program.generate({
   format: 'cjs',
   paths,
@@ -84,5 +93,6 @@ const script = new Script(code, { filename })
 setFlagsFromString('--lazy')
 writeFileSync(filename, code)
 writeFileSync(`${filename}.v8`, script.createCachedData())
+writeFileSync(`${filename}.runtime`, JSON.stringify([process.platform, process.arch, process.versions]))
 writeFileSync(`${filename}.lines`, JSON.stringify(lineRuns(output[0])))
 chmodSync(join(dist, 'millrace.js'), 0o755)

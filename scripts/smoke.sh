@@ -13,6 +13,10 @@ trap 'rm -rf "$copy"' EXIT
 cd "$root" && cp -r --parents package.json tsconfig*.json lua scripts src test native/{binding.gyp,src} "$copy" || exit 1
 cd "$copy" && ln -s "$root/node_modules" . || exit 1
 
+# LMDB's build does not depend on the Node version.
+[[ ! -d $root/native/build/lmdb ]] || { mkdir native/build && cp -r "$root/native/build/lmdb" native/build; } || exit 1
+export MILLRACE_WERROR=1
+
 passed=0 failed=0
 step() {
   if node "$@" >step.log 2>&1; then

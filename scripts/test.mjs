@@ -3,13 +3,16 @@
 // source, so that failures point at their lines. TEST_TIMEOUT_S limits a file (300); TEST_JOBS files run at a time.
 
 import { spawn, spawnSync } from 'node:child_process'
-import { readdirSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Parser } from 'tap-parser'
 import { compileTests } from './compile-tests.mjs'
 import { countCases } from './count-cases.mjs'
+import { programTarget } from './install/program.mjs'
+import { exitOnInstallError } from './install/steps.mjs'
+import { requirePackages, TEST_TOOLS } from './install/system-packages.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 300) * 1000
@@ -24,17 +27,14 @@ function testFiles(folder) {
 }
 
 function build() {
-  const built = spawnSync(process.execPath, ['scripts/build.mjs'], { cwd: root, stdio: 'inherit' })
+  const hasAddon = existsSync(join(root, 'native/build/Release/millrace.node'))
+  if (hasAddon && programTarget.stamp().isCurrent) return
+  const script = hasAddon ? 'scripts/build.mjs' : 'scripts/install.mjs'
+  const built = spawnSync(process.execPath, [script], { cwd: root, stdio: 'inherit' })
   if (built.status !== 0) {
     console.error('test: the build failed, so no test was run')
     process.exit(1)
   }
-}
-
-function needRedisServer() {
-  if (spawnSync('redis-server', ['--version']).status === 0) return
-  console.error('test: redis-server (7.x) is missing; install it (Debian: apt-get install redis-server) and run again')
-  process.exit(1)
 }
 
 /** Runs one file; a crash, a time-out or a run without an assertion counts as one failure. */
@@ -79,8 +79,8 @@ function summary({ passed, failures, skips }) {
   return `${passed} passed, ${failures.length} failed, ${skips.length} skipped`
 }
 
+await requirePackages(TEST_TOOLS, 'to run the tests').catch(exitOnInstallError)
 build()
-needRedisServer()
 const asked = process.argv.slice(2)
 const files =
   asked.length > 0 ? asked.flatMap(path => (path.endsWith('.ts') ? path : testFiles(path))) : testFiles('test')

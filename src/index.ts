@@ -7,7 +7,7 @@
 
 import { Config } from './config/config.js'
 import type { ConfigValues } from './config/config.js'
-import { MEMORY_BUDGET_MIN } from './config/config-options.js'
+import { directivesOf } from './config/embedded-options.js'
 import { UsageError } from './base/errors.js'
 import { silentLog } from './base/log.js'
 import type { Log } from './base/log.js'
@@ -20,7 +20,18 @@ export { createLog } from './base/log.js'
 export type { Log, LogDestination, LogLevel } from './base/log.js'
 export { MILLRACE_VERSION } from './base/version.js'
 
-export interface EmbeddedOptions extends Partial<ConfigValues> {
+/** Each directive takes its typed value, or its text as on the command line. */
+type DirectiveOptions = { [Name in keyof ConfigValues]?: ConfigValues[Name] | (string & {}) }
+
+export interface EmbeddedOptions extends DirectiveOptions {
+  /** The same as `requirepass`. */
+  readonly requirePass?: string
+  /** Paths of configuration files. Options that follow override them. */
+  readonly include?: string | readonly string[]
+  /** ACL users, as in 'ann on >secret ~* +@all'. */
+  readonly user?: string | readonly string[]
+  /** As in 'FLUSHALL ""'. */
+  readonly renameCommand?: string | readonly string[]
   /** Where the server's log goes; nowhere when left out. */
   readonly log?: Log
   /** The server ended without close(): by SHUTDOWN (0) or by a defect (1). */
@@ -37,17 +48,19 @@ export interface EmbeddedServer {
 /**
  * Starts a server. Options are the directives of docs/configuration.md in camel case ('appendfsync', 'pageCacheBytes').
  * A `memoryBudget` given here covers the whole process, the caller's memory included.
- * @throws UsageError when the data folder or the address cannot be had; CorruptionError when the data are damaged
+ * @throws UsageError for an unknown or invalid option, or when the data folder or the address cannot be had;
+ * CorruptionError when the data are damaged
  */
 export async function startServer(options: EmbeddedOptions = {}): Promise<EmbeddedServer> {
+  if (typeof options !== 'object' || options === null) throw new UsageError('startServer takes an object of options')
   const { log = silentLog(), onStopped, ...values } = options
-  if (values.runtimeTuning === false) disableTuning()
-  const { memoryBudget } = values
-  const measuresProcess = memoryBudget !== undefined
-  if (measuresProcess && !(Number.isSafeInteger(memoryBudget) && memoryBudget >= MEMORY_BUDGET_MIN)) {
-    throw new UsageError(`memoryBudget must be a whole number of bytes, at least ${MEMORY_BUDGET_MIN}.`)
-  }
-  return embedded(await MillraceServer.start({ config: new Config(values), log, onStopped, measuresProcess }))
+  if (typeof log?.warning !== 'function') throw new UsageError('option log: expected a Log, as createLog() returns')
+  if (onStopped && typeof onStopped !== 'function') throw new UsageError('option onStopped: expected a function')
+  const directives = directivesOf(values)
+  const config = Config.fromDirectives(directives)
+  if (!config.values.runtimeTuning) disableTuning()
+  const measuresProcess = directives.some(({ name }) => name === 'memory-budget')
+  return embedded(await MillraceServer.start({ config, log, onStopped, measuresProcess }))
 }
 
 function embedded(server: MillraceServer): EmbeddedServer {

@@ -1,6 +1,6 @@
 #!/usr/bin/env -S node --v8-pool-size=1
 // The built program: runs main and all that it imports, which scripts/build.mjs has joined and compiled to bytecode
-// (docs/design/runtime.md). V8 refuses bytecode of another Node, or for other flags, and then reads the source.
+// (docs/design/runtime.md). Under another Node, or with other flags, the source is compiled instead.
 // With more helper threads than one, V8's collections wait for those that have no core.
 
 import { readFileSync } from 'node:fs'
@@ -16,7 +16,10 @@ const APART: Readonly<Record<string, unknown>> = { './base/errors.js': errors, '
 type Program = (require: (name: string) => unknown, programUrl: string) => void
 
 const filename = fileURLToPath(new URL('program.js', import.meta.url))
-const script = new Script(readFileSync(filename, 'latin1'), { filename, cachedData: readFileSync(`${filename}.v8`) })
+// V8 checks only its version number and flags, which differently patched Node releases can share.
+const runtime = JSON.stringify([process.platform, process.arch, process.versions])
+const cachedData = readFileSync(`${filename}.runtime`, 'utf8') === runtime ? readFileSync(`${filename}.v8`) : undefined
+const script = new Script(readFileSync(filename, 'latin1'), { filename, cachedData })
 const require = createRequire(import.meta.url)
 const program = script.runInThisContext() as Program
 program(name => APART[name] ?? require(name), import.meta.url)

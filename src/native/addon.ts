@@ -1,6 +1,7 @@
 // Loads native/build/Release/millrace.node, which the server requires. MILLRACE_ADDON=Debug loads the output of
 // `npm run build:debug` instead.
 
+import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { UsageError } from '../base/errors.js'
@@ -49,6 +50,12 @@ export interface Addon
   exchange(host: Buffer, port: number, timeoutMs: number, request: Buffer, lines: number): Buffer
 }
 
+function remedy(): string {
+  if (process.platform !== 'linux') return 'the server runs only on Linux'
+  const script = fileURLToPath(new URL('../../scripts/install.mjs', import.meta.url))
+  return `run "${existsSync(script) ? `node ${script}` : 'npm install'}" to build it`
+}
+
 function load(): Addon {
   // The same path from src/native/ and from dist/native/.
   const build = process.env.MILLRACE_ADDON === 'Debug' ? 'Debug' : 'Release'
@@ -58,7 +65,7 @@ function load(): Addon {
   } catch (error) {
     const reason = error instanceof Error ? error.message.split('\n')[0] : String(error)
     const fail = (): never => {
-      throw new UsageError(`The native addon cannot be loaded; run "npm install" to build it. (${reason})`)
+      throw new UsageError(`The native addon cannot be loaded; ${remedy()}. (${reason})`)
     }
     return new Proxy({} as Addon, { get: () => fail })
   }

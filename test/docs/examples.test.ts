@@ -43,8 +43,8 @@ t.test('the server accepts every command on the streams page', async t => {
 
 t.test('the embedded server keeps its data between runs', async t => {
   const dir = tempDir(t)
-  t.equal((await runProgramOf('docs/operating.md', [dir])).stdout, '1\n')
-  t.equal((await runProgramOf('docs/operating.md', [dir])).stdout, '2\n')
+  t.equal((await runProgramOf('docs/embedding.md', [dir])).stdout, '1\n')
+  t.equal((await runProgramOf('docs/embedding.md', [dir])).stdout, '2\n')
 })
 
 t.test('the command definition on the architecture page is the real one', async t => {

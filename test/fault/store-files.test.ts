@@ -170,7 +170,8 @@ const FAILING_WRITE = `
   }`
 
 t.test("lmdb's write error stays within its 100-byte buffer", async t => {
-  t.match(run(process.execPath, '-e', FAILING_WRITE, tempDir(t)).stdout, /^99 /)
+  const build = `LMDB_PREBUILD=${process.cwd()}/native/build/lmdb`
+  t.match(run('env', build, process.execPath, '-e', FAILING_WRITE, tempDir(t)).stdout, /^99 /)
   const prebuilt = run('env', 'PREBUILDS_ONLY=1', process.execPath, '-e', FAILING_WRITE, tempDir(t))
   t.match(prebuilt.stdout, /^99 .*@lmdb/)
 })

@@ -88,7 +88,7 @@ t.test('maxmemory unloads streams instead of evicting them or refusing writes', 
 
 t.test('the budget has a minimum, and changes at run time', async t => {
   for (const memoryBudget of [0, BUDGET - 1, NaN]) {
-    await t.rejects(startEmbedded({ port: 0, dir: tempDir(t), memoryBudget }), /memoryBudget .* at least 268435456/)
+    await t.rejects(startEmbedded({ port: 0, dir: tempDir(t), memoryBudget }), /option memoryBudget/)
   }
   const server = await startEmbedded({ port: 0, bind: ['127.0.0.1'], dir: tempDir(t), memoryBudget: 4 * BUDGET })
   t.teardown(() => server.close({ save: false }))

@@ -17,6 +17,10 @@ const SPY = `
       return original(...args)
     }
   }
+  const threads = require('node:worker_threads')
+  threads.Worker = class extends threads.Worker {
+    constructor(file, options) { super(file, { ...options, execArgv: ['--require', __filename] }) }
+  }
   spy(require('node:v8'), 'setFlagsFromString')
   for (const name of ['trimHeapEnds', 'standBack']) spy(require(${JSON.stringify(ADDON)}), name)`
 

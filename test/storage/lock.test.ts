@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { UsageError } from '../../src/base/errors.js'
@@ -20,10 +20,14 @@ t.test('a second server on the folder is refused, in this process and in another
 
 t.test('without the addon the process id in the file tells whether the lock is stale', async t => {
   const path = temporaryFolder(t)
-  const start = readFileSync(`/proc/${process.ppid}/stat`, 'latin1').split(') ')[1].split(' ')[19]
-  writeFileSync(join(path, 'LOCK'), `${process.ppid} ${start}\n`)
+  const fd = openSync(join(path, 'LOCK'), 'w')
+  const owner = spawn('cat', { stdio: ['pipe', fd, 'ignore'] })
+  t.teardown(() => void owner.kill())
+  closeSync(fd)
+  const start = readFileSync(`/proc/${owner.pid}/stat`, 'latin1').split(') ')[1].split(' ')[19]
+  writeFileSync(join(path, 'LOCK'), `${owner.pid} ${start}\n`)
   t.throws(() => new FolderLock(path), /is in use by the process/)
-  writeFileSync(join(path, 'LOCK'), `${process.ppid} 1\n`)
+  writeFileSync(join(path, 'LOCK'), `${owner.pid} 1\n`)
   t.doesNotThrow(() => new FolderLock(path).release(), 'the process id was used again by another process')
 })
 

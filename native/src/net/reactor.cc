@@ -108,6 +108,7 @@ void Reactor::Close(size_t slot) {
 }
 
 void Reactor::Stop() {
+  for (size_t slot = 0; slot < sockets_.size(); slot++) Close(slot);
   const auto closed = [](uv_handle_t* handle) {
     auto* reactor = static_cast<Reactor*>(handle->data);
     if (--reactor->handles_ > 0) return;

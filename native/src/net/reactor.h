@@ -50,7 +50,7 @@ class Reactor {
   size_t ReceiveMore();
   // Closes the descriptor.
   void Close(size_t slot);
-  // The loop forgets the reactor, which deletes itself when the loop has let go of it. No sockets are left.
+  // The loop forgets the reactor, which deletes itself when the loop has let go of it. Closes remaining sockets.
   void Stop();
 
  private:

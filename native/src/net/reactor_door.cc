@@ -6,6 +6,7 @@
 
 #include "door.h"
 #include "net/reactor.h"
+#include "runtime/loop_cleanup.h"
 
 namespace millrace {
 namespace {
@@ -19,6 +20,14 @@ struct Door {
   napi_ref input = nullptr;
   napi_ref events = nullptr;
   Reactor* reactor = nullptr;
+  LoopCleanup cleanup = {};
+
+  void Stop() {
+    cleanup.Cancel();
+    reactor->Stop();
+    reactor = nullptr;
+    for (napi_ref reference : {callback, input, events}) napi_delete_reference(env, reference);
+  }
 };
 
 struct Arguments {
@@ -84,6 +93,7 @@ napi_value Open(napi_env env, napi_callback_info info) {
   napi_create_external(
       env, door, [](napi_env, void* data, void*) { delete static_cast<Door*>(data); }, nullptr, &handle);
   const int status = door->reactor->Start(loop);
+  if (status == 0) door->cleanup.Register(env, loop, [door] { door->Stop(); });
   return status == 0 ? handle : Number(env, status);
 }
 
@@ -137,9 +147,7 @@ napi_value Stop(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
   Door* door = args.Opened();
   if (door == nullptr) return Number(env, -EINVAL);
-  door->reactor->Stop();
-  door->reactor = nullptr;
-  for (napi_ref reference : {door->callback, door->input, door->events}) napi_delete_reference(env, reference);
+  door->Stop();
   return nullptr;
 }
 

@@ -3,6 +3,7 @@
 #include <cerrno>
 
 #include "door.h"
+#include "runtime/loop_cleanup.h"
 #include "runtime/turn_meter.h"
 
 namespace millrace {
@@ -12,6 +13,14 @@ namespace {
 struct Door {
   napi_ref counts = nullptr;
   TurnMeter* meter = nullptr;
+  LoopCleanup cleanup;
+
+  void Stop(napi_env env) {
+    cleanup.Cancel();
+    meter->Stop();
+    meter = nullptr;
+    napi_delete_reference(env, counts);
+  }
 };
 
 // turnMeterStart(counts): a handle, or -errno
@@ -33,6 +42,7 @@ napi_value Start(napi_env env, napi_callback_info info) {
   napi_create_external(
       env, door, [](napi_env, void* opened, void*) { delete static_cast<Door*>(opened); }, nullptr, &handle);
   const int status = door->meter->Start(loop);
+  if (status == 0) door->cleanup.Register(env, loop, [door, env] { door->Stop(env); });
   return status == 0 ? handle : Number(env, status);
 }
 
@@ -45,9 +55,7 @@ napi_value Stop(napi_env env, napi_callback_info info) {
   if (arguments < 1 || napi_get_value_external(env, handle, &data) != napi_ok) return Number(env, -EINVAL);
   auto* door = static_cast<Door*>(data);
   if (door->meter == nullptr) return Number(env, -EINVAL);
-  door->meter->Stop();
-  door->meter = nullptr;
-  napi_delete_reference(env, door->counts);
+  door->Stop(env);
   return Number(env, 0);
 }
 

@@ -98,6 +98,8 @@ int SayAtBusError(const uint8_t* words, size_t length) {
 }
 
 int GuardMapped(const char* path) {
+  // An embedded server installs no handler.
+  if (said_length == 0) return -ENOTSUP;
   UnguardMapped();
   page_bytes = static_cast<uintptr_t>(sysconf(_SC_PAGESIZE));
   const Range range = MappingOf(path);

@@ -1,5 +1,6 @@
 #include "storage/lmdb_error_bound.h"
 
+#include <fcntl.h>
 #include <link.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -37,7 +38,18 @@ int CheckedSprintf(char* out, int, size_t capacity, const char* format, ...) {
   return length;
 }
 
+int OpenCloseOnExec(const char* path, int flags, ...) {
+  va_list values;
+  va_start(values, flags);
+  const mode_t mode = (flags & O_CREAT) != 0 ? va_arg(values, mode_t) : 0;
+  va_end(values);
+  return open(path, flags | O_CLOEXEC, mode);
+}
+
 void* ReplacementFor(const char* symbol) {
+  if (std::strcmp(symbol, "open") == 0 || std::strcmp(symbol, "open64") == 0) {
+    return reinterpret_cast<void*>(OpenCloseOnExec);
+  }
   if (std::strcmp(symbol, "sprintf") == 0) return reinterpret_cast<void*>(Sprintf);
   if (std::strcmp(symbol, "__sprintf_chk") == 0) return reinterpret_cast<void*>(CheckedSprintf);
   return nullptr;

@@ -1,11 +1,13 @@
-// Keeps lmdb from overflowing the buffer in which it describes a failed page write.
+// Keeps lmdb from overflowing the buffer in which it describes a failed page write, and from leaking data.mdb to
+// child processes.
 #pragma once
 
 namespace millrace {
 
 // lmdb 3.5 formats up to 135 bytes into malloc(100) in mdb_page_flush. This points the sprintf import of every loaded
 // lmdb binary, prebuilt or compiled locally, at a version that truncates that one message. No other library is
-// affected. Idempotent; returns the number of imports that are redirected.
+// affected. Its open import gains O_CLOEXEC the same way: setting the flag later would race with a spawn on another
+// thread. Idempotent; returns the number of imports that are redirected.
 int BoundLmdbErrors();
 
 }  // namespace millrace

@@ -1,0 +1,18 @@
+# Both stages use one Node release, so that the server starts from the packed bytecode.
+ARG BASE=node:24-bookworm-slim
+
+FROM ${BASE} AS build
+RUN apt-get update && apt-get install -y --no-install-recommends g++ make python3 libluajit-5.1-dev
+WORKDIR /src
+COPY . .
+RUN npm pack && npm install --global --ignore-scripts --prefix /opt/millrace ./millrace-*.tgz
+
+FROM ${BASE}
+COPY --from=build /opt/millrace /opt/millrace
+ENV PATH=/opt/millrace/bin:$PATH
+RUN install -d -o node -g node /data
+USER node
+WORKDIR /data
+VOLUME /data
+EXPOSE 6379
+ENTRYPOINT ["millrace", "--dir", "/data", "--bind", "* -::*"]

@@ -1,0 +1,94 @@
+// The native build targets: the addon with LuaJIT, and an optimized lmdb. Neither uses V8's API, so one build loads on
+// every supported Node.
+
+import { spawnSync } from 'node:child_process'
+import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { availableParallelism } from 'node:os'
+import { dirname, join } from 'node:path'
+import { manifest, packageDirectory } from './npm-packages.mjs'
+import { Stamp } from './stamp.mjs'
+import { InstallError, root, runStep } from './steps.mjs'
+import { luaJitHeaders } from './system-packages.mjs'
+
+const ADDON = join(root, 'native/build/Release/millrace.node')
+const LUAJIT = 'libluajit-5.1.so.2'
+/** src/storage/lmdb/binding.ts loads it from here. */
+const LMDB = join(root, 'native/build/lmdb')
+
+/** @param variables for the environment; compiler and linker flags add to those of the user */
+function nodeGyp(title, directory, variables) {
+  const gyp = join(packageDirectory('node-gyp'), 'bin/node-gyp.js')
+  const args = [gyp, 'configure', 'build', `--directory=${directory}`, `--jobs=${availableParallelism()}`]
+  const env = { ...process.env }
+  for (const [name, value] of Object.entries(variables)) {
+    env[name] = name.endsWith('FLAGS') ? `${env[name] ?? ''} ${value}` : value
+  }
+  // Without local headers node-gyp downloads them.
+  const prefix = dirname(dirname(process.execPath))
+  if (existsSync(join(prefix, 'include/node/node_api.h'))) env.npm_config_nodedir = prefix
+  return runStep(title, process.execPath, args, { env })
+}
+
+function writeLicense(name, texts) {
+  mkdirSync(join(root, 'native/build/licenses'), { recursive: true })
+  writeFileSync(join(root, `native/build/licenses/${name}.txt`), texts.join('\n\n'))
+}
+
+/** Distributions keep license files in different places, but the headers carry the full texts. */
+function licenseComment(header) {
+  const comments = readFileSync(join(luaJitHeaders(), header), 'utf8').match(/\/\*[^]*?\*\//g)
+  const license = comments.find(comment => comment.includes('Permission is hereby granted'))
+  if (license === undefined) throw new InstallError(`LuaJIT's ${header} contains no license`)
+  return license
+}
+
+export const addonTarget = {
+  tools: ['node-gyp'],
+  stamp: () => new Stamp(ADDON, ['native/binding.gyp', 'native/src', 'scripts/install/native.mjs']),
+  async build() {
+    const copy = join(dirname(ADDON), LUAJIT)
+    rmSync(copy, { force: true })
+    // A newer compiler's warnings must not fail an installation.
+    await nodeGyp('compiling the native addon', 'native', process.env.MILLRACE_WERROR ? {} : { CXXFLAGS: '-Wno-error' })
+    const library = /libluajit\S* => (\/.*) \(/.exec(spawnSync('ldd', [ADDON], { encoding: 'utf8' }).stdout)?.[1]
+    if (library === undefined) throw new InstallError(`ldd does not find ${LUAJIT}; run ldconfig and try again`)
+    copyFileSync(library, copy)
+    writeLicense('LuaJIT', ['luajit.h', 'lua.h'].map(licenseComment))
+  },
+}
+
+/** lmdb's prebuilt binary takes three times as long to write a page (docs/design/durability.md). */
+export const lmdbTarget = {
+  tools: ['node-gyp'],
+  fallback: "lmdb's prebuilt binary will be used, which makes checkpoints slower",
+  stamp: () =>
+    new Stamp(join(LMDB, 'build/Release/lmdb.node'), ['scripts/install/native.mjs'], manifest.dependencies.lmdb),
+  async build() {
+    const source = packageDirectory('lmdb')
+    const addonApi = dirname(createRequire(join(source, 'package.json')).resolve('node-addon-api'))
+    const read = (...path) => readFileSync(join(...path), 'utf8')
+    // Built in a copy, because package managers share the files in node_modules between projects.
+    rmSync(LMDB, { recursive: true, force: true })
+    for (const name of ['binding.gyp', 'src', 'dependencies']) {
+      cpSync(join(source, name), join(LMDB, name), { recursive: true })
+    }
+    cpSync(addonApi, join(LMDB, 'node_modules/node-addon-api'), { recursive: true })
+    try {
+      await nodeGyp('compiling LMDB', LMDB, {
+        ENABLE_V8_FUNCTIONS: 'false',
+        // By default, an error in a thread that is being terminated aborts the process.
+        CXXFLAGS: '-DNODE_API_SWALLOW_UNTHROWABLE_EXCEPTIONS',
+        LDFLAGS: '-Wl,-z,nodelete',
+      })
+    } finally {
+      for (const name of ['src', 'dependencies', 'node_modules']) rmSync(join(LMDB, name), { recursive: true })
+    }
+    writeFileSync(join(LMDB, 'version'), JSON.parse(read(source, 'package.json')).version)
+    const library = join(source, 'dependencies/lmdb/libraries/liblmdb')
+    writeLicense('LMDB', [read(library, 'COPYRIGHT'), read(library, 'LICENSE')])
+    writeLicense('LZ4', [read(source, 'dependencies/lz4/lib/LICENSE')])
+    writeLicense('lmdb-js', [read(source, 'LICENSE')])
+    writeLicense('node-addon-api', [read(addonApi, 'LICENSE.md')])
+  },
+}

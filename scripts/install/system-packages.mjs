@@ -1,0 +1,37 @@
+// Checks for the system packages that building or testing needs. Root gets missing ones from apt-get.
+
+import { spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { InstallError, runStep } from './steps.mjs'
+
+const runs = command => spawnSync(`${command} --version`, { shell: true }).status === 0
+
+export function luaJitHeaders() {
+  return ['/usr/include/luajit-2.1', '/usr/local/include/luajit-2.1'].find(path => existsSync(join(path, 'lua.h')))
+}
+
+/** Debian package names, each with a check for its presence. */
+export const TOOLCHAIN = {
+  'g++': () => runs(process.env.CXX ?? 'g++'),
+  make: () => runs('make'),
+  python3: () => runs('python3'),
+  'libluajit-5.1-dev': () => luaJitHeaders() !== undefined,
+}
+export const TEST_TOOLS = { 'redis-server': () => runs('redis-server') }
+export const CONFORMANCE_TOOLS = { tcl: () => spawnSync('tclsh', { input: 'exit\n' }).status === 0 }
+
+/** @param purpose as in 'to run the tests' */
+export async function requirePackages(packages, purpose) {
+  const missing = () => Object.keys(packages).filter(name => !packages[name]())
+  let names = missing()
+  if (names.length > 0 && process.getuid?.() === 0 && runs('apt-get')) {
+    // RUNLEVEL keeps services from starting. One unreachable source fails the update, but need not fail the install.
+    const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive', RUNLEVEL: '1' }
+    const command = `apt-get update -qq; apt-get install -y -qq --no-install-recommends ${names.join(' ')}`
+    await runStep(`installing ${names.join(', ')} with apt-get ${purpose}`, '/bin/sh', ['-c', command], { env })
+    names = missing()
+  }
+  if (names.length === 0) return
+  throw new InstallError(`install ${names.join(', ')} ${purpose} (on Debian: sudo apt-get install ${names.join(' ')})`)
+}

@@ -1,0 +1,62 @@
+// Converts the options of startServer() to directives, so that they are parsed and validated like the command line.
+
+import { UsageError } from '../base/errors.js'
+import { quoteWord, readDirectives, splitWords } from './config-file.js'
+import type { Directive } from './config-file.js'
+import { INERT_PARTS } from './config-inert.js'
+import { OPTIONS } from './config-options.js'
+import type { Option } from './config-options.js'
+
+/** Directives without a single value. They take the rest of one line, or an array of such lines. */
+const REPEATABLE = ['include', 'user', 'rename-command']
+
+const normalize = (name: string): string => name.replace(/[-_]/g, '').toLowerCase()
+const toLatin1 = (text: string): string => Buffer.from(text).toString('latin1')
+
+/** Names match regardless of case, dashes and underscores. Undefined values are skipped. @throws UsageError */
+export function directivesOf(options: object): Directive[] {
+  const known = new Map<string, [name: string, option?: Option]>(REPEATABLE.map(name => [normalize(name), [name]]))
+  for (const table of [OPTIONS, ...Object.values(INERT_PARTS)]) {
+    for (const [name, option] of Object.entries<Option>(table)) {
+      for (const alias of [name, ...option.aliases]) known.set(normalize(alias), [name, option])
+    }
+  }
+  return Object.entries(options).flatMap(([key, value]: [string, unknown]): Directive[] => {
+    const where = `option ${key}`
+    const [name, option] = known.get(normalize(key)) ?? []
+    if (name === undefined) throw new UsageError(`Unknown ${where}; docs/configuration.md lists all directives`)
+    if (value === undefined) return []
+    if (option === undefined) return [value].flat().flatMap(line => directivesOfLine(name, line, where))
+    const text = textOf(option, value)
+    if (text === undefined) throw new UsageError(`${where}: invalid value; ${name} takes ${option.type.description}`)
+    return [{ name, words: [toLatin1(text)], where }]
+  })
+}
+
+function directivesOfLine(name: string, line: unknown, where: string): Directive[] {
+  if (typeof line !== 'string') throw new UsageError(`${where}: ${name} takes a string or an array of strings`)
+  if (name === 'include') return readDirectives(`include ${quoteWord(toLatin1(line))}`, where)
+  const words = splitWords(toLatin1(line))
+  if (words === undefined) throw new UsageError(`${where}: unbalanced quotes`)
+  return [{ name, words, where }]
+}
+
+/** The value as it would be written on the command line; undefined if its type does not fit the directive. */
+function textOf({ type, default: initial }: Option, value: unknown): string | undefined {
+  if (typeof value === 'string') return value
+  if (value === null || Number.isNaN(value)) return undefined
+  // `requirepass: false` must not become the password "no".
+  if (typeof value === 'boolean') return /\bno\b/.test(type.description) ? (value ? 'yes' : 'no') : undefined
+  if (typeof value === 'number' || typeof value === 'bigint') {
+    return typeof initial === 'number' && value !== -Infinity ? type.format(Number(value)) : String(value)
+  }
+  if (typeof value !== 'object' || !type.words) return undefined
+  const isWord = (item: unknown): boolean => typeof item === 'string' || typeof item === 'number'
+  if (Array.isArray(value)) {
+    if (!value.every(isWord)) return undefined
+    return value.length === 0 && Array.isArray(initial) ? type.format(value) : value.join(' ')
+  }
+  if (typeof initial !== 'object' || initial === null || Array.isArray(initial)) return undefined
+  const fits = Object.entries(value).every(([key, part]) => Object.hasOwn(initial, key) && Boolean(part))
+  return fits ? type.format({ ...initial, ...value }) : undefined
+}

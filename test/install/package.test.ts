@@ -1,0 +1,29 @@
+import { cpSync, readFileSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { startServer } from '../support/start-server.js'
+import { tempDir } from '../support/temp-dir.js'
+import { checkLibraries, ROOT, run } from './project.js'
+
+const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
+
+t.test('the package installs on any system, from any registry, without a script', async t => {
+  const { os, cpu, scripts } = manifest
+  t.same([os, cpu, scripts.preinstall, scripts.install, scripts.postinstall].filter(Boolean), [])
+  t.notMatch(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'), /"resolved": "(?!https:\/\/registry\.npmjs\.org\/)/)
+})
+
+t.test('the libraries work from ESM and CommonJS without the addon and lmdb', async t => {
+  const project = tempDir(t)
+  const modules = join(project, 'node_modules')
+  for (const name of ['dist', 'lua', 'package.json']) {
+    cpSync(join(ROOT, name), join(modules, 'millrace', name), { recursive: true })
+  }
+  for (const name of new Set(Object.keys(manifest.dependencies).map(name => name.split('/')[0]))) {
+    if (name !== 'lmdb') symlinkSync(join(ROOT, 'node_modules', name), join(modules, name))
+  }
+  const server = await startServer()
+  t.teardown(() => server.stop())
+  checkLibraries(t, project, process.execPath, String(server.port))
+  t.match(run(modules, [process.execPath, 'millrace/dist/millrace.js', 'worker', '--help']).stdout, /usage/i)
+})
