@@ -5,6 +5,7 @@
 //   …
 //   await server.close()
 
+import { makeOutputDirectories } from './config/companion-files.js'
 import { Config } from './config/config.js'
 import type { ConfigValues } from './config/config.js'
 import { directivesOf } from './config/embedded-options.js'
@@ -57,7 +58,8 @@ export async function startServer(options: EmbeddedOptions = {}): Promise<Embedd
   if (typeof log?.warning !== 'function') throw new UsageError('option log: expected a Log, as createLog() returns')
   if (onStopped && typeof onStopped !== 'function') throw new UsageError('option onStopped: expected a function')
   const directives = directivesOf(values)
-  const config = Config.fromDirectives(directives)
+  const config = Config.fromParsed({ file: undefined, directives })
+  makeOutputDirectories(config.values)
   if (!config.values.runtimeTuning) disableTuning()
   const measuresProcess = directives.some(({ name }) => name === 'memory-budget')
   return embedded(await MillraceServer.start({ config, log, onStopped, measuresProcess }))

@@ -7,7 +7,7 @@ import { startServer } from '../../src/index.js'
 import { RespClient } from '../support/resp-client.js'
 import { tempDir } from '../support/temp-dir.js'
 
-const parse = (options: object) => Config.fromDirectives(directivesOf(options))
+const parse = (options: object) => Config.fromParsed({ file: undefined, directives: directivesOf(options) })
 
 t.test('every directive takes its typed value and its text', async t => {
   const defaults = new Config()
