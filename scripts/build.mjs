@@ -2,7 +2,7 @@
 // dist/millrace.js runs (docs/design/runtime.md).
 
 import { spawnSync } from 'node:child_process'
-import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { createRequire, SourceMap } from 'node:module'
 import { isAbsolute, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -10,6 +10,7 @@ import { setFlagsFromString } from 'node:v8'
 import { Script } from 'node:vm'
 import { rollup } from 'rollup'
 import { buildCommonJs } from './build-commonjs.mjs'
+import { manifest } from './install/npm-packages.mjs'
 import { programTarget } from './install/program.mjs'
 import { withPlainMembers } from './plain-members.mjs'
 
@@ -17,7 +18,7 @@ const root = fileURLToPath(new URL('..', import.meta.url))
 const dist = join(root, 'dist')
 /** Those that src/millrace.ts hands in. */
 const APART = ['cli/tools.js', 'base/errors.js'].map(path => join(dist, path))
-const LIBRARIES = ['mailbox', 'queue', 'worker']
+const LIBRARIES = readdirSync(join(root, 'src/sdk')).filter(name => `./${name}` in manifest.exports)
 
 const pathInDist = path => `./${relative(dist, path).replaceAll('\\', '/')}`
 
