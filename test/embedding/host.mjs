@@ -50,7 +50,7 @@ const scenarios = {
       await states[round % states.length](redis)
       await Promise.all([new Promise(resolve => redis.once('end', resolve)), worker.terminate()])
       for (const fd of ownFiles) assert.ok(fstatSync(fd).isCharacterDevice())
-      assert.doesNotMatch(descriptors(process.pid), /data\.mdb|LOCK|journal/)
+      assert.doesNotMatch(descriptors(process.pid), /\/(data\.mdb|lock\.mdb|LOCK)$/m)
       assert.equal(handledSignals(), signals)
     }
     const reopen = `import(process.argv[1]).then(m => m.startServer(JSON.parse(process.argv[2]))).then(s => s.close())`
