@@ -6,6 +6,8 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { exitOnInstallError } from './install/steps.mjs'
+import { CONFORMANCE_TOOLS, requirePackages } from './install/system-packages.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const LONG = {
@@ -38,6 +40,7 @@ const LONG = {
   MILLRACE_TEST_DIRECTORY_FULL: '1',
   STORMS: '5',
   SIMULATION_CRASHES: '10000',
+  INSTALL_ROUTES: 'all',
   HUGE_EFFECTS: '1',
   SDK_DEPLOYMENTS: 'all',
   DISK_FAULTS: '40', // per durability mode
@@ -100,6 +103,7 @@ async function part(name, args) {
   total.skipped += Number(counts[3] ?? 0)
 }
 
+await requirePackages(CONFORMANCE_TOOLS, 'to run the Redis suite').catch(exitOnInstallError)
 await part('tests, long forms', ['scripts/test.mjs'])
 await part('conformance', ['test/conformance/run.mjs', ...CONFORMANCE])
 await part('conformance, servers started by the suite', ['test/conformance/run.mjs', '--spawn', ...CONFORMANCE])

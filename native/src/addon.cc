@@ -1,6 +1,7 @@
 // The N-API edge: reads arguments, calls the plain C++ parts, returns numbers. No exception crosses it: arguments of
 // the wrong kind answer -EINVAL, and src/native/ (the only caller) asserts that this never happens.
 
+#include <fcntl.h>
 #include <node_api.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
@@ -313,10 +314,12 @@ napi_value MapFile(napi_env env, napi_callback_info info) {
   return result;
 }
 
-// beginWriteBack(fd): takes over the descriptor
+// beginWriteBack(fd): uses a duplicate, because Node closes the descriptors that a worker opened when it ends
 napi_value BeginWriteBack(napi_env env, napi_callback_info info) {
   int64_t fd = 0;
-  if (Arguments(env, info).Integer(0, &fd)) millrace::BeginWriteBack(static_cast<int>(fd));
+  if (!Arguments(env, info).Integer(0, &fd)) return nullptr;
+  const int duplicate = fcntl(static_cast<int>(fd), F_DUPFD_CLOEXEC, 0);
+  if (duplicate >= 0) millrace::BeginWriteBack(duplicate);
   return nullptr;
 }
 

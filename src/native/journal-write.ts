@@ -1,7 +1,7 @@
 // Seals and writes journal records: the checksum of each, then all of them with one write. Used by: store/journal.
 // The layout is drawn in docs/format/journal.md; store/journal-record.ts reads and builds the rest of a record.
 
-import { openSync } from 'node:fs'
+import { closeSync, openSync } from 'node:fs'
 import { addon } from './addon.js'
 
 /** Offsets in a journal record, versions 1 and 2. On disk, so frozen. Numbers are little-endian. */
@@ -28,5 +28,7 @@ export function reserveRoom(fd: number, offset: number, bytes: number): number {
  * is told once, and must be told to the one that counts.
  */
 export function beginWriteBack(path: string): void {
-  addon.beginWriteBack(openSync(path, 'r'))
+  const fd = openSync(path, 'r')
+  addon.beginWriteBack(fd)
+  closeSync(fd)
 }

@@ -54,6 +54,7 @@ type Door = (buffer?: Buffer) => void
 /** The addon's part. It keeps the addresses of all buffers, not the buffers. */
 export interface LuaAddon {
   luaOpen(board: Buffer, reply: Buffer, bytesMax: number, deprecated: boolean): Door | undefined
+  luaStopWatchdog(door: Door): void
 }
 
 /**
@@ -194,6 +195,11 @@ export class LuaState {
   drop(reference: number): void {
     this.#prepare(reference, 0, 0)
     this.#order(Order.Drop, undefined)
+  }
+
+  /** Releases the watchdog's thread and signal handler. No script may run afterwards. */
+  close(): void {
+    addon.luaStopWatchdog(this.#door)
   }
 
   /** Bytes that Lua holds. */

@@ -396,6 +396,10 @@ export class ScriptHost implements Scripts {
     return this.#calls.wrote
   }
 
+  close(): void {
+    this.#state?.close()
+  }
+
   /** What others are answered while a script keeps them waiting; undefined when none does. */
   get busyText(): string | undefined {
     return this.#run === undefined || !this.#run.busy ? undefined : busyText(this.#run.code)

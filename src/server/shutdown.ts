@@ -16,7 +16,7 @@ export interface ShutdownParts {
   readonly dataset: Dataset
   readonly sessions: SessionRegistry
   readonly executor: Pick<Executor, 'hold' | 'deadlines' | 'runner'>
-  readonly scripts: Pick<ScriptHost, 'busyText' | 'end'>
+  readonly scripts: Pick<ScriptHost, 'busyText' | 'end' | 'close'>
   readonly listener: Pick<Listener, 'stopAccepting' | 'close'>
   readonly replication: { drain(): Promise<void>; stop(): Promise<void> }
   /** Background tasks. */
@@ -105,6 +105,6 @@ export class Shutdown {
     await this.#parts.replication.stop()
     await listener.close()
     executor.deadlines.close()
-    await dataset.close(save)
+    await dataset.close(save).finally(() => this.#parts.scripts.close())
   }
 }

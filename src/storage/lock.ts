@@ -1,7 +1,7 @@
 // One server per data folder. The lock is the kernel's, on an open file, so it ends with the process however that ends;
 // the process id in the file serves the message. Used by: store.ts.
 
-import { closeSync, existsSync, ftruncateSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, existsSync, ftruncateSync, openSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { FILE_MODE, isOutOfSpace, writeAll } from '../base/durable-file.js'
 import { UsageError } from '../base/errors.js'
@@ -37,7 +37,7 @@ export class FolderLock {
     const result = lockFile(this.#fd)
     if (result === EWOULDBLOCK) throw inUse(folder, owner?.pid)
     if (result < 0) throw new UsageError(`The data folder ${folder} cannot be locked: ${systemErrorText(result)}.`)
-    if (owner !== undefined && owner.pid !== process.pid && isAlive(owner)) throw inUse(folder, owner.pid)
+    if (owner !== undefined && owner.pid !== process.pid && holds(owner, this.#path)) throw inUse(folder, owner.pid)
     ftruncateSync(this.#fd)
     try {
       writeAll(this.#fd, Buffer.from(`${process.pid} ${startOf(process.pid)}\n`))
@@ -53,7 +53,7 @@ export class FolderLock {
     if (held.has(path)) return true
     if (!existsSync(path)) return false
     const owner = readOwner(path)
-    if (owner !== undefined && isAlive(owner)) return true
+    if (owner !== undefined && holds(owner, path)) return true
     const fd = openSync(path, 'r')
     const result = lockFile(fd)
     closeSync(fd)
@@ -76,6 +76,21 @@ interface Owner {
 function readOwner(path: string): Owner | undefined {
   const match = /^(\d+) (\d*)\n$/.exec(readFileSync(path, 'latin1'))
   return match ? { pid: Number(match[1]), start: match[2] } : undefined
+}
+
+/** A process outlives a server that ran in a terminated worker, but no longer has the file open. */
+function holds(owner: Owner, path: string): boolean {
+  if (!isAlive(owner)) return false
+  const { dev, ino } = statSync(path)
+  try {
+    return readdirSync(`/proc/${owner.pid}/fd`).some(fd => {
+      const file = statSync(`/proc/${owner.pid}/fd/${fd}`, { throwIfNoEntry: false })
+      return file?.dev === dev && file.ino === ino
+    })
+  } catch {
+    // The descriptors of another user's process cannot be read.
+    return true
+  }
 }
 
 function isAlive(owner: Owner): boolean {

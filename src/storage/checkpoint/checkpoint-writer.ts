@@ -6,11 +6,11 @@
 
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
-import { ABORT } from 'lmdb'
 import { makeThreadMortal, readFaults, restorePages } from '../../native/bus-error.js'
 import { trimHeapSome } from '../../runtime/heap-trim.js'
 import { lowerThisThread } from '../../runtime/thread-priority.js'
 import { volumeOf } from '../disk/volume.js'
+import { lmdb } from '../lmdb/binding.js'
 import { Environment, sealValue } from '../lmdb/environment.js'
 import { reclaimSome } from '../lmdb/retirement.js'
 import type { Reclaimed } from '../lmdb/retirement.js'
@@ -88,7 +88,7 @@ class Writer {
       this.#environment.root.transactionSync(() => {
         const last = this.#drain(run)
         aborted = last.next === 'abort'
-        if (aborted) return ABORT
+        if (aborted) return lmdb().ABORT
         reclaimed = reclaimSome(this.#environment, last.reclaimRowsMax)
         // Somebody met a page that the device does not give: who knows whether it was seen here as well.
         if (readFaults() !== faults) throw new Error('the device does not give all of the file store/data.mdb')

@@ -4,13 +4,13 @@
 // Values and the meta row are drawn in docs/format/store.md.
 
 import { join } from 'node:path'
-import { open } from 'lmdb'
 import type { Database, RootDatabase, Transaction } from 'lmdb'
 import { FILE_MODE } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import { addon } from '../../native/addon.js'
 import { guardMapped, restorePages, unguardMapped } from '../../native/bus-error.js'
 import { crc32c } from '../../native/crc32c.js'
+import { lmdb } from './binding.js'
 import { BorrowedRows } from './borrowed-rows.js'
 import { Table } from '../row.js'
 import type { BorrowedRow } from '../rows.js'
@@ -86,6 +86,7 @@ export class Environment {
    */
   constructor(folder: string, use: 'read' | 'write' | 'both' = 'both', mapBytes?: number) {
     this.#folder = folder
+    const { open } = lmdb()
     if (use !== 'write') {
       addon.boundLmdbErrors()
       prepareStoreFiles(folder, use === 'both')
