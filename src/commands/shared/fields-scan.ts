@@ -34,7 +34,7 @@ export function parseHashScan(args: Args): FieldsScan {
 /** @param value undefined when there is no such key. @param hasValues true for a hash */
 export function replyScan(
   ctx: CommandContext,
-  value: FieldsValue | undefined,
+  value: Pick<FieldsValue, 'scan'> | undefined,
   scan: FieldsScan,
   hasValues: boolean,
 ): void {
