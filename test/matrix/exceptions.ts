@@ -6,6 +6,8 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ['quit', 'ends the connection; it is part of the state "closing"'],
   ['monitor', 'makes the connection show every later cell; it is a state of its own'],
   ['sync', 'sends bytes that are no reply; commands/sync proves it'],
+  ['psync', 'as sync; test/replication proves it'],
+  ['xupstream', 'internal: unknown to clients'],
   ['script|debug', 'the reference refuses it in a pipeline, which the cells are'],
   ['xclaimed', 'internal: unknown to clients'],
   ['xdelivered', 'internal: unknown to clients'],
