@@ -113,7 +113,7 @@ function hello(ctx: CommandContext, { protocol, credentials, name }: Hello): voi
   reply.latin1('mode')
   reply.latin1('standalone')
   reply.latin1('role')
-  reply.latin1('master')
+  reply.latin1(ctx.server.replication.isReplica ? 'replica' : 'master')
   reply.latin1('modules')
   reply.array(0)
 }

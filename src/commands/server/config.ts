@@ -139,6 +139,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     parse: () => undefined,
     run({ reply, server }) {
       server.stats.reset()
+      server.replication.resetStats()
       server.loopDelay?.reset()
       reply.ok()
     },
