@@ -2,15 +2,18 @@
 //
 // type (1 byte), value, then a footer: RDB version (uint16) and the CRC-64 of everything before it, low bytes first.
 // Written is what Redis 7.0 reads, version 10, unless the value needs a later one (fields that expire: 12, Redis 7.4;
-// streams with idempotence: 13, 8.6, or with released entries: 14, 8.8); read is what Redis up to 8.8 writes.
+// streams with idempotence: 13, 8.6, or with released entries: 14, 8.8); read is what Redis up to 8.8 and Valkey 9
+// write.
 
 import { ReplyError } from '../base/errors.js'
 import type { Rows } from '../storage/rows.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
 import { CRC64_BYTES, hasCrc64, putCrc64 } from './crc64.js'
-import { hashCodec } from './hash-rdb.js'
+import { hashCodec, VALKEY_EXPIRING } from './hash-rdb.js'
 import { listCodec } from './list-rdb.js'
 import { PayloadError } from './payload-error.js'
+import { RDB_VERSION, REDIS_VERSION_MAX } from './rdb-dialect.js'
+import type { Dialect } from './rdb-dialect.js'
 import { RdbReader } from './rdb-reader.js'
 import type { ReadLimits } from './rdb-reader.js'
 import { RdbWriter } from './rdb-writer.js'
@@ -20,7 +23,6 @@ import { stringCodec } from './string-rdb.js'
 import type { PackingLimits, ValueCodec } from './value-codec.js'
 import { zsetCodec } from './zset-rdb.js'
 
-const VERSION_READ_MAX = 14
 const VERSION_BYTES = 2
 const FOOTER_BYTES = VERSION_BYTES + CRC64_BYTES
 
@@ -29,24 +31,26 @@ const BY_TYPE = new Map<TypeName, ValueCodec>(CODECS.map(codec => [codec.type, c
 const BY_CODE = new Map<number, ValueCodec>(CODECS.flatMap(codec => codec.codes.map(code => [code, codec] as const)))
 
 /** @throws ReplyError when the dump would be longer than `bytesMax`, or the type has no form in dumps */
-export function dumpOf(value: KeyValue, bytesMax: number): Buffer {
-  return sealed(written(value, bytesMax))
+export function dumpOf(value: KeyValue, bytesMax: number, dialect?: Dialect): Buffer {
+  const writer = new RdbWriter(bytesMax, dialect)
+  writeValue(writer, value)
+  return sealed(writer)
 }
 
-/** Writes a key as it stands in an RDB file, its name between the type and the value. @throws ReplyError as dumpOf() */
-export function writeKey(writer: RdbWriter, name: string, value: KeyValue): void {
-  const bytes = written(value, writer.bytesMax).done()
-  writer.u8(bytes[0])
-  writer.text(name)
-  writer.raw(bytes.subarray(1))
-}
-
-function written(value: KeyValue, bytesMax: number): RdbWriter {
+/** @throws ReplyError as dumpOf() */
+export function writeValue(writer: RdbWriter, value: KeyValue): void {
   const codec = BY_TYPE.get(value.type)
   if (codec === undefined) throw new ReplyError(`ERR values of type ${value.type} cannot be dumped`)
-  const writer = new RdbWriter(bytesMax)
   codec.write(writer, value)
-  return writer
+}
+
+/** Redis and Valkey share the type numbers below Valkey's first own one. */
+export function codecFor(code: number, isValkey: boolean): ValueCodec | undefined {
+  return (isValkey ? code > VALKEY_EXPIRING : code === VALKEY_EXPIRING) ? undefined : BY_CODE.get(code)
+}
+
+export function versionOf(payload: Buffer): number {
+  return payload.readUInt16LE(payload.length - FOOTER_BYTES)
 }
 
 /** What was written, with the footer behind it. */
@@ -67,7 +71,8 @@ export function unsealed(payload: Buffer): Buffer {
 /** Whether the footer is of a version that is read here, and its checksum right. */
 export function isIntact(payload: Buffer): boolean {
   if (payload.length < FOOTER_BYTES) return false
-  if (payload.readUInt16LE(payload.length - FOOTER_BYTES) > VERSION_READ_MAX) return false
+  const version = versionOf(payload)
+  if (version > REDIS_VERSION_MAX && version !== RDB_VERSION.VALKEY) return false
   const end = payload.length - CRC64_BYTES
   return hasCrc64(payload, end, end)
 }
@@ -79,9 +84,12 @@ export function isIntact(payload: Buffer): boolean {
 export function valueOf(payload: Buffer, rows: Rows, limits: ReadLimits, packing: PackingLimits): KeyValue {
   const reader = new RdbReader(unsealed(payload), limits)
   const code = reader.u8()
-  const codec = BY_CODE.get(code)
+  const codec = codecFor(code, versionOf(payload) === RDB_VERSION.VALKEY)
   if (codec === undefined) throw new PayloadError(`unknown type ${code}`)
-  const value = codec.read(reader, code, rows, packing)
+  const steps = codec.read(reader, code, rows, packing)
+  let step = steps.next()
+  while (step.done !== true) step = steps.next()
+  const { value } = step
   if (reader.remaining > 0) {
     value.drop()
     throw new PayloadError('bytes behind the value')

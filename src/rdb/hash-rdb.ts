@@ -1,21 +1,25 @@
 // Hashes in Redis' dumps: a listpack of fields and values in turn (type 16) while small in Redis' eyes, else field by
 // field (4). With expiries, as Redis 7.4 has them: the first of them, then field by field, each behind its distance to
-// the first (24); read is the listpack with the times between, too (25).
+// the first (24); read is the listpack with the times between, too (25). Valkey 9 puts each expiry after its value (22).
+// Zipmaps (9) and ziplists (13) are read as well.
 
 import { HashValue } from '../types/hash/hash-value.js'
+import { ziplistToListpack, zipmapToListpack } from './legacy-encodings.js'
 import { ListpackReader, ListpackWriter } from './listpack.js'
 import { ownContent } from './own-content.js'
-import { PayloadError } from './payload-error.js'
+import { EmptyValueError, PayloadError } from './payload-error.js'
+import { RDB_VERSION } from './rdb-dialect.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
-import type { ValueCodec } from './value-codec.js'
+import type { Steps, ValueCodec } from './value-codec.js'
 
 const HASH = 4
+const ZIPMAP = 9
+const ZIPLIST = 13
 const LISTPACK = 16
+export const VALKEY_EXPIRING = 22
 const EXPIRING = 24
 const EXPIRING_LISTPACK = 25
-/** The first version of RDB that has them. */
-const EXPIRING_VERSION = 12
 /** Redis keeps times of fields in 48 bits. */
 const EXPIRE_AT_MS_MAX = 2 ** 48 - 1
 
@@ -26,13 +30,17 @@ const FIELD_BYTES = 96
 
 export const hashCodec: ValueCodec = {
   type: 'hash',
-  codes: [HASH, LISTPACK, EXPIRING, EXPIRING_LISTPACK],
+  codes: [HASH, ZIPMAP, ZIPLIST, LISTPACK, VALKEY_EXPIRING, EXPIRING, EXPIRING_LISTPACK],
 
   write(writer, value) {
     const hash = value as HashValue
-    if (hash.soonestExpiryMs !== 0) return writeExpiring(writer, hash)
+    if (hash.soonestExpiryMs !== 0) {
+      if (writer.dialect.version === RDB_VERSION.VALKEY) return writeForValkey(writer, hash)
+      if (writer.dialect.fieldExpiry) return writeExpiring(writer, hash)
+      writer.onLoss?.('the expiry of hash fields')
+    }
     if (hash.encoding !== 'hashtable') return writeListpack(writer, hash)
-    writer.u8(HASH)
+    writer.type(HASH)
     writer.length(hash.count)
     hash.each((field, content) => {
       writer.text(field)
@@ -41,7 +49,7 @@ export const hashCodec: ValueCodec = {
     })
   },
 
-  read(reader, code, rows, packing) {
+  *read(reader, code, rows, packing) {
     const hash = HashValue.create(rows)
     const set = (field: string, value: string | Buffer, expireAtMs = 0) => {
       reader.spend(field.length + value.length + FIELD_BYTES)
@@ -51,11 +59,11 @@ export const hashCodec: ValueCodec = {
     }
     try {
       if (code === LISTPACK) readListpack(reader.string(), set)
-      else if (code === EXPIRING) readExpiring(reader, set)
+      else if (code === ZIPLIST) readListpack(ziplistToListpack(reader.string()), set)
+      else if (code === ZIPMAP) readListpack(zipmapToListpack(reader.string()), set)
       else if (code === EXPIRING_LISTPACK) readExpiringListpack(reader, set)
-      else
-        for (let rest = reader.count(PAIR_BYTES_MIN); rest > 0; rest--) set(reader.text(), ownContent(reader.string()))
-      if (hash.count === 0) throw new PayloadError('empty hash')
+      else yield* readFields(reader, code, set)
+      if (hash.count === 0) throw new EmptyValueError('empty hash')
     } catch (error) {
       hash.drop()
       throw error
@@ -71,7 +79,7 @@ function writeListpack(writer: RdbWriter, hash: HashValue): void {
     const bytes = typeof content === 'string' ? Buffer.from(content, 'latin1') : content
     listpack.bytes(bytes, 0, bytes.length)
   })
-  writer.u8(LISTPACK)
+  writer.type(LISTPACK)
   writer.string(listpack.done())
 }
 
@@ -85,8 +93,8 @@ type SetField = (field: string, value: string | Buffer, expireAtMs?: number) => 
 
 function writeExpiring(writer: RdbWriter, hash: HashValue): void {
   const soonestMs = hash.soonestExpiryMs
-  writer.needsVersion(EXPIRING_VERSION)
-  writer.u8(EXPIRING)
+  writer.needsVersion(RDB_VERSION.FIELD_EXPIRY)
+  writer.type(EXPIRING)
   writer.int64(soonestMs)
   writer.length(hash.count)
   hash.each((field, content) => {
@@ -99,13 +107,34 @@ function writeExpiring(writer: RdbWriter, hash: HashValue): void {
   })
 }
 
-function readExpiring(reader: RdbReader, set: SetField): void {
-  const soonestMs = reader.int64()
-  for (let rest = reader.count(PAIR_BYTES_MIN + 1); rest > 0; rest--) {
-    const distance = reader.length()
+function writeForValkey(writer: RdbWriter, hash: HashValue): void {
+  writer.needsVersion(RDB_VERSION.VALKEY)
+  writer.type(VALKEY_EXPIRING)
+  writer.length(hash.count)
+  hash.each((field, content) => {
+    writer.text(field)
+    if (typeof content === 'string') writer.text(content)
+    else writer.string(content)
+    writer.int64(hash.expiryOf(field) || -1)
+  })
+}
+
+function* readFields(reader: RdbReader, code: number, set: SetField): Steps {
+  const soonestMs = code === EXPIRING ? reader.int64() : 0
+  for (let rest = reader.count(PAIR_BYTES_MIN); rest > 0; rest--) {
+    const distance = code === EXPIRING ? reader.length() : 0
     const field = reader.text()
-    set(field, ownContent(reader.string()), distance === 0 ? 0 : soonestMs + distance - 1)
+    const value = ownContent(reader.string())
+    if (code === VALKEY_EXPIRING) set(field, value, valkeyExpiry(reader.int64()))
+    else set(field, value, distance === 0 ? 0 : soonestMs + distance - 1)
+    reader.scatter()
+    if (reader.shouldPause) yield
   }
+}
+
+/** Valkey writes -1 for none, and allows 63 bits. */
+function valkeyExpiry(atMs: number): number {
+  return atMs === -1 ? 0 : Math.min(atMs || 1, EXPIRE_AT_MS_MAX)
 }
 
 function readExpiringListpack(reader: RdbReader, set: SetField): void {

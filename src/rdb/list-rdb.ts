@@ -1,17 +1,21 @@
 // Lists in Redis' dumps (type 18): nodes, each a container and a string. Container 2 is a listpack of elements, 1 an
-// element by itself.
+// element by itself. Older forms are read too: plain elements (1), one ziplist (10) and a sequence of ziplists (14).
 
 import { ListValue } from '../types/list/list-value.js'
+import { ziplistToListpack } from './legacy-encodings.js'
 import { ListpackReader, ListpackWriter } from './listpack.js'
-import { PayloadError } from './payload-error.js'
+import { EmptyValueError, PayloadError } from './payload-error.js'
+import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
 import type { ValueCodec } from './value-codec.js'
 
+const LIST = 1
+const ZIPLIST = 10
+const QUICKLIST = 14
 const QUICKLIST_2 = 18
 const PLAIN = 1
 const PACKED = 2
 
-const NODE_BYTES_MIN = 2
 /** As large as Redis makes nodes by default; a longer element is a node by itself. */
 const NODE_BYTES_MAX = 8192
 /** What an element takes beside its bytes, about. */
@@ -19,11 +23,11 @@ const ELEMENT_BYTES = 16
 
 export const listCodec: ValueCodec = {
   type: 'list',
-  codes: [QUICKLIST_2],
+  codes: [LIST, ZIPLIST, QUICKLIST, QUICKLIST_2],
 
   write(writer, value) {
     const list = value as ListValue
-    writer.u8(QUICKLIST_2)
+    writer.type(QUICKLIST_2)
     const listpack = new ListpackWriter()
     let nodes = 0
     walkNodes(list, listpack, () => nodes++)
@@ -31,20 +35,18 @@ export const listCodec: ValueCodec = {
     walkNodes(list, listpack, () => writeNode(writer, listpack))
   },
 
-  read(reader, _code, rows) {
+  *read(reader, code, rows) {
     const list = ListValue.create(rows)
     const push = (element: Buffer) => {
       reader.spend(element.length + ELEMENT_BYTES)
       list.pushLast(element)
     }
     try {
-      for (let rest = reader.count(NODE_BYTES_MIN); rest > 0; rest--) {
-        const container = reader.length()
-        if (container === PLAIN) push(reader.string())
-        else if (container === PACKED) readListpack(reader.string(), push)
-        else throw new PayloadError('list with an unknown container')
+      for (let rest = code === ZIPLIST ? 1 : reader.count(1); rest > 0; rest--) {
+        readNode(reader, code, push)
+        if (reader.shouldPause) yield
       }
-      if (list.count === 0) throw new PayloadError('empty list')
+      if (list.count === 0) throw new EmptyValueError('empty list')
     } catch (error) {
       list.drop()
       throw error
@@ -73,6 +75,14 @@ function walkNodes(list: ListValue, listpack: ListpackWriter, full: () => void):
 function writeNode(writer: RdbWriter, listpack: ListpackWriter): void {
   writer.length(PACKED)
   writer.string(listpack.done())
+}
+
+function readNode(reader: RdbReader, code: number, push: (element: Buffer) => void): void {
+  if (code === ZIPLIST || code === QUICKLIST) return readListpack(ziplistToListpack(reader.string()), push)
+  const container = code === LIST ? PLAIN : reader.length()
+  if (container === PLAIN) push(reader.string())
+  else if (container === PACKED) readListpack(reader.string(), push)
+  else throw new PayloadError('list with an unknown container')
 }
 
 function readListpack(bytes: Buffer, push: (element: Buffer) => void): void {

@@ -8,6 +8,7 @@
 //   1110llll + 1   string of up to 4095     (integers behind F1 to F4: low byte first)
 // An integer stands for its decimal text; a text that is a canonical 64-bit integer is always packed as one.
 
+import { copyBytes } from '../base/copy-bytes.js'
 import { readInt64 } from '../base/numbers.js'
 import { ownContent } from './own-content.js'
 import { PayloadError } from './payload-error.js'
@@ -204,7 +205,7 @@ export class ListpackWriter {
     if (integer !== undefined) return this.integer(integer)
     const at = this.#reserve(length + 5)
     const header = putStringHeader(this.#bytes, at, length)
-    bytes.copy(this.#bytes, at + header, from, to)
+    copyBytes(bytes, from, to, this.#bytes, at + header)
     this.#finish(at, header + length)
   }
 

@@ -5,3 +5,6 @@
 export class PayloadError extends Error {
   override readonly name = 'PayloadError'
 }
+
+/** A well-formed collection without elements. Redis skips such keys in a file. */
+export class EmptyValueError extends PayloadError {}

@@ -3,7 +3,7 @@
 
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { CRC64_BYTES, putCrc64 } from './crc64.js'
-import { writeKey } from './dump-payload.js'
+import { writeValue } from './dump-payload.js'
 import { RdbWriter } from './rdb-writer.js'
 
 const MAGIC = Buffer.from('REDIS0010')
@@ -32,7 +32,8 @@ export function rdbFileOf(keyspace: Keyspace, bytesMax: number): Buffer {
         writer.u8(Opcode.ExpireMs)
         writer.int64(Math.floor(entry.expireAtMs))
       }
-      writeKey(writer, entry.name, entry.value)
+      writer.key = entry.name
+      writeValue(writer, entry.value)
     }
   }
   writer.u8(Opcode.End)

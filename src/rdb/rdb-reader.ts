@@ -4,7 +4,7 @@
 
 import type { StreamId } from '../base/stream-id.js'
 import { PayloadError } from './payload-error.js'
-import { decompress } from './lzf.js'
+import { decompress, decompressChunks } from './lzf.js'
 
 const BITS_6 = 0
 const BITS_14 = 1
@@ -15,6 +15,10 @@ const INT8 = 0
 const INT16 = 1
 const INT32 = 2
 const LZF = 3
+const LZF_MARK = 0xc3
+/** The mark and two lengths. */
+const STRING_HEADER_BYTES_MAX = 19
+const CHUNK_BYTES = 128 * 1024
 
 export interface ReadLimits {
   /** No string is longer. */
@@ -23,29 +27,46 @@ export interface ReadLimits {
   readonly unpackedBytesMax: number
 }
 
+/** A view that it returns is valid until the next read. */
 export class RdbReader {
-  #at = 0
-  #budget: number
+  protected at = 0
+  protected spent = 0
+  protected scattered = 0
+  /** Reused for decompressed strings. */
+  protected scratch: Buffer | undefined
 
   constructor(
-    readonly bytes: Buffer,
+    protected bytes: Buffer,
     readonly limits: ReadLimits,
-  ) {
-    this.#budget = limits.unpackedBytesMax
+  ) {}
+
+  get offset(): number {
+    return this.at
   }
 
   get remaining(): number {
-    return this.bytes.length - this.#at
+    return this.bytes.length - this.at
+  }
+
+  /** Enough has changed for the caller to check its memory. */
+  get shouldPause(): boolean {
+    return false
   }
 
   /** Accounts for `bytes` that are about to be made out of less. @throws PayloadError beyond the limit */
   spend(bytes: number): void {
-    this.#budget -= bytes
-    if (this.#budget < 0) throw new PayloadError('unpacks to too much')
+    this.spent += bytes
+    if (this.spent > this.limits.unpackedBytesMax) throw new PayloadError('unpacks to too much')
+  }
+
+  /** Accounts for a change at an arbitrary place of a value, which may make a whole page dirty. */
+  scatter(): void {
+    this.scattered++
   }
 
   u8(): number {
-    return this.bytes[this.#take(1)]
+    const at = this.#take(1)
+    return this.bytes[at]
   }
 
   /** The next `length` bytes; a view. */
@@ -56,7 +77,7 @@ export class RdbReader {
 
   /** Eight bytes of two's complement, low byte first. What a double cannot hold is rounded. */
   int64(): number {
-    return Number(this.bytes.readBigInt64LE(this.#take(8)))
+    return Number(this.raw(8).readBigInt64LE())
   }
 
   /** A length up to 2^53. */
@@ -69,7 +90,7 @@ export class RdbReader {
   /** A number of items that take at least `itemBytesMin` bytes each: no more than there is room for. */
   count(itemBytesMin: number): number {
     const count = this.length()
-    if (count * itemBytesMin > this.remaining) throw new PayloadError('more items than bytes for them')
+    if (count * itemBytesMin > this.remaining) throw new PayloadError('truncated, or a count is corrupt')
     return count
   }
 
@@ -79,8 +100,8 @@ export class RdbReader {
     const kind = first >>> 6
     if (kind === BITS_6) return first
     if (kind === BITS_14) return ((first & 63) << 8) | this.u8()
-    if (first === LENGTH_32) return this.bytes.readUInt32BE(this.#take(4))
-    if (first === LENGTH_64) return this.bytes.readBigUInt64BE(this.#take(8))
+    if (first === LENGTH_32) return this.raw(4).readUInt32BE()
+    if (first === LENGTH_64) return this.raw(8).readBigUInt64BE()
     throw new PayloadError('no length where one is due')
   }
 
@@ -98,7 +119,7 @@ export class RdbReader {
 
   /** A string; a view where it lies there as it is. */
   string(): Buffer {
-    if (this.remaining > 0 && this.bytes[this.#at] >>> 6 === SPECIAL) return this.#special(this.u8() & 63)
+    if (this.#peek() >>> 6 === SPECIAL) return this.#special(this.u8() & 63)
     const length = this.length()
     if (length > this.limits.stringBytesMax) throw new PayloadError('string too long')
     return this.raw(length)
@@ -106,26 +127,66 @@ export class RdbReader {
 
   /** As string(), a latin1 string. */
   text(): string {
-    return this.string().latin1Slice()
+    const length = this.#peek()
+    if (length >>> 6 !== BITS_6 || length > this.limits.stringBytesMax) return this.string().latin1Slice()
+    const at = this.#take(1 + length)
+    return this.bytes.latin1Slice(at + 1, this.at)
+  }
+
+  /** The length of the next string, without reading it; 0 for one stored as an integer. */
+  peekStringLength(): number {
+    const first = this.#peek()
+    if (first >>> 6 === SPECIAL && first !== LZF_MARK) return 0
+    const start = (this.at = this.#take(Math.min(STRING_HEADER_BYTES_MAX, this.remaining)))
+    if (first === LZF_MARK) {
+      this.u8()
+      this.length()
+    }
+    const length = this.length()
+    this.at = start
+    return length
+  }
+
+  /** As string(), in bounded memory. */
+  stringChunks(): Iterable<Buffer> {
+    if (this.peekStringLength() <= CHUNK_BYTES) return [this.string()]
+    if (this.#peek() !== LZF_MARK) return this.#chunks(this.count(1))
+    this.u8()
+    return decompressChunks(this.#chunks(this.count(1)), this.length())
+  }
+
+  *#chunks(length: number): Iterable<Buffer> {
+    for (let left = length; left > 0; left -= CHUNK_BYTES) yield this.raw(Math.min(left, CHUNK_BYTES))
   }
 
   #special(kind: number): Buffer {
-    if (kind === INT8) return digits(this.bytes.readInt8(this.#take(1)))
-    if (kind === INT16) return digits(this.bytes.readInt16LE(this.#take(2)))
-    if (kind === INT32) return digits(this.bytes.readInt32LE(this.#take(4)))
+    if (kind === INT8) return digits(this.raw(1).readInt8())
+    if (kind === INT16) return digits(this.raw(2).readInt16LE())
+    if (kind === INT32) return digits(this.raw(4).readInt32LE())
     if (kind !== LZF) throw new PayloadError('unknown encoding of a string')
     const packed = this.length()
     const length = this.length()
     if (length > this.limits.stringBytesMax) throw new PayloadError('string too long')
+    if (packed > 2 * length) throw new PayloadError('malformed compressed string')
     const input = this.raw(packed)
-    this.spend(length)
-    return decompress(input, length)
+    if (this.scratch === undefined) this.spend(length)
+    return decompress(input, length, this.scratch)
+  }
+
+  /** Makes `length` bytes available at `at`; may replace `bytes`. @throws PayloadError */
+  protected refill(_length: number): void {
+    throw new PayloadError('cut off')
+  }
+
+  #peek(): number {
+    if (this.at === this.bytes.length) this.refill(1)
+    return this.bytes[this.at]
   }
 
   #take(length: number): number {
-    const at = this.#at
-    if (at + length > this.bytes.length) throw new PayloadError('cut off')
-    this.#at = at + length
+    if (this.at + length > this.bytes.length) this.refill(length)
+    const at = this.at
+    this.at = at + length
     return at
   }
 }

@@ -4,21 +4,47 @@ import { ReplyError } from '../base/errors.js'
 import { readInt64 } from '../base/numbers.js'
 import { putId, STREAM_ID_BYTES } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
+import { LOSSLESS, RDB_VERSION } from './rdb-dialect.js'
+import type { Dialect } from './rdb-dialect.js'
 
 /** Longer texts are no integer of 32 bits. */
 const INTEGER_CHARS_MAX = 11
 const START_BYTES = 256
+const SINK_BYTES = 256 * 1024
 const TOO_LONG = 'ERR the value is too large for one reply (proto-max-bulk-len)'
 
 export class RdbWriter {
-  #bytes: Buffer = Buffer.allocUnsafe(START_BYTES)
+  /** Of RDB: what is written needs this one at least. */
+  version = RDB_VERSION.BASE
+  /** In a file, the name of the key whose value comes next. */
+  key: string | undefined
+  /** Told what the dialect cannot express. */
+  onLoss: ((what: string) => void) | undefined
+  #bytes: Buffer
   #used = 0
 
-  /** @param bytesMax what does not fit is refused with a ReplyError */
-  /** Of RDB: what is written needs this one at least. */
-  version = 10
+  /**
+   * @param bytesMax what does not fit is refused with a ReplyError
+   * @param sink takes the bytes whenever the buffer is full; they are valid only during the call
+   */
+  constructor(
+    readonly bytesMax: number,
+    readonly dialect: Dialect = LOSSLESS,
+    readonly sink?: (bytes: Uint8Array) => void,
+  ) {
+    this.#bytes = Buffer.allocUnsafe(sink === undefined ? START_BYTES : SINK_BYTES)
+  }
 
-  constructor(readonly bytesMax: number) {}
+  /** Opens a value. */
+  type(code: number): void {
+    this.u8(code)
+    if (this.key !== undefined) this.text(this.key)
+  }
+
+  flush(): void {
+    this.sink?.(this.done())
+    this.#used = 0
+  }
 
   needsVersion(version: number): void {
     this.version = Math.max(this.version, version)
@@ -43,6 +69,10 @@ export class RdbWriter {
   }
 
   raw(bytes: Uint8Array): void {
+    if (this.sink !== undefined && bytes.length > SINK_BYTES) {
+      this.flush()
+      return this.sink(bytes)
+    }
     const at = this.#room(bytes.length)
     this.#bytes.set(bytes, at)
   }
@@ -113,6 +143,7 @@ export class RdbWriter {
 
   /** Where the next `bytes` go. The buffer may be another one afterwards: look at it after the call. */
   #room(bytes: number): number {
+    if (this.sink !== undefined && this.#used + bytes > SINK_BYTES) this.flush()
     const at = this.#used
     const end = at + bytes
     if (end > this.#bytes.length) {

@@ -6,7 +6,7 @@
 
 import { SetValue } from '../types/set/set-value.js'
 import { ListpackReader } from './listpack.js'
-import { PayloadError } from './payload-error.js'
+import { EmptyValueError, PayloadError } from './payload-error.js'
 import type { RdbWriter } from './rdb-writer.js'
 import type { ValueCodec } from './value-codec.js'
 
@@ -25,12 +25,12 @@ export const setCodec: ValueCodec = {
   write(writer, value) {
     const set = value as SetValue
     if (set.encoding === 'intset') return writeIntset(writer, set)
-    writer.u8(SET)
+    writer.type(SET)
     writer.length(set.count)
     set.each(member => writer.text(member))
   },
 
-  read(reader, code, rows, packing) {
+  *read(reader, code, rows, packing) {
     const set = SetValue.create(rows)
     const add = (member: string) => {
       reader.spend(member.length + MEMBER_BYTES)
@@ -39,8 +39,14 @@ export const setCodec: ValueCodec = {
     try {
       if (code === INTSET) readIntset(reader.string(), add)
       else if (code === LISTPACK) readListpack(reader.string(), add)
-      else for (let rest = reader.count(1); rest > 0; rest--) add(reader.text())
-      if (set.count === 0) throw new PayloadError('empty set')
+      else {
+        for (let rest = reader.count(1); rest > 0; rest--) {
+          add(reader.text())
+          reader.scatter()
+          if (reader.shouldPause) yield
+        }
+      }
+      if (set.count === 0) throw new EmptyValueError('empty set')
     } catch (error) {
       set.drop()
       throw error
@@ -63,7 +69,7 @@ function writeIntset(writer: RdbWriter, set: SetValue): void {
     else bytes.writeIntLE(Number(integer), at, width)
     at += width
   }
-  writer.u8(INTSET)
+  writer.type(INTSET)
   writer.string(bytes)
 }
 

@@ -14,6 +14,7 @@ import type { Stream } from '../types/stream/stream.js'
 import { PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
+import type { Steps } from './value-codec.js'
 
 const DIGEST_WORD = Buffer.from('sha256/128:', 'latin1')
 const TWO_32 = 4294967296
@@ -50,7 +51,7 @@ export function writeIdempotence(writer: RdbWriter, stream: Stream): void {
 const NOTHING = { ...UNTOUCHED, added: 0, duplicates: 0 }
 
 /** @throws PayloadError */
-export function readIdempotence(reader: RdbReader, stream: Stream): void {
+export function* readIdempotence(reader: RdbReader, stream: Stream): Steps {
   const limits = { durationS: reader.length(), sizeMax: reader.length() }
   if (!(
     limits.durationS >= 1 &&
@@ -70,9 +71,11 @@ export function readIdempotence(reader: RdbReader, stream: Stream): void {
       reader.spend(ENTRY_BYTES)
       const word = reader.string()
       if (word.length === 0) throw new PayloadError('an idempotent ID that is empty')
+      const digest = digestOf(word)
       const id = reader.id()
-      stream.idempotence.add(name, digestOf(word), id, addedMsOf(id), limits)
+      stream.idempotence.add(name, digest, id, addedMsOf(id), limits)
     }
+    if (reader.shouldPause) yield
   }
   const added = reader.length()
   const duplicates = reader.length()

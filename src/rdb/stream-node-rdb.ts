@@ -6,107 +6,72 @@
 //   flags (1 deleted, 2 fields are the master's), ms and sequence minus those of the node's first ID,
 //   [number of fields, field, value, …] or [value, …], and the number of elements of the entry before this one.
 
-import { compareIds, getId, parseId, STREAM_ID_BYTES } from '../base/stream-id.js'
+import { allocate } from '../base/allocation.js'
+import { parseId } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
+import { NODE_INDEX, NODE_RESULT, unpackStreamNode } from '../native/rdb.js'
 import type { MacroNode } from '../types/stream/trim/macro-nodes.js'
-import type { OpenNode } from '../types/stream/stream-head.js'
 import type { Stream } from '../types/stream/stream.js'
-import { ListpackReader } from './listpack.js'
 import type { ListpackWriter } from './listpack.js'
 import { PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
 import { WireCursor, WireFields } from './wire-fields.js'
 
-const DELETED = 1
 const SAME_FIELDS = 2
-const FLAGS_MAX = DELETED | SAME_FIELDS
-const U32_MAX = 0xffffffff
 const TWO_32 = 4294967296
 const SAFE_HI_MAX = 0x1fffff
 /** Elements of an entry beside fields and values: flags, both differences; and with fields of its own their number. */
 const ELEMENTS_SAME = 3
 const ELEMENTS_OWN = 4
-/** What an entry takes beside its fields, about. */
-const ENTRY_BYTES = 64
+const OUTPUT_BYTES_MAX = 2 ** 31
 
 const wire = new WireFields()
-
-/** The fields of a node's first entry: field i is bytes[ends[i - 1], ends[i]), RESP. */
-interface Master {
-  readonly bytes: Buffer
-  readonly ends: readonly number[]
-}
+/** Enough for a node of the default size. */
+const scratch = { output: Buffer.allocUnsafeSlow(64 * 1024) as Buffer, index: new Uint32Array(1024 * NODE_INDEX.WORDS) }
 
 /**
  * Appends the entries of a node whose first ID is `firstId`, which is above everything in the stream.
  * @throws PayloadError
  */
 export function readNode(reader: RdbReader, stream: Stream, firstId: StreamId, packed: Buffer): void {
-  const listpack = new ListpackReader(packed)
-  const live = listpack.whole(U32_MAX)
-  const deleted = listpack.whole(U32_MAX)
-  if (live + deleted === 0) throw new PayloadError('stream node without an entry')
-  const master = readMaster(listpack)
-  const masterFields = master.bytes.latin1Slice()
-  reader.spend(masterFields.length)
-  const node: OpenNode = { firstId, lastId: firstId, live, deleted, bytes: packed.length, masterFields }
-  let liveFound = 0
-  let deletedFound = 0
-  while (!listpack.atEnd) {
-    const flags = listpack.whole(FLAGS_MAX)
-    const id = idBeside(firstId, listpack.signed(), listpack.signed())
-    if (compareIds(id, firstId) < 0) throw new PayloadError('stream entry before its node')
-    node.lastId = id
-    const same = (flags & SAME_FIELDS) !== 0
-    const pairs = same ? master.ends.length : listpack.whole(U32_MAX)
-    if (pairs === 0) throw new PayloadError('stream entry without a field')
-    if ((flags & DELETED) !== 0) {
-      for (let i = same ? pairs : 2 * pairs; i > 0; i--) listpack.next()
-      deletedFound++
-    } else {
-      if (compareIds(id, stream.lastId) <= 0) throw new PayloadError('stream entries out of order')
-      if (same) reader.spend(master.bytes.length)
-      readFields(listpack, pairs, same ? master : undefined)
-      reader.spend(wire.length + ENTRY_BYTES)
-      stream.adoptEntry(id, pairs, wire.bytes, 0, wire.length)
-      liveFound++
-    }
-    const elements = same ? pairs + ELEMENTS_SAME : 2 * pairs + ELEMENTS_OWN
-    if (listpack.whole(U32_MAX) !== elements) throw new PayloadError('stream entry with a wrong number of elements')
+  const { END, WORDS } = NODE_INDEX
+  const { output, index } = unpack(reader, firstId, packed)
+  const live = index[NODE_INDEX.LIVE]
+  const final = live * WORDS
+  reader.spend(index[final + END])
+  for (let at = WORDS; at <= final; at += WORDS) {
+    // The first entry opens a page if necessary; those that fit after it are copied together.
+    const first = at
+    const from = index[at + END]
+    stream.adoptEntry(idAt(index, at), index[at + NODE_INDEX.PAIRS], output, index[at + NODE_INDEX.FIELDS_FROM], from)
+    const limit = from + stream.encodedRoom
+    while (at < final && index[at + WORDS + END] <= limit) at += WORDS
+    if (at > first) stream.adoptEncoded(output, from, index[at + END], (at - first) / WORDS, idAt(index, at))
   }
-  listpack.end()
-  if (liveFound !== live || deletedFound !== deleted) throw new PayloadError('stream node with wrong counts')
-  stream.adoptNode(node)
+  const masterFields = output.latin1Slice(0, index[END])
+  const deleted = index[NODE_INDEX.DELETED]
+  stream.adoptNode({ firstId, lastId: idAt(index, 0), live, deleted, bytes: packed.length, masterFields })
 }
 
-function readMaster(listpack: ListpackReader): Master {
-  const pairs = listpack.whole(U32_MAX)
-  const ends: number[] = []
-  wire.clear()
-  for (let i = 0; i < pairs; i++) {
-    listpack.next()
-    wire.element(listpack)
-    ends.push(wire.length)
+function unpack(reader: RdbReader, key: StreamId, packed: Buffer): typeof scratch {
+  let { output, index } = scratch
+  for (;;) {
+    index[0] = key.msHi
+    index[1] = key.msLo
+    index[2] = key.seqHi
+    index[3] = key.seqLo
+    const result = unpackStreamNode(packed, output, index)
+    if (result === NODE_RESULT.OK) return { output, index }
+    if (result === NODE_RESULT.INDEX_FULL) index = new Uint32Array(2 * index.length)
+    else if (result !== NODE_RESULT.OUTPUT_FULL) throw new PayloadError('malformed stream node')
+    else if (output.length < Math.min(reader.limits.unpackedBytesMax, OUTPUT_BYTES_MAX)) {
+      output = allocate(Math.min(Math.max(output.length, packed.length) + output.length, OUTPUT_BYTES_MAX))
+    } else throw new PayloadError('unpacks to too much')
   }
-  listpack.whole(0)
-  return { bytes: Buffer.from(wire.bytes.subarray(0, wire.length)), ends }
 }
 
-/** Fills `wire` with the fields and values of an entry; the fields are those of `master`, if given. */
-function readFields(listpack: ListpackReader, pairs: number, master: Master | undefined): void {
-  wire.clear()
-  let from = 0
-  for (let i = 0; i < pairs; i++) {
-    if (master === undefined) {
-      listpack.next()
-      wire.element(listpack)
-    } else {
-      wire.copy(master.bytes, from, master.ends[i])
-      from = master.ends[i]
-    }
-    listpack.next()
-    wire.element(listpack)
-  }
+function idAt(index: Uint32Array, at: number): StreamId {
+  return { msHi: index[at], msLo: index[at + 1], seqHi: index[at + 2], seqLo: index[at + 3] }
 }
 
 /** Packs the live entries of `node`, whose IDs are `endId` at most. It has one at least. */
@@ -189,7 +154,7 @@ function hasFields(bytes: Buffer, at: number, pairs: number, master: Buffer): bo
     cursor.bulk()
     const length = cursor.at - from
     if (masterAt + length > master.length) return false
-    if (bytes.compare(master, masterAt, masterAt + length, from, cursor.at) !== 0) return false
+    for (let k = 0; k < length; k++) if (bytes[from + k] !== master[masterAt + k]) return false
     masterAt += length
     cursor.bulk()
   }
@@ -202,25 +167,4 @@ function difference(aHi: number, aLo: number, bHi: number, bLo: number): number 
   const hi = (aHi - bHi - (lo < 0 ? 1 : 0)) | 0
   if (hi >= -SAFE_HI_MAX && hi <= SAFE_HI_MAX) return hi * TWO_32 + (lo >>> 0)
   return (BigInt(hi) << 32n) | BigInt(lo >>> 0)
-}
-
-/** The ID whose halves are those of `base` plus `ms` and `seq`, each in 64 bits that wrap. */
-function idBeside(base: StreamId, ms: number | bigint, seq: number | bigint): StreamId {
-  const bytes = scratch
-  addTo(bytes, 0, base.msHi, base.msLo, ms)
-  addTo(bytes, 8, base.seqHi, base.seqLo, seq)
-  return getId(bytes, 0)
-}
-
-const scratch = Buffer.alloc(STREAM_ID_BYTES)
-
-function addTo(bytes: Buffer, at: number, hi: number, lo: number, more: number | bigint): void {
-  const sum = hi <= SAFE_HI_MAX && typeof more === 'number' ? hi * TWO_32 + lo + more : -1
-  if (sum >= 0 && sum <= Number.MAX_SAFE_INTEGER) {
-    bytes.writeUInt32BE(Math.floor(sum / TWO_32), at)
-    bytes.writeUInt32BE(sum % TWO_32, at + 4)
-  } else {
-    const wide = ((BigInt(hi) << 32n) | BigInt(lo)) + BigInt(more)
-    bytes.writeBigUInt64BE(BigInt.asUintN(64, wide), at)
-  }
 }

@@ -12,8 +12,6 @@
 
 import { compareIds, getId, ID_MAX, ID_MIN, previousId, STREAM_ID_BYTES } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
-import type { Consumer } from '../types/stream/groups/consumer.js'
-import { countOf } from '../types/stream/count.js'
 import type { Count } from '../types/stream/count.js'
 import type { ConsumerGroup } from '../types/stream/groups/group.js'
 import type { MacroNode } from '../types/stream/trim/macro-nodes.js'
@@ -21,31 +19,39 @@ import { entriesAddedUpTo } from '../types/stream/groups/read-progress.js'
 import { Stream } from '../types/stream/stream.js'
 import { ListpackWriter } from './listpack.js'
 import { PayloadError } from './payload-error.js'
+import { RDB_VERSION } from './rdb-dialect.js'
+import type { Dialect } from './rdb-dialect.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
+import { unsigned, writeGroups } from './stream-group-rdb.js'
 import { readIdempotence, writeIdempotence } from './stream-idempotence-rdb.js'
 import { readNode, writeNode } from './stream-node-rdb.js'
-import type { ValueCodec } from './value-codec.js'
+import { readOwned, readPending, signed, timeOf } from './stream-pel-rdb.js'
+import type { Steps, ValueCodec } from './value-codec.js'
 
 const LISTPACKS = 15
 const LISTPACKS_2 = 19
 const LISTPACKS_3 = 21
 const LISTPACKS_4 = 26
 const LISTPACKS_5 = 27
-/** The first version of RDB with these types. */
-const VERSION_4 = 13
-const VERSION_5 = 14
+const CODE_BY_VERSION: Readonly<Record<number, number>> = {
+  [RDB_VERSION.BASE]: LISTPACKS_2,
+  [RDB_VERSION.ACTIVE_TIMES]: LISTPACKS_3,
+  [RDB_VERSION.IDEMPOTENCE]: LISTPACKS_4,
+  [RDB_VERSION.RELEASED]: LISTPACKS_5,
+}
 
 /** The least that these take in a dump. */
 const NODE_BYTES_MIN = 1 + STREAM_ID_BYTES + 1
 const GROUP_BYTES_MIN = 5
-const PENDING_BYTES_MIN = STREAM_ID_BYTES + 8 + 1
 const CONSUMER_BYTES_MIN = 1 + 8 + 1
 /** What these take in memory here, about. */
 const NODE_BYTES = 200
 const GROUP_BYTES = 600
-const PENDING_BYTES = 150
 const CONSUMER_BYTES = 400
+
+/** A loss of settings only, which no RDB version avoids. */
+export const POLICIES = 'stream and group policies'
 
 export const streamCodec: ValueCodec = {
   type: 'stream',
@@ -53,24 +59,27 @@ export const streamCodec: ValueCodec = {
 
   write(writer, value) {
     const stream = value as Stream
-    const code = codeFor(stream)
-    writer.u8(code)
-    if (code >= LISTPACKS_4) writer.needsVersion(code === LISTPACKS_4 ? VERSION_4 : VERSION_5)
+    const version = streamVersion(stream, writer.dialect)
+    writer.type(CODE_BY_VERSION[version])
+    writer.needsVersion(version)
     writeNodes(writer, stream)
     writer.length(stream.length)
     writer.id(stream.lastId)
     writer.id(stream.firstId)
     writer.id(stream.maxDeletedId)
     writer.length(unsigned(stream.entriesAdded))
-    writer.length(stream.groupCount)
-    for (const group of stream.groups()) writeGroup(writer, group, code)
-    if (code >= LISTPACKS_4) writeIdempotence(writer, stream)
+    writeGroups(writer, stream, version)
+    if (version >= RDB_VERSION.IDEMPOTENCE) writeIdempotence(writer, stream)
+    else if (stream.usesIdempotence) writer.onLoss?.('the idempotence state of streams')
+    if (writer.onLoss === undefined || stream.policy === undefined) return
+    writer.onLoss(POLICIES)
+    if (stream.policy.schedule.count > 0) writer.onLoss('scheduled entries')
   },
 
-  read(reader, code, rows) {
+  *read(reader, code, rows) {
     const stream = Stream.create(rows)
     try {
-      readStream(reader, code, stream)
+      yield* readStream(reader, code, stream)
     } catch (error) {
       stream.drop()
       throw error
@@ -79,10 +88,16 @@ export const streamCodec: ValueCodec = {
   },
 }
 
-/** The oldest type that can tell all of the stream. */
-function codeFor(stream: Stream): number {
-  if (stream.groups().some(group => group.releasedCount > 0)) return LISTPACKS_5
-  return stream.usesIdempotence ? LISTPACKS_4 : LISTPACKS_2
+/** The oldest RDB version that holds as much of the stream as the dialect allows. */
+export function streamVersion(stream: Stream, dialect: Dialect): number {
+  let released = 0
+  if (dialect.releasedEntries) {
+    if (stream.rows.readOnly === true) stream.inspectGroups(group => (released += group.releasedCount))
+    else for (const group of stream.groups()) released += group.releasedCount
+  }
+  if (released > 0) return RDB_VERSION.RELEASED
+  if (dialect.idempotence && stream.usesIdempotence) return RDB_VERSION.IDEMPOTENCE
+  return dialect.activeTimes ? RDB_VERSION.ACTIVE_TIMES : RDB_VERSION.BASE
 }
 
 function writeNodes(writer: RdbWriter, stream: Stream): void {
@@ -104,32 +119,8 @@ function writeNodes(writer: RdbWriter, stream: Stream): void {
   if (before !== undefined) write(before, ID_MAX)
 }
 
-function writeGroup(writer: RdbWriter, group: ConsumerGroup, code: number): void {
-  writer.text(group.name)
-  writer.id(group.lastDeliveredId)
-  writer.length(unsigned(group.entriesRead ?? -1))
-  writer.length(group.pendingCount)
-  for (const pending of group.pendingRange(ID_MIN, ID_MAX)) {
-    writer.rawId(pending.id)
-    writer.int64(pending.deliveredMs)
-    writer.length(unsigned(pending.deliveries))
-  }
-  writer.length(group.consumerCount)
-  for (const consumer of group.consumers()) {
-    writer.text(consumer.name)
-    writer.int64(consumer.seenMs)
-    if (code >= LISTPACKS_3) writer.int64(consumer.activeMs ?? -1)
-    writer.length(consumer.pendingCount)
-    for (const pending of group.pendingRange(ID_MIN, ID_MAX, consumer)) writer.rawId(pending.id)
-  }
-  if (code < LISTPACKS_5) return
-  writer.length(group.releasedCount)
-  if (group.releasedCount === 0) return
-  for (const { id, owner } of group.oldestPending(0)) if (owner === undefined) writer.rawId(id)
-}
-
-function readStream(reader: RdbReader, code: number, stream: Stream): void {
-  readNodes(reader, stream)
+function* readStream(reader: RdbReader, code: number, stream: Stream): Steps {
+  yield* readNodes(reader, stream)
   const length = reader.length()
   if (length !== stream.length) throw new PayloadError('stream of another length than its nodes')
   const lastId = reader.id()
@@ -143,11 +134,11 @@ function readStream(reader: RdbReader, code: number, stream: Stream): void {
     entriesAdded = signed(reader.wide())
   }
   stream.setId(lastId, entriesAdded, maxDeletedId)
-  for (let rest = reader.count(GROUP_BYTES_MIN); rest > 0; rest--) readGroup(reader, code, stream)
-  if (code >= LISTPACKS_4) readIdempotence(reader, stream)
+  for (let rest = reader.count(GROUP_BYTES_MIN); rest > 0; rest--) yield* readGroup(reader, code, stream)
+  if (code >= LISTPACKS_4) yield* readIdempotence(reader, stream)
 }
 
-function readNodes(reader: RdbReader, stream: Stream): void {
+function* readNodes(reader: RdbReader, stream: Stream): Steps {
   let before: StreamId | undefined
   for (let rest = reader.count(NODE_BYTES_MIN); rest > 0; rest--) {
     const key = reader.string()
@@ -159,25 +150,30 @@ function readNodes(reader: RdbReader, stream: Stream): void {
     before = firstId
     reader.spend(NODE_BYTES)
     readNode(reader, stream, firstId, reader.string())
+    if (reader.shouldPause) yield
   }
 }
 
-function readGroup(reader: RdbReader, code: number, stream: Stream): void {
+function* readGroup(reader: RdbReader, code: number, stream: Stream): Steps {
   const name = reader.text()
   const lastDeliveredId = reader.id()
   const entriesRead = code === LISTPACKS ? entriesAddedUpTo(stream, lastDeliveredId) : signed(reader.wide())
   if (stream.group(name) !== undefined) throw new PayloadError('stream with two groups of one name')
   reader.spend(GROUP_BYTES + name.length)
-  const group = stream.createGroup(name, lastDeliveredId, entriesRead === -1 ? undefined : entriesRead)
-  const pending = new PendingEntries(reader)
-  for (let rest = reader.count(CONSUMER_BYTES_MIN); rest > 0; rest--) readConsumer(reader, code, group, pending)
-  if (code >= LISTPACKS_5) {
-    for (let rest = reader.count(STREAM_ID_BYTES); rest > 0; rest--) pending.release(reader.raw(STREAM_ID_BYTES))
+  stream.createGroup(name, lastDeliveredId, entriesRead === -1 ? undefined : entriesRead)
+  const group = (): ConsumerGroup => stream.group(name)!
+  const pending = yield* readPending(reader, group)
+  for (let rest = reader.count(CONSUMER_BYTES_MIN); rest > 0; rest--) {
+    yield* readOwned(reader, pending, readConsumer(reader, code, group()))
+    if (reader.shouldPause) yield
   }
-  pending.settle(group)
+  if (code >= LISTPACKS_5) yield* readOwned(reader, pending, undefined)
+  pending.finish()
+  if (reader.shouldPause) yield
 }
 
-function readConsumer(reader: RdbReader, code: number, group: ConsumerGroup, pending: PendingEntries): void {
+/** Returns its name. */
+function readConsumer(reader: RdbReader, code: number, group: ConsumerGroup): string {
   const name = reader.text()
   const seenMs = timeOf(reader.int64())
   const activeMs = code >= LISTPACKS_3 ? reader.int64() : seenMs
@@ -185,95 +181,5 @@ function readConsumer(reader: RdbReader, code: number, group: ConsumerGroup, pen
   const { consumer, created } = group.ensureConsumer(name, seenMs)
   if (!created) throw new PayloadError('group with two consumers of one name')
   if (activeMs >= 0) consumer.setActive(timeOf(activeMs))
-  for (let rest = reader.count(STREAM_ID_BYTES); rest > 0; rest--) pending.give(reader.raw(STREAM_ID_BYTES), consumer)
-}
-
-/** The pending entries of a group, which a dump tells first, until their owners are known. */
-class PendingEntries {
-  readonly #count: number
-  readonly #ids: Buffer
-  readonly #deliveredMs: Float64Array
-  readonly #deliveries: Count[] = []
-  readonly #owners: (Consumer | undefined)[] = []
-  /** Places in #ids, in the order of their release. */
-  readonly #released = new Set<number>()
-
-  constructor(reader: RdbReader) {
-    const count = reader.count(PENDING_BYTES_MIN)
-    reader.spend(count * PENDING_BYTES)
-    this.#count = count
-    this.#ids = Buffer.allocUnsafeSlow(count * STREAM_ID_BYTES)
-    this.#deliveredMs = new Float64Array(count)
-    for (let i = 0; i < count; i++) {
-      const id = reader.raw(STREAM_ID_BYTES)
-      if (i > 0 && this.#compare(i - 1, id) >= 0) throw new PayloadError('pending entries out of order')
-      id.copy(this.#ids, i * STREAM_ID_BYTES)
-      this.#deliveredMs[i] = timeOf(reader.int64())
-      this.#deliveries.push(signed(reader.wide()))
-      this.#owners.push(undefined)
-    }
-  }
-
-  /** Notes the owner of `id`. @throws PayloadError when it is not pending, or has one */
-  give(id: Buffer, owner: Consumer): void {
-    this.#owners[this.#unowned(id)] = owner
-  }
-
-  /** Notes that `id` is nobody's. @throws PayloadError as give() */
-  release(id: Buffer): void {
-    this.#released.add(this.#unowned(id))
-  }
-
-  /** Puts all of them into the group. @throws PayloadError before that when one is neither owned nor released */
-  settle(group: ConsumerGroup): void {
-    for (let i = 0; i < this.#count; i++) {
-      if (this.#owners[i] === undefined && !this.#released.has(i)) {
-        throw new PayloadError('pending entry without an owner')
-      }
-    }
-    for (let i = 0; i < this.#count; i++) {
-      const owner = this.#owners[i]
-      if (owner !== undefined) group.setPending(this.#idAt(i), owner, this.#deliveredMs[i], this.#deliveries[i])
-    }
-    for (const i of this.#released) group.release(this.#idAt(i), this.#deliveries[i])
-  }
-
-  #idAt(index: number): StreamId {
-    return getId(this.#ids, index * STREAM_ID_BYTES)
-  }
-
-  /** Where `id` is. @throws PayloadError when it is not pending, or has an owner, or was released */
-  #unowned(id: Buffer): number {
-    let low = 0
-    let high = this.#count
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#compare(middle, id) < 0) low = middle + 1
-      else high = middle
-    }
-    const found = low < this.#count && this.#compare(low, id) === 0
-    if (!found || this.#owners[low] !== undefined || this.#released.has(low)) {
-      throw new PayloadError('pending entry of nobody, or of two')
-    }
-    return low
-  }
-
-  /** Sign of (the ID at `index`) minus `id`. */
-  #compare(index: number, id: Buffer): number {
-    return this.#ids.compare(id, 0, STREAM_ID_BYTES, index * STREAM_ID_BYTES, (index + 1) * STREAM_ID_BYTES)
-  }
-}
-
-/** A counter of 64 bits as it is kept here: Redis shows all of them as signed. */
-function signed(value: number | bigint): Count {
-  return typeof value === 'number' ? value : countOf(BigInt.asIntN(64, value))
-}
-
-function unsigned(count: Count): number | bigint {
-  return typeof count === 'number' && count >= 0 ? count : BigInt.asUintN(64, BigInt(count))
-}
-
-/** Unix ms within what is kept here; only damage and clients that set it can be outside. */
-function timeOf(ms: number): number {
-  return Math.min(Math.max(ms, 0), Number.MAX_SAFE_INTEGER)
+  return name
 }

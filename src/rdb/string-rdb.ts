@@ -1,11 +1,14 @@
 // Strings in Redis' dumps: type 0, then one string.
 
-import type { PiecedString } from '../types/string/pieced-string.js'
+import { PIECE_BYTES } from '../base/allocation.js'
+import { PiecedString } from '../types/string/pieced-string.js'
 import { StringValue } from '../types/string/string-value.js'
 import { ownContent } from './own-content.js'
+import { PayloadError } from './payload-error.js'
 import type { ValueCodec } from './value-codec.js'
 
 const STRING = 0
+const STRING_BYTES_MAX = 2 ** 32 - 1
 
 export const stringCodec: ValueCodec = {
   type: 'string',
@@ -13,11 +16,33 @@ export const stringCodec: ValueCodec = {
 
   write(writer, value) {
     const string = value as StringValue | PiecedString
-    writer.u8(STRING)
-    writer.string(string.bytes())
+    writer.type(STRING)
+    if (!(string instanceof PiecedString)) return writer.string(string.bytes())
+    writer.length(string.length)
+    string.visit(0, string.length, part => {
+      writer.raw(part)
+      return false
+    })
   },
 
-  read(reader, _code, rows) {
-    return StringValue.create(rows, ownContent(reader.string()))
+  *read(reader, _code, rows, { stringRowBytesMax = Infinity }) {
+    const length = reader.peekStringLength()
+    if (length <= stringRowBytesMax) {
+      reader.spend(length)
+      return StringValue.create(rows, ownContent(reader.string()))
+    }
+    if (length > STRING_BYTES_MAX) throw new PayloadError('string too long')
+    const string = PiecedString.create(rows, [], PIECE_BYTES)
+    try {
+      for (const chunk of reader.stringChunks()) {
+        reader.spend(chunk.length)
+        string.append(chunk)
+        if (reader.shouldPause) yield
+      }
+    } catch (error) {
+      string.drop()
+      throw error
+    }
+    return string
   },
 }

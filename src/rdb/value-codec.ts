@@ -13,7 +13,12 @@ export interface PackingLimits {
   readonly integersMax: number
   readonly listpack: ListpackLimits
   readonly zset: ZsetLimits
+  /** A longer string is stored in pieces, as it is read. */
+  readonly stringRowBytesMax?: number
 }
+
+/** Work that yields when the reader's `shouldPause` says so. A checkpoint may run and pages may be unloaded then. */
+export type Steps<T = void> = Generator<void, T, undefined>
 
 export interface ValueCodec {
   readonly type: TypeName
@@ -25,5 +30,5 @@ export interface ValueCodec {
    * Makes a value of what follows the type `code`. What it made of bad bytes it has dropped again.
    * @throws PayloadError
    */
-  read(reader: RdbReader, code: number, rows: Rows, packing: PackingLimits): KeyValue
+  read(reader: RdbReader, code: number, rows: Rows, packing: PackingLimits): Steps<KeyValue>
 }

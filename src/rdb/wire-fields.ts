@@ -1,12 +1,7 @@
-// RESP bulk strings: the form in which streams hold their fields and values. Built from what a dump has, and walked
-// over to write a dump. Used by: stream-node-rdb.
-
-import type { ListpackReader } from './listpack.js'
+// RESP bulk strings: the form in which streams hold their fields and values. Walked over to write a dump.
 
 const CR = 13
 const ZERO = 48
-/** '$', up to ten digits, CR LF twice. */
-const FRAME_BYTES_MAX = 15
 
 /** Bulk strings one after the other, in memory that is used again and again. */
 export class WireFields {
@@ -17,29 +12,10 @@ export class WireFields {
     this.length = 0
   }
 
-  /** The element that `listpack` passed last, as a bulk string. */
-  element(listpack: ListpackReader): void {
-    const { integer } = listpack
-    if (integer !== undefined) {
-      const text = String(integer)
-      this.#frame(text.length)
-      this.length += this.bytes.latin1Write(text, this.length)
-    } else {
-      this.#frame(listpack.to - listpack.from)
-      this.length += listpack.bytes.copy(this.bytes, this.length, listpack.from, listpack.to)
-    }
-    this.length += this.bytes.latin1Write('\r\n', this.length)
-  }
-
   /** Bytes that are bulk strings already. */
   copy(source: Buffer, from: number, to: number): void {
     this.#reserve(to - from)
     this.length += source.copy(this.bytes, this.length, from, to)
-  }
-
-  #frame(length: number): void {
-    this.#reserve(length + FRAME_BYTES_MAX)
-    this.length += this.bytes.latin1Write(`$${length}\r\n`, this.length)
   }
 
   #reserve(more: number): void {

@@ -1,18 +1,24 @@
 // Sorted sets in Redis' dumps: a listpack of members and scores in turn, lowest first (type 17), while small in Redis'
 // eyes, else members with scores as doubles of eight bytes, low byte first, highest first (5).
+// Older forms are read too: scores as text (3), and a ziplist (12).
 
 import { formatDouble, readDouble } from '../base/numbers.js'
 import { ZsetValue } from '../types/zset/zset-value.js'
+import { ziplistToListpack } from './legacy-encodings.js'
 import { ListpackReader, ListpackWriter } from './listpack.js'
-import { PayloadError } from './payload-error.js'
+import { EmptyValueError, PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
-import type { ValueCodec } from './value-codec.js'
+import type { Steps, ValueCodec } from './value-codec.js'
 
+const ZSET = 3
 const ZSET_2 = 5
+const ZIPLIST = 12
 const LISTPACK = 17
 
 const SCORE_BYTES = 8
+/** Lengths of a text score that stand for a value. */
+const SPECIAL_SCORES: Readonly<Record<number, number>> = { 253: NaN, 254: Infinity, 255: -Infinity }
 /** What a member takes beside its bytes, about. */
 const MEMBER_BYTES = 128
 
@@ -20,13 +26,13 @@ type Add = (member: string, score: number | undefined) => void
 
 export const zsetCodec: ValueCodec = {
   type: 'zset',
-  codes: [ZSET_2, LISTPACK],
+  codes: [ZSET, ZSET_2, ZIPLIST, LISTPACK],
 
   write(writer, value) {
     const zset = value as ZsetValue
     if (zset.encoding === 'listpack') return writeListpack(writer, zset)
     const score = Buffer.alloc(SCORE_BYTES)
-    writer.u8(ZSET_2)
+    writer.type(ZSET_2)
     writer.length(zset.count)
     zset.eachDown((member, value) => {
       writer.text(member)
@@ -35,7 +41,7 @@ export const zsetCodec: ValueCodec = {
     })
   },
 
-  read(reader, code, rows, packing) {
+  *read(reader, code, rows, packing) {
     const zset = ZsetValue.create(rows)
     const add: Add = (member, score) => {
       if (score === undefined || Number.isNaN(score)) throw new PayloadError('sorted set with a wrong score')
@@ -45,8 +51,9 @@ export const zsetCodec: ValueCodec = {
     }
     try {
       if (code === LISTPACK) readListpack(reader.string(), add)
-      else readMembers(reader, add)
-      if (zset.count === 0) throw new PayloadError('empty sorted set')
+      else if (code === ZIPLIST) readListpack(ziplistToListpack(reader.string()), add)
+      else yield* readMembers(reader, code, add)
+      if (zset.count === 0) throw new EmptyValueError('empty sorted set')
     } catch (error) {
       zset.drop()
       throw error
@@ -62,7 +69,7 @@ function writeListpack(writer: RdbWriter, zset: ZsetValue): void {
     const text = Buffer.from(formatDouble(score), 'latin1')
     listpack.bytes(text, 0, text.length)
   })
-  writer.u8(LISTPACK)
+  writer.type(LISTPACK)
   writer.string(listpack.done())
 }
 
@@ -77,9 +84,16 @@ function readListpack(bytes: Buffer, add: Add): void {
   listpack.end()
 }
 
-function readMembers(reader: RdbReader, add: Add): void {
-  for (let rest = reader.count(1 + SCORE_BYTES); rest > 0; rest--) {
+function* readMembers(reader: RdbReader, code: number, add: Add): Steps {
+  for (let rest = reader.count(2); rest > 0; rest--) {
     const member = reader.text()
-    add(member, reader.raw(SCORE_BYTES).readDoubleLE())
+    add(member, code === ZSET ? readTextScore(reader) : reader.raw(SCORE_BYTES).readDoubleLE())
+    reader.scatter()
+    if (reader.shouldPause) yield
   }
+}
+
+function readTextScore(reader: RdbReader): number | undefined {
+  const length = reader.u8()
+  return SPECIAL_SCORES[length] ?? readDouble(reader.raw(length), 0, length)
 }

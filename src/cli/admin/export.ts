@@ -1,0 +1,123 @@
+// `millrace export`: writes a data directory as an RDB file. It only reads the directory, so a server may be using it.
+
+import { existsSync, fsyncSync, mkdtempSync, rmSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { Option } from 'commander'
+import { systemClock } from '../../base/clock.js'
+import { renameDurably, withFile, writeAll } from '../../base/durable-file.js'
+import { UsageError } from '../../base/errors.js'
+import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { Config } from '../../config/config.js'
+import { DIALECTS, LOSSLESS } from '../../rdb/rdb-dialect.js'
+import type { DialectName } from '../../rdb/rdb-dialect.js'
+import { exportRdb } from '../../rdb/rdb-export.js'
+import { POLICIES } from '../../rdb/stream-rdb.js'
+import { openOffline } from '../../server/import/import-files.js'
+import { placesIn } from '../../storage/data-folder.js'
+import { Environment } from '../../storage/lmdb/environment.js'
+import { DATA_FILE } from '../../storage/lmdb/store-files.js'
+import { Table } from '../../storage/row.js'
+import { copyFolder, positionOf } from './folder-copy.js'
+import { checkJournal } from './journal-check.js'
+import { Progress } from './progress.js'
+import { parsed, toolCommand } from './tool-arguments.js'
+
+interface Options {
+  readonly target?: DialectName
+  readonly allowLoss?: boolean
+  readonly checkpoint?: boolean
+  readonly memoryBudget?: string
+  readonly json?: boolean
+}
+
+interface Report {
+  readonly keys: number
+  readonly version: number
+  readonly bytes: number
+  readonly omitted: readonly string[]
+}
+
+export const exportTool: ToolRun = async (argv, output) => {
+  const target = new Option('--target <version>', 'the server that will load it (default: the oldest Redis that can)')
+  const command = toolCommand('export', 'Writes a data directory as an RDB file; a server may be using it.', output)
+    .argument('<directory>', 'the data directory')
+    .argument('<file>', 'the new RDB file')
+    .addOption(target.choices(Object.keys(DIALECTS)))
+    .option('--allow-loss', 'leave out what the target cannot hold instead of failing')
+    .option('--checkpoint', 'export the last checkpoint, without the journal after it')
+    .option('--memory-budget <bytes>', 'for replaying the journal, such as 512mb')
+    .option('--json', 'the report as JSON')
+  if (!parsed(command, argv)) return 0
+  const [dir, file] = command.args
+  const options = command.opts<Options>()
+  if (existsSync(file)) throw new UsageError(`${file} exists already.`)
+  if (!existsSync(dirname(file))) throw new UsageError(`The directory ${dirname(file)} does not exist.`)
+  const scratch = mkdtempSync(join(dirname(file), `.${basename(file)}-`))
+  try {
+    const store = await currentStore(dir, join(scratch, 'copy'), options, output)
+    const report = await write(store, join(scratch, 'incomplete'), options, output)
+    renameDurably(join(scratch, 'incomplete'), file)
+    const [reader] = Object.entries(DIALECTS).find(([, { version }]) => version === report.version)!
+    if (options.json === true) output.out(`${JSON.stringify({ dir, file, ...report })}\n`)
+    else {
+      output.out(
+        `${file}: ${report.keys} keys in ${report.bytes} bytes, RDB version ${report.version} (${reader} or later)\n`,
+      )
+      for (const what of report.omitted) output.out(`Left out ${what}.\n`)
+    }
+    return 0
+  } finally {
+    rmSync(scratch, { recursive: true, force: true })
+  }
+}
+
+/** A store that contains the journal's changes: the directory's own, or that of a copy in which they were replayed. */
+async function currentStore(dir: string, copy: string, options: Options, output: ToolOutput): Promise<string> {
+  const { values } = Config.fromCommandLine(options.memoryBudget ? ['--memory-budget', options.memoryBudget] : [])
+  const { store, journal, inUse } = placesIn(dir)
+  if (existsSync(join(store, DATA_FILE))) {
+    if (options.checkpoint === true) return store
+    const position = await positionOf(store)
+    const { records, findings } = checkJournal(journal, () => position, inUse)
+    if (records + findings.length === 0) return store
+  }
+  await copyFolder(dir, copy, output, systemClock)
+  const offline = await openOffline(copy, { memoryBudget: values.memoryBudget })
+  try {
+    do await offline.store.checkpoint()
+    while (offline.store.changesSinceCheckpoint > 0)
+  } catch (error) {
+    throw new UsageError(`The journal cannot be replayed in ${copy}. ${(error as Error).message}.`)
+  } finally {
+    await offline.server.close({ save: false, now: true })
+  }
+  return placesIn(copy).store
+}
+
+async function write(store: string, file: string, options: Options, output: ToolOutput): Promise<Report> {
+  const environment = new Environment(store, 'read')
+  const omitted = new Set<string>()
+  let bytes = 0
+  try {
+    const progress = new Progress(output, systemClock, 'exported % keys', environment.countOf(Table.Directory))
+    return withFile(file, 'wx', fd => {
+      const report = exportRdb(environment, {
+        dialect: options.target === undefined ? LOSSLESS : DIALECTS[options.target],
+        write(chunk) {
+          writeAll(fd, chunk)
+          bytes += chunk.length
+          progress.look()
+        },
+        onLoss(what, where) {
+          if (options.allowLoss === true || what === POLICIES) return void omitted.add(what)
+          throw new UsageError(`Cannot export ${where}: the target cannot hold ${what}; --allow-loss leaves it out.`)
+        },
+        onKey: () => progress.step(),
+      })
+      fsyncSync(fd)
+      return { ...report, bytes, omitted: [...omitted] }
+    })
+  } finally {
+    await environment.close()
+  }
+}

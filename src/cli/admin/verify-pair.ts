@@ -1,0 +1,106 @@
+// The two servers that `millrace verify` compares. Arguments and replies are latin1 strings.
+
+import { isDeepStrictEqual } from 'node:util'
+import type { Redis } from 'ioredis'
+import { UsageError } from '../../base/errors.js'
+import { quoted } from './finding-text.js'
+
+export type Reply = string | number | null | Reply[]
+type Words = readonly (string | number)[]
+
+export interface Finding {
+  readonly what: string
+  /** State that also differs between a Redis primary and its own replicas. */
+  readonly minor?: boolean
+}
+
+/** Yields undefined for a check that passed. The consumer stops at the first finding that is not minor. */
+export type Checks = AsyncGenerator<Finding | undefined, void, undefined>
+
+/** Elements fetched at a time. */
+export const PAGE = 256
+const SHOWN_CHARS_MAX = 60
+
+export class ServerPair {
+  readonly #clients: readonly Redis[]
+  readonly #labels: readonly string[]
+  readonly #unknown = new Set<string>()
+
+  constructor(clients: readonly Redis[], labels: readonly string[]) {
+    this.#clients = clients
+    this.#labels = labels
+  }
+
+  /** @throws UsageError */
+  async call<T extends Reply>(side: number, [name, ...words]: Words): Promise<T> {
+    const args = words.map(word => (typeof word === 'string' ? Buffer.from(word, 'latin1') : word))
+    try {
+      return decode(await this.#clients[side].callBuffer(String(name), args)) as T
+    } catch (error) {
+      throw new UsageError(`${name} failed on ${this.#labels[side]}: ${(error as Error).message}`)
+    }
+  }
+
+  both<T extends Reply>(words: Words): Promise<[T, T]> {
+    return Promise.all([this.call<T>(0, words), this.call<T>(1, words)])
+  }
+
+  /** As both(); undefined for a server that lacks the command. */
+  ifKnown<T extends Reply>(words: Words): Promise<(T | undefined)[]> {
+    const attempt = async (side: number): Promise<T | undefined> => {
+      const command = `${side} ${words[0]}`
+      if (this.#unknown.has(command)) return undefined
+      return this.call<T>(side, words).catch((error: Error) => {
+        if (!error.message.includes('ERR unknown command')) throw error
+        return void this.#unknown.add(command)
+      })
+    }
+    return Promise.all([attempt(0), attempt(1)])
+  }
+
+  async *scan(side: number, words: Words, count = PAGE): AsyncGenerator<string[], void, undefined> {
+    let cursor = '0'
+    do {
+      const [next, items] = await this.call<[string, string[]]>(side, [...words, cursor, 'COUNT', count])
+      if (items.length > 0) yield items
+      cursor = next
+    } while (cursor !== '0')
+  }
+
+  differs(what: string, [a, b]: readonly (Reply | undefined)[]): Finding | undefined {
+    if (isDeepStrictEqual(a, b)) return undefined
+    return { what: `${what} is ${shown(a)} on ${this.#labels[0]} and ${shown(b)} on ${this.#labels[1]}` }
+  }
+
+  /** The first position at which two lists differ. */
+  listsDiffer(what: (index: number) => string, [a, b]: readonly (readonly Reply[])[]): Finding | undefined {
+    for (let i = 0; i < Math.max(a.length, b.length); i++) {
+      if (!isDeepStrictEqual(a[i], b[i])) return this.differs(what(i), [a[i], b[i]])
+    }
+    return undefined
+  }
+
+  missing(what: string, inFirst: boolean, inSecond: boolean): Finding | undefined {
+    return inFirst === inSecond
+      ? undefined
+      : { what: `${what && `${what} is `}missing on ${this.#labels[Number(inFirst)]}` }
+  }
+}
+
+/** A reply of alternating names and values. */
+export function fieldsOf(reply: Reply): Partial<Record<string, Reply>> {
+  const list = reply as Reply[]
+  return Object.fromEntries(list.flatMap((name, i) => (i % 2 === 0 ? [[String(name), list[i + 1]]] : [])))
+}
+
+export function shown(value: Reply | undefined): string {
+  if (value === undefined || value === null) return 'absent'
+  if (typeof value === 'number') return String(value)
+  const text = String(value)
+  return quoted(text.slice(0, SHOWN_CHARS_MAX)) + (text.length > SHOWN_CHARS_MAX ? '...' : '')
+}
+
+function decode(reply: unknown): Reply {
+  if (Array.isArray(reply)) return reply.map(decode)
+  return Buffer.isBuffer(reply) ? reply.toString('latin1') : (reply as Reply)
+}

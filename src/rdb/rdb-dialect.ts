@@ -1,0 +1,41 @@
+// What a release of Redis or Valkey can load, and so which of the newer features may be written for it.
+
+export interface Dialect {
+  /** The newest RDB version that it reads. */
+  readonly version: number
+  readonly activeTimes: boolean
+  readonly fieldExpiry: boolean
+  readonly idempotence: boolean
+  readonly releasedEntries: boolean
+}
+
+/** The first version with each feature. Valkey numbers its own from 80. */
+export const RDB_VERSION = { BASE: 10, ACTIVE_TIMES: 11, FIELD_EXPIRY: 12, IDEMPOTENCE: 13, RELEASED: 14, VALKEY: 80 }
+export const REDIS_VERSION_MAX = RDB_VERSION.RELEASED
+
+export function redisDialect(version: number): Dialect {
+  return {
+    version,
+    activeTimes: version >= RDB_VERSION.ACTIVE_TIMES,
+    fieldExpiry: version >= RDB_VERSION.FIELD_EXPIRY,
+    idempotence: version >= RDB_VERSION.IDEMPOTENCE,
+    releasedEntries: version >= RDB_VERSION.RELEASED,
+  }
+}
+
+export const DIALECTS = {
+  '7.0': redisDialect(RDB_VERSION.BASE),
+  '7.2': redisDialect(RDB_VERSION.ACTIVE_TIMES),
+  '7.4': redisDialect(RDB_VERSION.FIELD_EXPIRY),
+  '8.6': redisDialect(RDB_VERSION.IDEMPOTENCE),
+  '8.8': redisDialect(RDB_VERSION.RELEASED),
+  'valkey-9': { ...redisDialect(RDB_VERSION.ACTIVE_TIMES), version: RDB_VERSION.VALKEY, fieldExpiry: true },
+} as const satisfies Record<string, Dialect>
+
+export type DialectName = keyof typeof DIALECTS
+
+/** Each value in the oldest form that holds its data. A consumer's active time is not worth a newer one. */
+export const LOSSLESS: Dialect = { ...redisDialect(REDIS_VERSION_MAX), activeTimes: false }
+
+/** Owns the released entries of a group where XNACK is unknown. XPENDING shows the same name for both. */
+export const RELEASED_OWNER = ''

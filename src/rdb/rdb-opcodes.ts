@@ -1,0 +1,17 @@
+// The records of an RDB file. After the nine-byte header, each opens with one of these or with the type of a value.
+
+export const OPCODE = {
+  /** In Valkey: a slot import in progress. */
+  KEY_METADATA: 0xf3,
+  SLOT_INFO: 0xf4,
+  FUNCTION: 0xf5,
+  MODULE_AUX: 0xf7,
+  IDLE: 0xf8,
+  FREQUENCY: 0xf9,
+  AUX: 0xfa,
+  SIZES: 0xfb,
+  EXPIRE_MS: 0xfc,
+  EXPIRE_S: 0xfd,
+  DATABASE: 0xfe,
+  END: 0xff,
+} as const

@@ -1,0 +1,70 @@
+// Both ends of a child process that converts an RDB file, away from the server's event loop and heap. The job is its
+// argument, the result its standard output, and warnings or the cause of a failure its standard error.
+
+import { spawn } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { writeAll } from '../base/durable-file.js'
+import type { Log } from '../base/log.js'
+
+const MESSAGE_CHARS_MAX = 8192
+
+export interface ChildOptions {
+  readonly log: Pick<Log, 'warning'>
+  /** Kills the child. */
+  readonly signal?: AbortSignal
+}
+
+/**
+ * Starts the child at the first read and yields its output. Ends, or throws, only once the child is gone.
+ * @param program the URL of its built file
+ */
+export async function* childOutput(
+  program: URL,
+  job: object,
+  { log, signal }: ChildOptions,
+): AsyncGenerator<Buffer, void, undefined> {
+  signal?.throwIfAborted()
+  const path = fileURLToPath(program)
+  const args = import.meta.url.endsWith('.ts')
+    ? ['--import', import.meta.resolve('tsx'), path.replace(/js$/, 'ts')]
+    : [path]
+  const child = spawn(process.execPath, [...args, JSON.stringify(job)], { env: { ...process.env, NODE_OPTIONS: '' } })
+  if (child.pid === undefined) await new Promise((_, reject) => child.once('error', reject))
+  const closed = new Promise(resolve => child.once('close', resolve))
+  const kill = (): void => {
+    child.kill('SIGKILL')
+    child.stdout.destroy()
+  }
+  let messages = ''
+  child.stderr.setEncoding('utf8').on('data', text => (messages = (messages + text).slice(0, MESSAGE_CHARS_MAX)))
+  signal?.addEventListener('abort', kill)
+  try {
+    yield* child.stdout
+    if ((await closed) !== 0)
+      throw new Error(messages.trim() || `the RDB process ended with ${child.signalCode ?? child.exitCode}`)
+    for (const line of messages.split('\n')) if (line !== '') log.warning(line)
+  } finally {
+    signal?.removeEventListener('abort', kill)
+    kill()
+    await closed
+  }
+}
+
+export interface ChildOutput {
+  /** Blocks while the parent does not read. */
+  write(bytes: Uint8Array): void
+  warn(message: string): void
+}
+
+export async function childMain<Job>(run: (job: Job, output: ChildOutput) => Promise<void>): Promise<never> {
+  // Standard input closes when the parent dies. process.exit() would wait for a running checkpoint.
+  process.stdin.on('close', () => process.kill(process.pid, 'SIGKILL')).resume()
+  const warn = (message: string): void => writeAll(2, Buffer.from(`${message}\n`))
+  try {
+    await run(JSON.parse(process.argv[2]) as Job, { write: bytes => writeAll(1, bytes), warn })
+  } catch (error) {
+    warn((error as Error).message)
+    process.exit(1)
+  }
+  process.exit(0)
+}

@@ -1,0 +1,73 @@
+// Takes commands apart and rebuilds them, for translation to and from Redis.
+
+import { bulkBytesMax, putBulk } from '../base/bulk.js'
+import type { BulkValue } from '../base/bulk.js'
+import { putHeader } from '../base/decimal.js'
+import type { Database } from '../keyspace/keyspace.js'
+import type { Request } from '../resp/request.js'
+import type { Stream } from '../types/stream/stream.js'
+
+const STAR = 42
+const HEADER_BYTES_MAX = 16
+
+export type Command = BulkValue[]
+
+/** The options of XADD or XTRIM, each with its keyword and values; empty when absent. */
+export interface StreamOptions {
+  noMakeStream: Buffer[]
+  trim: Buffer[]
+  limit: Buffer[]
+  policy: Buffer[]
+  idempotence: Buffer[]
+  /** The index of the argument after them: XADD's ID. */
+  end: number
+}
+
+const STREAM_OPTIONS = new Map<string, readonly [Exclude<keyof StreamOptions, 'end'>, words: number]>([
+  ['NOMKSTREAM', ['noMakeStream', 1]],
+  ['MAXLEN', ['trim', 2]],
+  ['MINID', ['trim', 2]],
+  ['LIMIT', ['limit', 2]],
+  ['KEEPREF', ['policy', 1]],
+  ['DELREF', ['policy', 1]],
+  ['ACKED', ['policy', 1]],
+  ['IDMP', ['idempotence', 3]],
+  ['IDMPAUTO', ['idempotence', 2]],
+])
+
+export function streamOptions(request: Request): StreamOptions {
+  const options: StreamOptions = { noMakeStream: [], trim: [], limit: [], policy: [], idempotence: [], end: 2 }
+  for (;;) {
+    const option = STREAM_OPTIONS.get(keywordAt(request, options.end))
+    if (option === undefined) return options
+    const [name, words] = option
+    const hasOperator = name === 'trim' && /^[=~]$/.test(keywordAt(request, options.end + 1))
+    const end = Math.min(options.end + words + Number(hasOperator), request.argc)
+    options[name] = argumentsOf(request, options.end, end)
+    options.end = end
+  }
+}
+
+/** In upper case; '' when the argument is missing or too long for a keyword. */
+export function keywordAt(request: Request, i: number): string {
+  return i < request.argc && request.lengths[i] <= 14 ? request.text(i).toUpperCase() : ''
+}
+
+export function argumentsOf(request: Request, from = 0, to = request.argc): Buffer[] {
+  const args: Buffer[] = []
+  for (let i = from; i < to; i++) args.push(request.bytes(i))
+  return args
+}
+
+export function encodeCommand(command: Command): Buffer {
+  const bytes = Buffer.allocUnsafe(command.reduce<number>((sum, arg) => sum + bulkBytesMax(arg), HEADER_BYTES_MAX))
+  let at = putHeader(bytes, 0, STAR, command.length)
+  for (const arg of command) at = putBulk(bytes, at, arg)
+  return bytes.subarray(0, at)
+}
+
+/** The stream that the first argument names, whether or not it has expired. */
+export function streamOf(request: Request, db: Database): Stream | undefined {
+  const entry = db.held(request.text(1))
+  return entry?.type === 'stream' ? (entry.value as Stream) : undefined
+}

@@ -1,0 +1,86 @@
+// Translates what Redis and Valkey write to replicas and to an AOF into effects that replay can run.
+
+import { ReplyError, replyErrors } from '../base/errors.js'
+import { compareIds, equalIds, formatId } from '../base/stream-id.js'
+import { commandTable } from '../commands/all-commands.js'
+import { idAt } from '../commands/stream/stream-arguments.js'
+import { Flag } from '../commands/table/spec.js'
+import type { CommandTable } from '../commands/table/table.js'
+import type { Database } from '../keyspace/keyspace.js'
+import { quotedName } from '../rdb/rdb-loader.js'
+import type { Request } from '../resp/request.js'
+import { positionAfter } from '../types/stream/groups/read-progress.js'
+import { argumentsOf, encodeCommand, keywordAt, streamOf, streamOptions } from './command-parts.js'
+import type { Command } from './command-parts.js'
+
+/** XCLAIM key group consumer 0 id TIME t RETRYCOUNT n FORCE JUSTID LASTID id */
+const CLAIM = { ID: 5, LASTID: 12, ARGUMENTS: 14 } as const
+
+/** Each returns undefined for a command that needs no change. */
+const TRANSLATIONS = new Map<string, (request: Request, db: Database) => Command[] | undefined>([
+  ['xadd', addOrTrim],
+  ['xtrim', addOrTrim],
+  ['xclaim', claim],
+  ['xidmprecord', idempotentId],
+  // Not a write, but it updates the count cached in the value.
+  ['pfcount', () => undefined],
+  ['script|load', () => []],
+  ['script|flush', () => []],
+])
+
+let table: CommandTable | undefined
+
+/**
+ * Call right before running the result, which may be a view of the request. SELECT, MULTI, EXEC, PING, REPLCONF and
+ * PUBLISH are the caller's.
+ * @throws ReplyError for anything but a known change to the data
+ */
+export function fromRedis(request: Request, db: Database): Buffer[] {
+  if (request.is(0, 'RESTORE-ASKING')) return [encodeCommand(['RESTORE', ...argumentsOf(request, 1)])]
+  const row = (table ??= commandTable()).lookup(request)
+  const translate = row && TRANSLATIONS.get(row.name)
+  const isWrite =
+    row !== undefined && (row.flags & (Flag.Write | Flag.Internal)) === Flag.Write && row.name !== 'migrate'
+  if (row === undefined || !(isWrite || translate)) {
+    throw new ReplyError(
+      `ERR ${quotedName(request.bytes(0).subarray(0, 64).latin1Slice())} is not a supported write command`,
+    )
+  }
+  if (!row.takes(request.argc)) throw new ReplyError(replyErrors.wrongArity(row.name))
+  return translate?.(request, db)?.map(encodeCommand) ?? [request.buffer.subarray(request.from, request.to)]
+}
+
+function addOrTrim(request: Request): Command[] | undefined {
+  const { noMakeStream, trim, limit, policy, idempotence, end } = streamOptions(request)
+  // A duplicate is propagated with its ID unresolved.
+  if (idempotence.length > 0 && keywordAt(request, end) === '*') return []
+  if (limit.length === 0 || trim[1]?.toString() === '~') return undefined
+  // An approximate trim arrives as an exact one that still has its LIMIT.
+  return [
+    [...argumentsOf(request, 0, 2), ...noMakeStream, ...trim, ...policy, ...idempotence, ...argumentsOf(request, end)],
+  ]
+}
+
+/** Redis 7.0 sends a delivery as a claim that raises the group's ID, and leaves out the new entries-read. */
+function claim(request: Request, db: Database): Command[] | undefined {
+  if (request.argc !== CLAIM.ARGUMENTS || !request.is(CLAIM.LASTID, 'LASTID')) return undefined
+  const [id, lastId] = [idAt(request, CLAIM.ID), idAt(request, CLAIM.LASTID + 1)]
+  if (id === undefined || lastId === undefined || !equalIds(id, lastId)) return undefined
+  const stream = streamOf(request, db)
+  const group = stream?.group(request.text(2))
+  if (stream === undefined || group === undefined || compareIds(id, group.lastDeliveredId) <= 0) return undefined
+  const next = group.firstUndeliveredId()
+  if (next === undefined || !equalIds(next, id)) return undefined
+  const delivery = { firstId: id, lastId: id, entries: 1, entriesInHoles: 0 }
+  const read = positionAfter(stream, group.position, group.lastDeliveredId, delivery) ?? -1
+  return [
+    argumentsOf(request),
+    ['XGROUP', 'SETID', request.bytes(1), group.name, formatId(id), 'ENTRIESREAD', read < 0 ? -1 : read],
+  ]
+}
+
+/** A rewritten AOF may name an entry that was deleted. */
+function idempotentId(request: Request, db: Database): Command[] | undefined {
+  const id = idAt(request, 4)
+  return id !== undefined && streamOf(request, db)?.has(id) === false ? [] : undefined
+}

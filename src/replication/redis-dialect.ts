@@ -1,0 +1,36 @@
+// Infers what a Redis or Valkey replica understands from its handshake. Only Valkey states its version.
+
+import { DIALECTS, LOSSLESS, RDB_VERSION } from '../rdb/rdb-dialect.js'
+import type { Dialect, DialectName } from '../rdb/rdb-dialect.js'
+
+export type { Dialect } from '../rdb/rdb-dialect.js'
+
+export interface Handshake {
+  readonly capabilities: ReadonlySet<string>
+  readonly version?: string | undefined
+}
+
+export function dialectOf({ capabilities, version }: Handshake, configured: DialectName | 'auto'): Dialect {
+  if (version !== undefined) return DIALECTS[parseInt(version, 10) >= 9 ? 'valkey-9' : '7.2']
+  if (configured !== 'auto') return DIALECTS[configured]
+  // New in Redis 8.0. Forms of 8.6 and 8.8 are sent only for data that uses their features.
+  if (capabilities.has('rdb-channel-repl')) return DIALECTS['8.8']
+  // Without psync2 it is a tool, such as redis-cli --rdb.
+  return capabilities.has('psync2') ? DIALECTS['7.0'] : LOSSLESS
+}
+
+/** For a command stream that both must understand. */
+export function commonDialect(a: Dialect, b: Dialect): Dialect {
+  return {
+    version: a.version === b.version ? a.version : Math.min(redisVersion(a), redisVersion(b)),
+    activeTimes: a.activeTimes && b.activeTimes,
+    fieldExpiry: a.fieldExpiry && b.fieldExpiry,
+    idempotence: a.idempotence && b.idempotence,
+    releasedEntries: a.releasedEntries && b.releasedEntries,
+  }
+}
+
+/** The newest of Redis' RDB versions that it reads. */
+export function redisVersion({ version }: Dialect): number {
+  return version === RDB_VERSION.VALKEY ? RDB_VERSION.ACTIVE_TIMES : version
+}

@@ -1,0 +1,27 @@
+// The child process that encodes a checkpoint for a Redis replica or a SYNC client.
+
+import { exportRdb } from '../rdb/rdb-export.js'
+import { placesIn } from '../storage/data-folder.js'
+import { Environment } from '../storage/lmdb/environment.js'
+import { decodePosition, POSITION_KEY } from '../storage/lmdb/store-position.js'
+import { Table } from '../storage/row.js'
+import { childMain } from './child-process.js'
+import type { SnapshotJob } from './snapshot-rdb.js'
+
+await childMain<SnapshotJob>(async ({ dir, sequence, dialect, functionsOnly }, { write, warn }) => {
+  const environment = new Environment(placesIn(dir).store, 'read')
+  try {
+    const position = environment.read(Table.Meta, POSITION_KEY)
+    if (position === undefined || decodePosition(position).sequence !== sequence) {
+      throw new Error('the checkpoint was replaced before it was opened')
+    }
+    write(Buffer.of(0))
+    const lost = new Map<string, string>()
+    exportRdb(environment, { dialect, functionsOnly, write, onLoss: (what, where) => lost.set(what, where) })
+    for (const [what, where] of lost) {
+      warn(`The replica's RDB version cannot hold ${what}, such as in ${where}. See docs/migration.md.`)
+    }
+  } finally {
+    await environment.close()
+  }
+})

@@ -1,0 +1,88 @@
+// Translates journal effects into commands for a Redis or Valkey replica. Nothing may be sent that the replica does not
+// know: it would discard the whole transaction around it.
+
+import { wholeMs } from '../commands/shared/expire-time.js'
+import { outcomeAsCommands } from '../commands/stream/stream-outcomes.js'
+import { isPolicyEffect } from '../commands/stream/stream-policy.js'
+import type { Database } from '../keyspace/keyspace.js'
+import { dumpOf, versionOf } from '../rdb/dump-payload.js'
+import { decodeLibraries, encodeLibraries } from '../rdb/libraries-payload.js'
+import type { Dialect } from '../rdb/rdb-dialect.js'
+import { requestOf } from '../resp/request.js'
+import type { Request } from '../resp/request.js'
+import { HashValue } from '../types/hash/hash-value.js'
+import { argumentsOf, encodeCommand, keywordAt } from './command-parts.js'
+import type { Command } from './command-parts.js'
+import { redisVersion } from './redis-dialect.js'
+import { addOrTrim, deletion, delivery, release } from './stream-to-redis.js'
+import type { Effect } from './stream-to-redis.js'
+
+/** Returns undefined for an effect that needs no change. */
+type Translation = (effect: Effect) => Command[] | undefined
+
+const onlyWith =
+  (feature: keyof Dialect): Translation =>
+  ({ dialect }) =>
+    dialect[feature] ? undefined : []
+
+const TRANSLATIONS = new Map<string, Translation>([
+  ['XNODELIMITS', () => []],
+  ['XADD', addOrTrim],
+  ['XTRIM', addOrTrim],
+  ['XDELIVERED', delivery],
+  ['XDELEX', deletion],
+  ['XACKDEL', deletion],
+  ['XNACK', release],
+  ['XCFGSET', onlyWith('idempotence')],
+  ['XIDMPRECORD', onlyWith('idempotence')],
+  ['HPEXPIREAT', onlyWith('fieldExpiry')],
+  ['HPERSIST', onlyWith('fieldExpiry')],
+  ['BITOP', effect => (/^(AND|OR|XOR|NOT)$/.test(keywordAt(effect.request, 1)) ? undefined : byValue(effect, 2))],
+  ['ZUNIONSTORE', aggregate],
+  ['ZINTERSTORE', aggregate],
+  ['RESTORE', restore],
+  ['FUNCTION', restoreFunctions],
+])
+
+/** Call right after the change: some translations read its result from `db`. May return a view of the request. */
+export function toRedis(request: Request, db: Database, nowMs: number, dialect: Dialect): Buffer[] {
+  if (isPolicyEffect(request)) return []
+  const commands = TRANSLATIONS.get(keywordAt(request, 0))?.({ request, db, nowMs, dialect })
+  if (commands !== undefined) return commands.map(encodeCommand)
+  const outcome = outcomeAsCommands(request)?.flatMap(command => toRedis(requestOf(command), db, nowMs, dialect))
+  return outcome ?? [request.buffer.subarray(request.from, request.to)]
+}
+
+function aggregate(effect: Effect): Command[] | undefined {
+  for (let i = 4; i < effect.request.argc; i++) if (effect.request.is(i, 'COUNT')) return byValue(effect, 1)
+  return undefined
+}
+
+function restore(effect: Effect): Command[] | undefined {
+  const version = versionOf(effect.request.bytes(3))
+  const { dialect } = effect
+  return version === dialect.version || version <= redisVersion(dialect) ? undefined : byValue(effect, 1)
+}
+
+/** Sends the resulting value of a key in place of the command. */
+function byValue({ request, db, dialect }: Effect, keyAt: number): Command[] {
+  const key = request.text(keyAt)
+  const entry = db.held(key)
+  if (entry === undefined) return [['DEL', key]]
+  const { value } = entry
+  // Redis and Valkey share the commands for field expiry, but not its encoding.
+  const payload = dumpOf(value, Infinity, { ...dialect, version: redisVersion(dialect), fieldExpiry: false })
+  const commands: Command[] = [['RESTORE', key, wholeMs(entry.expireAtMs), payload, 'REPLACE', 'ABSTTL']]
+  if (value instanceof HashValue && dialect.fieldExpiry && value.soonestExpiryMs !== 0) {
+    value.each(field => {
+      const atMs = value.expiryOf(field)
+      if (atMs !== 0) commands.push(['HPEXPIREAT', key, atMs, 'FIELDS', 1, field])
+    })
+  }
+  return commands
+}
+
+function restoreFunctions({ request }: Effect): Command[] | undefined {
+  const codes = request.is(1, 'RESTORE') ? decodeLibraries(request.bytes(2)) : undefined
+  return codes && [['FUNCTION', 'RESTORE', encodeLibraries(codes), ...argumentsOf(request, 3)]]
+}

@@ -1,0 +1,192 @@
+// Applies one file of Redis to an offline server: an RDB section, commands, or the first followed by the second.
+
+import { CorruptionError, ReplyError, UsageError } from '../../base/errors.js'
+import { listpackLimits } from '../../commands/hash/hash-store.js'
+import { integersMax } from '../../commands/set/set-store.js'
+import { zsetLimits } from '../../commands/zset/zset-store.js'
+import { NO_TRANSPORT } from '../../exec/clients/no-transport.js'
+import { ClientSession } from '../../exec/clients/session.js'
+import type { Executor } from '../../exec/executor.js'
+import type { Database } from '../../keyspace/keyspace.js'
+import { AofReader } from '../../rdb/aof-reader.js'
+import { FileReader, readExactly } from '../../rdb/file-reader.js'
+import { PayloadError } from '../../rdb/payload-error.js'
+import { isRdbHeader, quotedName, RDB_HEADER_BYTES, RdbLoader } from '../../rdb/rdb-loader.js'
+import type { LoadTarget } from '../../rdb/rdb-loader.js'
+import { Replay } from '../../recovery/replay.js'
+import { fromRedis } from '../../replication/from-redis.js'
+import { requestOf } from '../../resp/request.js'
+import type { Request } from '../../resp/request.js'
+
+const DATABASES_MAX = 1 << 20
+const STEP_BYTES = 256 * 1024
+const STEP_COMMANDS = 256
+const IGNORED = ['PING', 'PUBLISH', 'SPUBLISH']
+const SCRIPTS = ['EVAL', 'EVALSHA']
+/** Replay's messages are about the journal. */
+const REPLAY_FAILURE = /cannot be done again: (.*)\. The journal/s
+
+export interface LoadOptions {
+  readonly skipModules?: boolean
+  /** Drops an incomplete command or transaction at the end of an AOF. */
+  readonly allowTruncated?: boolean
+  readonly keepExpired?: boolean
+}
+
+export interface SourceFile {
+  readonly path: string
+  readonly fd: number
+  readonly size: number
+}
+
+export interface LoadStep {
+  readonly offset: number
+  /** Roughly what the step added to memory. */
+  readonly bytes: number
+}
+
+export class FileLoader {
+  /** Counts of what was left out, by description. */
+  readonly skipped = new Map<string, number>()
+  streamDatabase = 0
+  readonly #executor: Executor
+  readonly #replay: Replay
+  readonly #nowMs: number
+  #location = (): string => 'offset 0'
+
+  constructor(executor: Executor, nowMs: number) {
+    this.#executor = executor
+    this.#nowMs = nowMs
+    const session = new ClientSession(0, NO_TRANSPORT, executor)
+    // The runner's own context, because the scripts of an old AOF call back into it.
+    this.#replay = new Replay(executor.runner.context, executor.table, executor.keyspace, session, {
+      take: (_row, _request, _database, why) => {
+        throw new UsageError(why)
+      },
+    })
+  }
+
+  /** @throws UsageError naming the offset, and the key or command */
+  *load(file: SourceFile, options: LoadOptions): Generator<LoadStep, void, undefined> {
+    try {
+      if (file.size === 0 && !file.path.endsWith('.aof')) throw new PayloadError('the file is empty')
+      const from = isRdbHeader(bytesAt(file, 0)) ? yield* this.#loadRdb(file, options) : 0
+      yield* this.#loadCommands(file, from, options.allowTruncated === true ? this.#completeEnd(file, from) : file.size)
+    } catch (error) {
+      if (!(error instanceof PayloadError || error instanceof ReplyError)) throw error
+      throw new UsageError(`Cannot import ${file.path} at ${this.#location()}: ${error.message}.`)
+    }
+  }
+
+  /** Returns where commands begin. */
+  *#loadRdb(file: SourceFile, options: LoadOptions): Generator<LoadStep, number, undefined> {
+    const reader = new FileReader(file.fd, file.size)
+    const loader = new RdbLoader(reader, this.#target(options))
+    this.#location = () => loader.location
+    for (const _ of loader.steps()) yield { offset: reader.offset, bytes: reader.endStep() }
+    this.streamDatabase = loader.streamDatabase
+    if (loader.isAofBase || /^[*#]/.test(bytesAt(file, reader.offset).latin1Slice())) return reader.offset
+    this.#skip('bytes after the end of the RDB data', reader.remaining)
+    return file.size
+  }
+
+  #target({ keepExpired = false, skipModules = false }: LoadOptions): LoadTarget {
+    const { context } = this.#executor.runner
+    return {
+      rows: this.#executor.keyspace.rows,
+      packing: {
+        integersMax: integersMax(context),
+        listpack: listpackLimits(context),
+        zset: zsetLimits(context),
+        stringRowBytesMax: context.settings.stringRowMaxBytes,
+      },
+      nowMs: keepExpired ? 0 : this.#nowMs,
+      skipModules,
+      database: index => this.#database(index),
+      loadFunction: code => this.#run(0, requestOf(['FUNCTION', 'LOAD', code]).buffer),
+      skipped: what => this.#skip(what, 1),
+    }
+  }
+
+  *#loadCommands(file: SourceFile, from: number, to: number): Generator<LoadStep, void, undefined> {
+    const reader = new AofReader(file.fd, from, to)
+    const { request } = reader
+    let running = false
+    this.#location = () => `offset ${reader.offset}${running ? `, command ${describe(request)}` : ''}`
+    let db = this.#database(0)
+    let inTransaction = false
+    let stepFrom = from
+    for (let commands = 1; reader.next(); commands++) {
+      running = true
+      if (request.is(0, 'SELECT')) db = this.#database(request.argc === 2 ? Number(request.text(1)) : NaN)
+      else if (request.is(0, inTransaction ? 'EXEC' : 'MULTI')) inTransaction = !inTransaction
+      else if (!IGNORED.some(name => request.is(0, name))) this.#apply(request, db)
+      running = false
+      if (commands % STEP_COMMANDS !== 0 && reader.offset - stepFrom < STEP_BYTES) continue
+      this.#executor.keyspace.lazyFreeSome(STEP_COMMANDS)
+      yield { offset: reader.offset, bytes: reader.offset - stepFrom }
+      stepFrom = reader.offset
+    }
+    if (reader.offset === to && !inTransaction) return
+    const part = inTransaction ? 'transaction' : 'command'
+    throw new PayloadError(`the file is truncated inside a ${part}; --allow-truncated drops the end of the last file`)
+  }
+
+  /** Where the last complete command or transaction ends. */
+  #completeEnd(file: SourceFile, from: number): number {
+    const reader = new AofReader(file.fd, from, file.size)
+    this.#location = () => `offset ${reader.offset}`
+    let transactionAt: number | undefined
+    while (reader.next()) {
+      if (reader.request.is(0, 'MULTI')) transactionAt ??= reader.offset
+      else if (reader.request.is(0, 'EXEC')) transactionAt = undefined
+    }
+    const end = transactionAt ?? reader.offset
+    this.#skip('bytes at the truncated end of the AOF', file.size - end)
+    return end
+  }
+
+  #apply(request: Request, db: Database): void {
+    const isScript = SCRIPTS.some(name => request.is(0, name))
+    if (!isScript && !(request.is(0, 'SCRIPT') && request.argc === 3 && request.is(1, 'LOAD'))) {
+      for (const command of fromRedis(request, db)) this.#run(db.index, command)
+      return
+    }
+    try {
+      this.#run(db.index, request.buffer.subarray(request.from, request.to))
+    } catch (error) {
+      // Before version 5, Redis logged a script that had written even if it failed afterwards.
+      if (!(error instanceof PayloadError) || !/ script: [\da-f]{40}/.test(error.message)) throw error
+      this.#skip('errors raised by scripts', 1)
+    }
+  }
+
+  #run(database: number, bytes: Buffer): void {
+    try {
+      this.#replay.run({ sequence: 0, nowMs: this.#nowMs, effects: [{ database, bytes }] })
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error
+      throw new PayloadError(REPLAY_FAILURE.exec(error.message)?.[1] ?? 'the command is invalid')
+    }
+  }
+
+  #database(index: number): Database {
+    if (Number.isInteger(index) && index >= 0 && index < DATABASES_MAX) return this.#executor.keyspace.database(index)
+    throw new PayloadError('invalid database number')
+  }
+
+  #skip(what: string, count: number): void {
+    if (count > 0) this.skipped.set(what, (this.skipped.get(what) ?? 0) + count)
+  }
+}
+
+function bytesAt({ fd, size }: SourceFile, offset: number): Buffer {
+  const bytes = Buffer.alloc(Math.min(RDB_HEADER_BYTES, size - offset))
+  readExactly(fd, bytes, offset)
+  return bytes
+}
+
+function describe(request: Request): string {
+  const words = request.argc > 1 ? [0, 1] : [0]
+  return words.map(i => quotedName(request.bytes(i).subarray(0, 1024).latin1Slice())).join(' ')
+}

@@ -1,0 +1,87 @@
+// Builds a data directory from Redis' files, using a server that does not listen. Data goes straight to checkpoints.
+
+import { closeSync, fstatSync, openSync } from 'node:fs'
+import { createLog } from '../../base/log.js'
+import { Config } from '../../config/config.js'
+import type { ConfigValues } from '../../config/config.js'
+import { MillraceServer } from '../server.js'
+import { FileLoader } from './file-loader.js'
+import type { LoadOptions, SourceFile } from './file-loader.js'
+import { ImportPacer } from './import-pacer.js'
+
+export interface ImportOptions extends LoadOptions {
+  readonly settings?: Partial<ConfigValues>
+  readonly signal?: AbortSignal
+  onProgress?(bytesRead: number): void
+}
+
+export interface ImportReport {
+  readonly keys: number
+  readonly libraries: number
+  /** The `databases` setting that reaches all keys. */
+  readonly databases: number
+  readonly streamDatabase: number
+  /** Counts of what was left out, by description. */
+  readonly skipped: Readonly<Record<string, number>>
+}
+
+export function openOffline(
+  dir: string,
+  settings: Partial<ConfigValues> = {},
+): ReturnType<typeof MillraceServer.openOffline> {
+  const config = new Config({ ...settings, dir, diskReserveBytes: 0 })
+  return MillraceServer.openOffline({
+    config,
+    log: createLog('warning', { write: () => undefined }),
+    measuresProcess: true,
+  })
+}
+
+/** @param dir new; after a failure the caller must remove it @throws UsageError */
+export async function importFiles(
+  paths: readonly string[],
+  dir: string,
+  options: ImportOptions = {},
+): Promise<ImportReport> {
+  const files: SourceFile[] = []
+  try {
+    // All at once: a running Redis deletes them when it rewrites its AOF.
+    for (const path of paths) {
+      const fd = openSync(path, 'r')
+      files.push({ path, fd, size: fstatSync(fd).size })
+    }
+    return await load(files, dir, options)
+  } finally {
+    for (const { fd } of files) closeSync(fd)
+  }
+}
+
+async function load(files: readonly SourceFile[], dir: string, options: ImportOptions): Promise<ImportReport> {
+  const { server, executor, store } = await openOffline(dir, options.settings)
+  try {
+    const loader = new FileLoader(executor, server.clock.nowMs())
+    const pacer = new ImportPacer(store, server.memory.budget)
+    const keepExpired = options.keepExpired === true || files.length > 1
+    let bytesBefore = 0
+    for (const file of files) {
+      const allowTruncated = options.allowTruncated === true && file === files.at(-1)
+      for (const { offset, bytes } of loader.load(file, { ...options, keepExpired, allowTruncated })) {
+        await pacer.pause(bytes)
+        options.signal?.throwIfAborted()
+        options.onProgress?.(bytesBefore + offset)
+      }
+      bytesBefore += file.size
+    }
+    await pacer.finish()
+    const used = Array.from(server.keyspace.allDatabases()).filter(db => db.size > 0)
+    return {
+      keys: used.reduce((sum, db) => sum + db.size, 0),
+      libraries: server.keyspace.libraries.codes.size,
+      databases: used.reduce((count, db) => Math.max(count, db.index + 1), 1),
+      streamDatabase: loader.streamDatabase,
+      skipped: Object.fromEntries(loader.skipped),
+    }
+  } finally {
+    await server.close({ save: false, now: true })
+  }
+}
