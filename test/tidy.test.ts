@@ -72,7 +72,13 @@ t.test('every source file is imported by another or is an entry', async t => {
   const byUrl = source.map(textOf).join('\n')
   for (const path of source) {
     const name = path.slice(path.lastIndexOf('/') + 1, -3)
-    t.ok(entries.has(path) || imported.has(path) || byUrl.includes(`./${name}.`), `${path} is used`)
+    t.ok(
+      entries.has(path) ||
+        imported.has(path) ||
+        byUrl.includes(`/${name}.js', import.meta.url)`) ||
+        byUrl.includes(`./${name}.`),
+      `${path} is used`,
+    )
   }
 })
 

@@ -56,6 +56,30 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
     },
   ],
   [
+    'import',
+    {
+      takes: '<source> --dir <folder> [--skip-modules] [--allow-truncated]',
+      summary: 'Makes a data folder from an RDB file, an AOF or an appendonlydir of Redis or Valkey.',
+      load: async () => (await import('./admin/import.js')).importTool,
+    },
+  ],
+  [
+    'export',
+    {
+      takes: '<folder> <file> [--target <version>] [--checkpoint]',
+      summary: 'Writes a data folder as an RDB file, beside a running server too.',
+      load: async () => (await import('./admin/export.js')).exportTool,
+    },
+  ],
+  [
+    'verify',
+    {
+      takes: '<url> <url> [--strict] [--json]',
+      summary: 'Compares the data of two servers, consumer groups and pending entries included.',
+      load: async () => (await import('./admin/verify.js')).verifyTool,
+    },
+  ],
+  [
     'dump-stream',
     {
       takes: '<folder> <key> <file> [--db <n>] [--checkpoint]',

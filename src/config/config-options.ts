@@ -205,6 +205,11 @@ const memoryOptions = {
     'Limit on the memory of the process, apart from the key directory; at least 256mb. See [Memory](memory.md).',
     { defaultText: "1 GiB, or half of the container's or machine's memory if that is less" },
   ),
+  'repl-redis-version': option(
+    oneOf('auto', '7.0', '7.2', '7.4', '8.6', '8.8', 'valkey-9'),
+    'auto',
+    'What to send to Redis replicas, which do not state their version. See [Migration](migration.md).',
+  ),
   'page-cache-bytes': option(
     budgetedSize(),
     0,

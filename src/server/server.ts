@@ -109,6 +109,20 @@ export class MillraceServer implements Server {
     return server
   }
 
+  /** For tools: recovers the data, but neither listens nor starts background work. @throws as start() */
+  static async openOffline(
+    options: ServerOptions,
+  ): Promise<{ server: MillraceServer; executor: Executor; store: Dataset['store'] }> {
+    const server = new MillraceServer(options)
+    try {
+      await server.#dataset.load(() => Promise.resolve())
+    } catch (error) {
+      await server.#shutdown.startupFailed()
+      throw error
+    }
+    return { server, executor: server.#executor, store: server.#dataset.store }
+  }
+
   private constructor(options: ServerOptions) {
     const { config, log } = options
     const { values } = config

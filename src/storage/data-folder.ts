@@ -114,10 +114,20 @@ function accessing<T>(path: string, work: () => T): T {
 /** Before anything is written into the folder. */
 function refuseForeign(path: string, isCompanion?: (name: string) => boolean): void {
   if (isFormatted(path)) return
+  // In this order an AOF comes before dump.rdb, which it overrides in Redis.
+  const source = readdirSync(path).sort().find(isRedisFile)
+  if (source !== undefined) {
+    const command = `millrace import ${join(path, source)} --dir ${path}`
+    throw new UsageError(`The folder ${path} holds data of Redis. Convert it first: ${command}`)
+  }
   const foreign = readdirSync(path).find(name => !NOBODYS.has(name) && !isCompanion?.(name))
   if (foreign !== undefined) {
     throw new UsageError(`The folder ${path} is not empty and not a Millrace data folder (it holds "${foreign}").`)
   }
+}
+
+export function isRedisFile(name: string): boolean {
+  return /\.(rdb|aof|aof\.manifest)$|^appendonlydir$/.test(name)
 }
 
 /** @throws UsageError when it is of another version */

@@ -200,7 +200,7 @@ t.test('defaults, names and errors are those of redis-server', { skip: findRedis
         !/^(heap-side|huge-pages|reply-stall|scan-share|string-row|stream-(capacity|exact|group|idmp))/.test(name) &&
         !/^(memory-budget|runtime-tuning|max-disk|disk-)/.test(name) &&
         !(name in NEWER_INERT) &&
-        !/^(loglevel|unixsocketgroup|bind|dir|oom-score-adj|databases)$/.test(name),
+        !/^(repl-redis-version|loglevel|unixsocketgroup|bind|dir|oom-score-adj|databases)$/.test(name),
     )
     .flatMap(([name]) => [
       [name, '-99999999999'],

@@ -25,7 +25,7 @@ import type { Clock } from '../../base/clock.js'
 import { FILE_MODE, makeDirectory, renameDurably, syncPath, writeAll } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
-import { FORMAT_NAME, makePrivate, placesIn } from '../../storage/data-folder.js'
+import { FORMAT_NAME, isRedisFile, makePrivate, placesIn } from '../../storage/data-folder.js'
 import type { FolderPlaces } from '../../storage/data-folder.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
@@ -57,11 +57,22 @@ export async function copyFolder(from: string, to: string, output: ToolOutput, c
   return makeFolder(to, draft => copyInto(draft, places, output, clock))
 }
 
-/** Has `fill` make a folder, which gets the name `to` when it is whole. @throws UsageError when `to` is not empty */
-export async function makeFolder<T>(to: string, fill: (draft: string) => Promise<T>): Promise<T> {
+/**
+ * Has `fill` make a folder, which gets the name `to` when it is whole.
+ * @throws UsageError when `to` holds anything but what `mayStay` accepts
+ */
+export async function makeFolder<T>(
+  to: string,
+  fill: (draft: string) => Promise<T>,
+  mayStay?: (name: string) => boolean,
+): Promise<T> {
   const target = resolve(to)
   const exists = existsSync(target)
-  if (exists && (!statSync(target).isDirectory() || readdirSync(target).some(name => name !== 'lost+found'))) {
+  if (
+    exists &&
+    (!statSync(target).isDirectory() ||
+      readdirSync(target).some(name => name !== 'lost+found' && mayStay?.(name) !== true))
+  ) {
     throw new UsageError(`${to} exists and is not an empty folder: a copy is made in a new one.`)
   }
   makeDirectory(dirname(target))
@@ -138,7 +149,7 @@ export async function copyStore(from: string, to: string, output: ToolOutput, cl
   syncPath(to)
 }
 
-async function positionOf(store: string): Promise<number> {
+export async function positionOf(store: string): Promise<number> {
   if (!existsSync(join(store, STORE_FILE))) return EMPTY_POSITION.sequence
   const environment = new Environment(store, 'read')
   try {
@@ -152,7 +163,7 @@ async function positionOf(store: string): Promise<number> {
 /** What else lies in the folder: its format, and files that the configuration keeps there (users). */
 export function copyOthers(from: string, to: string): void {
   for (const entry of readdirSync(from, { withFileTypes: true })) {
-    if (!entry.isFile() || entry.name === LOCK_NAME) continue
+    if (!entry.isFile() || entry.name === LOCK_NAME || isRedisFile(entry.name)) continue
     copyFileSync(join(from, entry.name), join(to, entry.name))
     syncPath(join(to, entry.name))
   }

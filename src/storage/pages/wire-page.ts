@@ -114,6 +114,19 @@ export class WirePage implements Page<StreamId> {
     this.count++
   }
 
+  /** Bytes that appendEncoded() can take. */
+  get encodedRoom(): number {
+    return Math.min(this.#limit, this.start + WIRE_BODY_BYTES_MAX) - this.used
+  }
+
+  /** As append(), of `count` complete entries. */
+  appendEncoded(entries: Buffer, from: number, to: number, count: number): void {
+    assert(to - from <= this.encodedRoom, 'the entries fit')
+    this.used += entries.copy(this.#bytes, this.used, from, to)
+    this.count += count
+    this.#index = undefined
+  }
+
   lowerBound(id: StreamId): number {
     return this.index().lowerBound(id)
   }

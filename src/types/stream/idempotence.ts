@@ -71,6 +71,8 @@ function shortened(hash: ReturnType<typeof createHash>): string {
 }
 
 export class Idempotence {
+  /** Whether the last XADD was a duplicate, which its effect does not show. Not stored. */
+  lastWasDuplicate = false
   readonly #onChange: () => void
   /** Undefined until the first use; then they are the stream's own. */
   #limits: IdempotenceLimits | undefined
@@ -130,12 +132,14 @@ export class Idempotence {
   countDuplicate(): void {
     this.#onChange()
     this.#duplicates++
+    this.lastWasDuplicate = true
   }
 
   /** Notes an entry that was added at `addedMs`. @param defaults taken over at the first use */
   add(producer: string, digest: string, id: StreamId, addedMs: number, defaults: IdempotenceLimits): void {
     this.#note(producer, digest, id, addedMs, defaults)
     this.#added++
+    this.lastWasDuplicate = false
   }
 
   /** Sets limits; those that differ from what was in force end the windows of all producers. True when they do. */

@@ -135,6 +135,16 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
     if (this.#firstId === ID_MIN) this.#firstId = id
   }
 
+  get encodedRoom(): number {
+    return this.entries.encodedRoom
+  }
+
+  /** Right after adoptEntry(): `count` more entries as a page holds them, `encodedRoom` bytes at most. */
+  adoptEncoded(entries: Buffer, from: number, to: number, count: number, lastId: StreamId): void {
+    this.entries.appendEncoded(entries, from, to, count)
+    this.topId.set(lastId)
+  }
+
   has(id: StreamId): boolean {
     return this.entries.has(id)
   }
@@ -297,6 +307,11 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
   /** In no order; those that come or go meanwhile may be among them. */
   eachGroup(): Iterator<ConsumerGroup> {
     return this.#groups.values()
+  }
+
+  /** Visits each group, in no order, without keeping it loaded. `visit` must change nothing. */
+  inspectGroups(visit: (group: ConsumerGroup) => void): void {
+    this.#groups.inspect(visit)
   }
 
   /** See PartTable.lazily(). */

@@ -195,6 +195,16 @@ export class Entries {
     if (grows) this.#tailNode!.resized(cache)
   }
 
+  get encodedRoom(): number {
+    return this.#tail?.encodedRoom ?? 0
+  }
+
+  /** Right after append(): more entries for the same page, `encodedRoom` bytes at most. */
+  appendEncoded(entries: Buffer, from: number, to: number, count: number): void {
+    this.#tail!.appendEncoded(entries, from, to, count)
+    this.#untold += count
+  }
+
   #appendInTree(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     const { arena } = this.#head.rows
     const last = this.#nodeToExtend()
