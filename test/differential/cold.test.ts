@@ -28,7 +28,7 @@ t.test('replies out of cold data equal those out of memory', async t => {
   })()
   for (let done = 0; done < COUNT; done += RUN) {
     const runSeed = rng.below(2 ** 31)
-    const generator = new Generator(new Seeded(runSeed))
+    const generator = new Generator(new Seeded(runSeed), true)
     const commands = Array.from({ length: RUN }, () => generator.next())
     const found = await pair.run(commands)
     if (found) {

@@ -4,26 +4,26 @@
 
 import t from 'tap'
 import { seeded, Seeded } from '../support/seeded.js'
-import { startRedisServer } from '../support/redis-server.js'
 import { startServer } from '../support/start-server.js'
 import { Generator, type Command } from './generator.js'
-import { listing, Pair } from './pair.js'
+import { listing, Pair, REFERENCE } from './pair.js'
+import { HAS_REDIS8, startReference } from './reference.js'
 
 const COUNT = Number(process.env.DIFF_COUNT ?? 2500)
 /** Commands between two FLUSHALLs: long enough for big streams, short enough for readable failures. */
 const RUN = 1250
 
 function commandsOf(rng: Seeded, count: number): Command[] {
-  const generator = new Generator(rng)
+  const generator = new Generator(rng, HAS_REDIS8)
   return Array.from({ length: count }, () => generator.next())
 }
 
 t.test('the comparison itself: two redis-servers never differ, and a changed reply is seen', async t => {
-  const [a, b] = [await startRedisServer(), await startRedisServer()]
+  const [a, b] = [await startReference(), await startReference()]
   t.teardown(async () => void (await Promise.all([a.stop(), b.stop()])))
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
-  const pair = await Pair.connect(a.port, b.port, 3)
+  const pair = await Pair.connect(a.port, b.port, 3, REFERENCE)
   t.teardown(() => pair.close())
   const commands = commandsOf(rng, 1000)
   t.equal(await pair.run(commands), undefined, 'no difference')
@@ -34,8 +34,8 @@ t.test('the comparison itself: two redis-servers never differ, and a changed rep
 })
 
 for (const protocol of [2, 3] as const) {
-  t.test(`replies equal those of redis-server, RESP${protocol}`, async t => {
-    const redis = await startRedisServer()
+  t.test(`replies equal those of Redis ${HAS_REDIS8 ? 8 : 7}, RESP${protocol}`, async t => {
+    const redis = await startReference()
     t.teardown(() => redis.stop())
     // Once with strings as they are kept by default, once with nearly all of them in pieces.
     const pieces = protocol === 2 ? [] : ['--string-row-max-bytes', '64']
@@ -43,7 +43,7 @@ for (const protocol of [2, 3] as const) {
     t.teardown(async () => void (await ours.stop()))
     const rng = seeded()
     t.comment(`SEED=${rng.seed}`)
-    const pair = await Pair.connect(redis.port, ours.port, protocol)
+    const pair = await Pair.connect(redis.port, ours.port, protocol, REFERENCE)
     t.teardown(() => pair.close())
     for (let done = 0; done < COUNT; done += RUN) {
       const runSeed = rng.below(2 ** 31)

@@ -10,6 +10,7 @@ import { setKinds } from './set-kinds.js'
 import { sortKinds } from './sort-kinds.js'
 import { stringKinds } from './string-kinds.js'
 import { zsetKinds } from './zset-kinds.js'
+import { extraKinds, redis8Kinds } from './extra-kinds.js'
 
 export type Argument = string | number | Buffer
 export type Command = Argument[]
@@ -56,7 +57,11 @@ const WINDOW = 60
 export class Generator {
   #top = 1
   readonly #following: Command[] = []
-  constructor(readonly rng: Seeded) {}
+  /** @param forRedis8 includes what Redis 7.0 lacks or answers differently */
+  constructor(
+    readonly rng: Seeded,
+    readonly forRedis8 = false,
+  ) {}
 
   next(): Command {
     return this.#following.shift() ?? this.#from(ALL_KINDS)
@@ -73,6 +78,14 @@ export class Generator {
   }
 
   #from(kinds: readonly Kind[]): Command {
+    if (this.forRedis8) return this.#draw([...kinds, ...redis8Kinds])
+    for (;;) {
+      const command = this.#draw(kinds)
+      if (!isCorrected(command)) return command
+    }
+  }
+
+  #draw(kinds: readonly Kind[]): Command {
     const { rng } = this
     const total = kinds.reduce((sum, kind) => sum + kind.weight, 0)
     let at = rng.below(total)
@@ -85,7 +98,7 @@ export class Generator {
     if (EXPIRING.test(String(spoilt[0]))) return spoilt.map(argument => (isSoon(argument) ? SECONDS_MIN : argument))
     if (spoilt[0] === 'XADD') return spoilt.map(argument => (argument === '*' ? `${this.#top}-*` : argument))
     // WITHSCORE of ZRANK is of Redis 7.2: the reference allows no third argument.
-    return /^Z(REV)?RANK$/i.test(String(spoilt[0])) ? spoilt.slice(0, 3) : spoilt
+    return !this.forRedis8 && /^Z(REV)?RANK$/i.test(String(spoilt[0])) ? spoilt.slice(0, 3) : spoilt
   }
 
   key(): Argument {
@@ -185,6 +198,21 @@ export class Generator {
         return [...command, odd]
     }
   }
+}
+
+/** Requests that Redis may answer differently since 7.0, beyond their wording. */
+const CORRECTED = [
+  /^XSETID /i,
+  /^BITCOUNT \S* (?!(0|-?[1-9]\d{0,8}) (0|-?[1-9]\d{0,8})( BIT| BYTE)?$)/i,
+  /^BITPOS (?!\S* [01](( 0| -?[1-9]\d{0,8}){0,2}|( 0| -?[1-9]\d{0,8}){2} (BIT|BYTE))$)/i,
+  /^(LPOS|LREM) .*-9223372036854775808/is,
+  /^COMMAND \S+ (SINTERSTORE|GEORADIUS|PFMERGE|\S+$)/i,
+  /AGGREGATE COUNT/i,
+]
+
+function isCorrected(command: Command): boolean {
+  const line = command.map(word => String(word).replaceAll(/\s/g, '_')).join(' ')
+  return CORRECTED.some(pattern => pattern.test(line))
 }
 
 const EXPIRING = /^(set|getex|p?setex|p?expire|restore)$/i
@@ -392,6 +420,7 @@ const FAMILY_KINDS: readonly Kind[] = [
   ...zsetKinds,
   ...sortKinds,
   ...dumpKinds,
+  ...extraKinds,
 ]
 
 const ALL_KINDS: readonly Kind[] = [...FAMILY_KINDS, ...rowKinds]

@@ -2,6 +2,7 @@
 // Redis 7.2 that the reference (7.0.15) lacks. Everything else stays as the bytes came. Each rule gives its reason.
 
 import type { Command } from './generator.js'
+import { commonWording } from './reference.js'
 
 /** A reply as a tree; `head` is the type byte and what stood beside it. */
 interface Node {
@@ -17,10 +18,29 @@ export function comparable(command: Command, reply: Buffer, rules = RULES): stri
   const name = String(command[0]).toUpperCase()
   const subcommand = String(command[1] ?? '').toUpperCase()
   const rule = rules[`${name} ${subcommand}`] ?? rules[name]
-  if (rule === undefined || reply[0] === ERROR || reply[0] === STATUS) return reply.toString('latin1')
+  const hasDoubles = /^(B?Z|GEO)/.test(name)
+  if ((rule === undefined && !hasDoubles) || reply[0] === ERROR || reply[0] === STATUS) {
+    return rules === RULES ? commonWording(reply.toString('latin1')) : reply.toString('latin1')
+  }
   const root = parse(reply, 0).node
-  rule(root, command)
+  // Redis 7.0 cuts coordinates to 17 decimal places.
+  if (rules === RULES && name.startsWith('GEO')) eachNode(root, roundCoordinate)
+  if (hasDoubles) eachNode(root, node => byValue(node, rules === RULES || name === 'ZSCAN'))
+  rule?.(root, command)
   return print(root)
+}
+
+/**
+ * Compares a double by value if `always`, for the 17 digits of Redis 7.0, or if it is long: Redis 8 sometimes misses
+ * the shortest form.
+ */
+function byValue(node: Node, always: boolean): void {
+  if (!'$,'.includes(node.type) || !/^-?\d+(\.\d+)?(e[+-]\d+)?$/.test(node.text)) return
+  if (node.text.length > 15 || (always && /[.e]/.test(node.text))) node.text = String(Number(node.text))
+}
+
+function roundCoordinate(node: Node): void {
+  if (/^-?\d+\.\d{5}/.test(node.text)) node.text = Number(node.text).toFixed(9)
 }
 
 const ERROR = 45
@@ -60,6 +80,10 @@ const RULES: Record<string, Rule> = {
   TTL: root => coarse(root, 1_000),
   EXPIRETIME: root => coarse(root, 1_000),
   PEXPIRETIME: root => coarse(root, 1_000_000),
+  HTTL: root => root.children.forEach(child => coarse(child, 1_000)),
+  HPTTL: root => root.children.forEach(child => coarse(child, 1_000_000)),
+  HEXPIRETIME: root => root.children.forEach(child => coarse(child, 1_000)),
+  HPEXPIRETIME: root => root.children.forEach(child => coarse(child, 1_000_000)),
   // KEYS has no order, nor have members of sets and fields of hashes.
   KEYS: root => sortChildren(root, 1),
   SMEMBERS: root => sortChildren(root, 1),
@@ -77,6 +101,28 @@ const RULES: Record<string, Rule> = {
   SRANDMEMBER: maskLeaves,
   HRANDFIELD: maskLeaves,
   ZRANDMEMBER: maskLeaves,
+}
+
+/** For all commands beside Redis 8.8. */
+export const CURRENT_RULES: Record<string, Rule> = {
+  ...RULES,
+  // Exact here, and estimated by Redis; a model audits them.
+  'XINFO GROUPS': dropProgress,
+  'XINFO STREAM': (root, command) => {
+    RULES['XINFO STREAM'](root, command)
+    dropProgress(root)
+  },
+  // Small lists and sets keep their names of Redis 7.0 (docs/compatibility.md); embstr depends on Redis' allocator.
+  'OBJECT ENCODING': root => {
+    root.text = root.text
+      .replace(/listpack(ex)?|quicklist|hashtable|skiplist|intset/, 'collection')
+      .replace('embstr', 'raw')
+  },
+  'MODULE LIST': root => void (root.children = []),
+}
+
+function dropProgress(root: Node): void {
+  eachNode(root, map => maskFields(map, [], ['lag', 'entries-read']))
 }
 
 /** In place of RULES where the reference is Redis 8.8, which has all fields. */

@@ -6,6 +6,7 @@ import type { Argument, Command } from './generator.js'
 import { comparable, REDIS8_RULES } from './normalise.js'
 import { SET_UP } from './redis8-generator.js'
 import { ReplyView } from './reply-view.js'
+import { HAS_REDIS8 } from './reference.js'
 
 export interface Difference {
   /** Index of the command in the run. */
@@ -26,6 +27,8 @@ export interface Comparison {
 }
 
 const REDIS7: Comparison = { view: () => new ReplyView(), before: preludeOf }
+/** For all commands, beside the server of startReference(). */
+export const REFERENCE: Comparison = HAS_REDIS8 ? { view: () => new ReplyView(true), before: clearErrno } : REDIS7
 export const REDIS8: Comparison = {
   view: () => ({ textOf: (command, reply) => comparable(command, reply, REDIS8_RULES), follow: () => undefined }),
   setUp: SET_UP,
@@ -124,12 +127,16 @@ export class Pair {
 }
 
 /**
- * What is sent before a command. SORT in Redis 7.0 takes an error number that an earlier command left behind (an ID
+ * SORT in Redis 7.0 takes an error number that an earlier command left behind (an ID
  * beyond 64 bits, say) for a weight that is no number; reading a score clears it.
  */
-function preludeOf(command: Command): Command[] {
+function clearErrno(command: Command): Command[] {
   const name = String(command[0]).toUpperCase()
-  return name === 'SORT' || name === 'SORT_RO' ? [['ZADD', 'none', 'XX', 1, 'm']] : consumersFirst(command)
+  return name === 'SORT' || name === 'SORT_RO' ? [['ZADD', 'none', 'XX', 1, 'm']] : []
+}
+
+function preludeOf(command: Command): Command[] {
+  return [...clearErrno(command), ...consumersFirst(command)]
 }
 
 /**

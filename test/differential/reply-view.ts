@@ -4,13 +4,15 @@
 import { isHelp, VARYING } from '../matrix/exceptions.js'
 import { splitReplies } from '../matrix/batch.js'
 import type { Command } from './generator.js'
-import { comparable } from './normalise.js'
+import { comparable, CURRENT_RULES } from './normalise.js'
 
 const QUEUED = '+QUEUED\r\n'
 
 export class ReplyView {
   /** Commands between MULTI and EXEC. */
   #queued: Command[] = []
+
+  constructor(readonly isRedis8 = false) {}
 
   textOf(command: Command, reply: Buffer): string {
     const name = String(command[0]).toUpperCase()
@@ -30,10 +32,11 @@ export class ReplyView {
 
   #single(command: Command, reply: Buffer): string {
     const [first = '', second = ''] = command.map(word => String(word).toLowerCase())
+    const rules = this.isRedis8 ? CURRENT_RULES : undefined
     const [name, sub] = [first, `${first}|${second}`]
-    if (name === 'dbsize' || reply[0] === ERROR || reply[0] === STATUS) return comparable(command, reply)
+    if (name === 'dbsize' || reply[0] === ERROR || reply[0] === STATUS) return comparable(command, reply, rules)
     if (VARYING.has(name) || VARYING.has(sub) || isHelp(sub)) return `any ${String.fromCharCode(reply[0])}`
-    return comparable(command, reply)
+    return comparable(command, reply, rules)
   }
 }
 

@@ -44,13 +44,19 @@ const rows: readonly TableRow[] = commandTable().rows.filter(
     children === undefined && !UNSENT.has(name) && !LATER.has(name) && !UNGENERATED.has(name) && !SPECIAL.has(name),
 )
 
+/** The later stream commands have their own generator, redis8-generator.ts. */
+const redis8Rows: readonly TableRow[] = [
+  ...rows,
+  ...commandTable().rows.filter(({ name }) => LATER.has(name) && /^(h|client)/.test(name)),
+]
+
 const KEYS: readonly string[] = ['s1', 's2', 'v1', 'v2', 'l1', 'l2', 't1', 't2', 'h1', 'h2', 'z1', 'z2', 'missing']
 
 /** SORT unpacks a sorted set in Redis, which OBJECT ENCODING would show. */
 const SORTED_KEYS: readonly string[] = ['l1', 'l2', 't1', 's1', 'v1']
 
 function anyRow(g: Generator): Command {
-  const row = g.rng.pick(rows)
+  const row = g.rng.pick(g.forRedis8 ? redis8Rows : rows)
   const { words, keys } = requestOfRow(row, () => g.rng.pick(row.name.startsWith('sort') ? SORTED_KEYS : KEYS))
   return words.map((word, i) => (keys.includes(i) ? word : Buffer.from(word, 'latin1')))
 }
@@ -89,6 +95,10 @@ export const rowKinds: readonly Kind[] = [
     weight: 1,
     make: g => ['GEOADD', g.rng.pick(['z1', 'z2']), g.rng.between(-190, 190), g.rng.between(-90, 90), 'm1'],
   },
-  { weight: 1, make: g => [g.rng.pick(['BZPOPMIN', 'BZPOPMAX']), g.rng.pick(['z1', 'z2']), '0.001'] },
-  { weight: 1, make: g => ['BZMPOP', '0.001', 1, g.rng.pick(['z1', 'z2']), 'MIN', ...g.maybe(0.5, 'COUNT', 3)] },
+  { weight: 1, sound: true, make: g => [g.rng.pick(['BZPOPMIN', 'BZPOPMAX']), g.rng.pick(['z1', 'z2']), '0.001'] },
+  {
+    weight: 1,
+    sound: true,
+    make: g => ['BZMPOP', '0.001', 1, g.rng.pick(['z1', 'z2']), 'MIN', ...g.maybe(0.5, 'COUNT', 3)],
+  },
 ]

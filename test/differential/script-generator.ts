@@ -282,7 +282,8 @@ export class ScriptGenerator {
   #command(): string {
     const { rng } = this
     const key = `"${rng.pick(KEYS)}"`
-    const [n, s] = [this.#number(1), this.#text(1)]
+    // Quarters, which every version of Redis prints alike.
+    const [n, s] = [`(math.floor((${this.#number(1)}) % 4096) / 4 - 9)`, this.#text(1)]
     return rng.pick([
       `"SET", ${key}, ${rng.chance(0.5) ? n : s}`,
       `"GET", ${key}`,

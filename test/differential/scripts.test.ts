@@ -3,11 +3,11 @@
 // prints its seed and the shortest script found.
 
 import t from 'tap'
-import { startRedisServer } from '../support/redis-server.js'
 import { RespClient } from '../support/resp-client.js'
 import { seeded, Seeded } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
 import { needsRedis } from '../wire/wire-pair.js'
+import { startReference } from './reference.js'
 import { FIXED_LINES, ScriptGenerator } from './script-generator.js'
 
 const COUNT = Number(process.env.SCRIPT_COUNT ?? 150)
@@ -53,7 +53,7 @@ async function shortest(redis: RespClient, ours: RespClient, lines: readonly str
 
 for (const protocol of [2, 3] as const) {
   t.test(`random scripts answer as on redis-server, RESP${protocol}`, needsRedis, async t => {
-    const [reference, server] = [await startRedisServer(), await startServer()]
+    const [reference, server] = [await startReference(), await startServer()]
     t.teardown(async () => void (await Promise.all([reference.stop(), server.stop()])))
     const [redis, ours] = [await RespClient.connect(reference.port), await RespClient.connect(server.port)]
     t.teardown(() => [redis, ours].forEach(client => client.close()))

@@ -3,6 +3,7 @@
 import { comparable } from '../differential/normalise.js'
 import type { Batch } from './batch.js'
 import { isHelp, LATER, VARYING } from './exceptions.js'
+import { commonWording } from '../differential/reference.js'
 
 /** Comparable text of all replies to a cell; `from` is the cell as it was asked. */
 export function cellText(batch: Batch, replies: readonly Buffer[]): string {
@@ -10,7 +11,7 @@ export function cellText(batch: Batch, replies: readonly Buffer[]): string {
   const answers = replies.filter(reply => !MONITOR_LINE.test(reply.toString('latin1')))
   const texts = answers.map((reply, i) => replyText(batch, asked[i] ?? [], reply))
   if (!LATER.has(batch.name)) texts.push(...replies.flatMap(monitored))
-  return texts.join('\n')
+  return commonWording(texts.join('\n'))
 }
 
 const MONITOR_LINE = /^\+\d+\.\d+ \[(\d+) [^\]]+\](.*)/

@@ -12,6 +12,7 @@ import { batchesOf, compareCell, compareRows, rows, startPair } from './sides.js
 import type { Pair } from './sides.js'
 import { plain, VALUES } from './states.js'
 import type { MakeBatch } from './states.js'
+import { commonWakeUp } from '../differential/reference.js'
 
 t.setTimeout(120_000)
 
@@ -93,7 +94,11 @@ for (const kind of Object.keys(WAITS)) {
     for (const [i, batch] of narrow(asked).entries()) {
       const other = narrow(reference)[i]
       compareCell(t, `beside ${kind}`, batch, other, wanted.replies[i], found.replies[i])
-      t.equal(String(found.woken[i]), String(wanted.woken[i]), `${batch.name}: what the waiter got`)
+      t.equal(
+        commonWakeUp(String(found.woken[i])),
+        commonWakeUp(String(wanted.woken[i])),
+        `${batch.name}: what the waiter got`,
+      )
     }
   })
 }

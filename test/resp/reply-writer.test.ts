@@ -36,7 +36,7 @@ const FORMS: readonly [name: string, write: (reply: Reply) => void, resp2: strin
   ['push', r => r.push(3), '*3\r\n', '>3\r\n'],
   ['true', r => r.boolean(true), ':1\r\n', '#t\r\n'],
   ['false', r => r.boolean(false), ':0\r\n', '#f\r\n'],
-  ['double', r => r.double(0.1), '$19\r\n0.10000000000000001\r\n', ',0.10000000000000001\r\n'],
+  ['double', r => r.double(0.1), '$3\r\n0.1\r\n', ',0.1\r\n'],
   ['infinity', r => r.double(-Infinity), '$4\r\n-inf\r\n', ',-inf\r\n'],
   ['big number', r => r.bigNumber(-(10n ** 20n)), '$22\r\n-100000000000000000000\r\n', '(-100000000000000000000\r\n'],
   ['verbatim', r => r.verbatim('txt', 'a\nb'), '$3\r\na\nb\r\n', '=7\r\ntxt:a\nb\r\n'],

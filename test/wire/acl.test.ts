@@ -5,6 +5,7 @@ import { startRedisServer } from '../support/redis-server.js'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { answersAlike, needsRedis, words } from './wire-pair.js'
+import { commonWording } from '../differential/reference.js'
 
 const RULES = [
   'ACL WHOAMI',
@@ -219,7 +220,7 @@ t.test('a client under rules that change, step by step', needsRedis, async t => 
   for (const step of STEPS) {
     const [client, ...command] = words(step)
     const [wanted, found] = await Promise.all(peers.map(clients => clients[Number(client) - 1].command(...command)))
-    t.equal(found.toString('latin1'), wanted.toString('latin1'), step)
+    t.equal(commonWording(found.toString('latin1')), commonWording(wanted.toString('latin1')), step)
   }
   const log = async (client: RespClient) =>
     (await client.command('ACL', 'LOG', '100'))

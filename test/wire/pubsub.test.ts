@@ -6,6 +6,7 @@ import { startRedisServer } from '../support/redis-server.js'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { needsRedis, words } from './wire-pair.js'
+import { commonWording } from '../differential/reference.js'
 
 /** '<client> <command> ; <command>'; client 2 and 3 listen in RESP2 and RESP3, s speaks. */
 const STEPS = [
@@ -112,7 +113,7 @@ t.test('every client hears what redis-server would have told it', needsRedis, as
   const wanted = await run(redis.port)
   const found = await run(server.port)
   // Channels left by a bare UNSUBSCRIBE are confirmed in the order of a hash table there; the steps leave one by one.
-  for (let i = 0; i < wanted.length; i++) t.equal(found[i], wanted[i])
+  for (let i = 0; i < wanted.length; i++) t.equal(commonWording(found[i]), commonWording(wanted[i]))
 })
 
 t.test('MONITOR shows the same lines', needsRedis, async t => {

@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
-import { startRedisServer } from '../support/redis-server.js'
+import { commonWording, startReference } from '../differential/reference.js'
 import { RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { within } from '../support/within.js'
@@ -37,7 +37,7 @@ function corpus(): Command[] {
 }
 
 t.test('scripts answer as redis-server', needsRedis, async t => {
-  const redis = await startRedisServer()
+  const redis = await startReference()
   t.teardown(() => redis.stop())
   const server = await startServer({ args: ['--enable-debug-command', 'yes'] })
   t.teardown(() => server.stop())
@@ -87,7 +87,7 @@ const RESTRICTED = [
 ]
 
 t.test('MONITOR shows the calls of scripts, and rules for users hold inside them', needsRedis, async t => {
-  const redis = await startRedisServer()
+  const redis = await startReference()
   t.teardown(() => redis.stop())
   const server = await startServer()
   t.teardown(() => server.stop())
@@ -107,5 +107,5 @@ t.test('MONITOR shows the calls of scripts, and rules for users hold inside them
     client.close()
     return heard
   }
-  t.same(await play(server.port), await play(redis.port))
+  t.same((await play(server.port)).map(commonWording), (await play(redis.port)).map(commonWording))
 })

@@ -6,6 +6,7 @@ import { startRedisServer } from '../support/redis-server.js'
 import { RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { needsRedis, words } from './wire-pair.js'
+import { commonWakeUp } from '../differential/reference.js'
 
 interface Case {
   readonly name: string
@@ -93,7 +94,11 @@ t.test('who waits gets what redis-server gives', needsRedis, async t => {
   for (const protocol of [2, 3]) {
     for (const one of ALIKE) {
       const wanted = await outcome(redis.port, protocol, one)
-      t.equal(await outcome(server.port, protocol, one), wanted, `RESP${protocol} ${one.name}`)
+      t.equal(
+        commonWakeUp(await outcome(server.port, protocol, one)),
+        commonWakeUp(wanted),
+        `RESP${protocol} ${one.name}`,
+      )
     }
   }
 })

@@ -6,6 +6,7 @@ import { startRedisServer } from '../support/redis-server.js'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { needsRedis, words } from './wire-pair.js'
+import { commonWording } from '../differential/reference.js'
 
 /**
  * '<client> <command> ; <command>'. a and b speak RESP3, c and d RESP2, r is subscribed in RESP2, x changes keys;
@@ -174,7 +175,7 @@ t.test('every client hears of changed keys what redis-server would have told it'
   const found = await run(server.port)
   t.equal(found.length, wanted.length)
   t.ok(wanted.join('').includes('tracking-redir-broken'), 'the steps reach the last message')
-  for (let i = 0; i < wanted.length; i++) t.equal(found[i], wanted[i])
+  for (let i = 0; i < wanted.length; i++) t.equal(commonWording(found[i]), commonWording(wanted[i]))
 })
 
 t.test('a client that was served hears of its own change behind the reply', needsRedis, async t => {

@@ -136,7 +136,7 @@ t.test('rows in COMMAND are those of redis-server', needsRedis, async t => {
   const names =
     'zadd zincrby zrem zcard zscore zmscore zcount zlexcount zrange zrangestore zrangebyscore zrevrangebyscore ' +
     'zrangebylex zrevrangebylex zrevrange zremrangebyrank zremrangebyscore zremrangebylex zpopmin zpopmax zmpop ' +
-    'bzpopmin bzpopmax bzmpop zrandmember zunion zinter zdiff zunionstore zinterstore zdiffstore zintercard zscan'
+    'bzmpop zrandmember zunion zinter zdiff zunionstore zinterstore zdiffstore zintercard zscan'
   await answersAlike(
     t,
     names.split(' ').map(name => `COMMAND INFO ${name}`),

@@ -1,5 +1,6 @@
 // All rows of the hash family.
 
+import { hashAccessors } from './hash-access.js'
 import { hashChangers } from './hash-change.js'
 import { hashExpiries } from './hash-expire.js'
 import { hrandfield } from './hash-random.js'
@@ -11,4 +12,5 @@ export const hashCommands: readonly CommandSpec<never>[] = [
   ...hashReaders,
   hrandfield,
   ...hashExpiries,
+  ...hashAccessors,
 ]

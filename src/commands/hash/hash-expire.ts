@@ -2,22 +2,16 @@
 // Journaled are absolute times; fields whose time lies in the past are removed and journaled as their removal. What is
 // due later is removed when the hash is next looked at, or by the expire cycle (types/database).
 
-import { ReplyError } from '../../base/errors.js'
+import type { ReplyError } from '../../base/errors.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { invalidExpireTime } from '../shared/expire-time.js'
+import { fieldExpiryMs, parseExpire, parseFields } from './hash-field-options.js'
+import type { Condition, ExpireOptions } from './hash-field-options.js'
 import { hashAt, hashToWrite } from './hash-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { attempt, granted } from '../stream/stream-arguments.js'
-
-/** Redis keeps such times in 46 bits. */
-const EXPIRE_AT_MS_MAX = 2 ** 46 - 1
-const NO_FIELDS = 'ERR Mandatory argument FIELDS is missing or not at the right position'
-const COUNT_TO_EXPIRE = 'ERR Parameter `numFields` should be greater than 0'
-const COUNT_TO_READ = 'ERR Number of fields must be a positive integer'
-const WRONG_COUNT = 'ERR The `numfields` parameter must match the number of arguments'
 
 /** What a field is answered with. */
 const NO_FIELD = -2
@@ -26,42 +20,10 @@ const REFUSED = 0
 const DONE = 1
 const REMOVED = 2
 
-type Condition = 'NX' | 'XX' | 'GT' | 'LT'
-
-interface ExpireOptions {
-  readonly time: number | bigint
-  readonly condition: Condition | undefined
-  readonly fields: readonly string[]
-}
-
 interface FieldsOf<T> {
   readonly key: string
   /** Redis looks at the key before it complains about these. */
   readonly rest: T | ReplyError
-}
-
-/** FIELDS numfields field …, to the end. @throws ReplyError */
-function parseFields(args: Args, countError: string): string[] {
-  if (!args.take('FIELDS')) throw new ReplyError(NO_FIELDS)
-  if (args.remaining === 0) throw new ReplyError(countError)
-  const count = attempt(args, a => a.integer())
-  if (count instanceof ReplyError || count < 1) throw new ReplyError(countError)
-  if (count !== args.remaining) throw new ReplyError(WRONG_COUNT)
-  return args.texts()
-}
-
-function parseCondition(args: Args): Condition | undefined {
-  for (const word of ['NX', 'XX', 'GT', 'LT'] as const) if (args.take(word)) return word
-  return undefined
-}
-
-function parseExpire(args: Args, name: string, unit: 's' | 'ms'): ExpireOptions {
-  const time = args.int64()
-  if (time < 0) throw new ReplyError('ERR invalid expire time, must be >= 0')
-  const bound = unit === 's' ? EXPIRE_AT_MS_MAX / 1000 : EXPIRE_AT_MS_MAX
-  if (time > bound) throw invalidExpireTime(name)
-  const condition = parseCondition(args)
-  return { time, condition, fields: parseFields(args, COUNT_TO_EXPIRE) }
 }
 
 /** A field without expiry counts as one that never expires. */
@@ -122,7 +84,7 @@ function expireCommand(name: string, unit: 's' | 'ms', absolute: boolean, summar
   return defineCommand({
     name,
     arity: -6,
-    flags: Flag.Write | Flag.DenyOom | Flag.Fast,
+    flags: Flag.Write | Flag.Fast,
     categories: ['hash'],
     keys: keysAt(['RW', 'update'], 1),
     group: 'hash',
@@ -131,13 +93,12 @@ function expireCommand(name: string, unit: 's' | 'ms', absolute: boolean, summar
     complexity: 'O(log N) for each field',
     parse: (args: Args): FieldsOf<ExpireOptions> => ({
       key: args.key(),
-      rest: attempt(args, a => parseExpire(a, name, unit)),
+      rest: attempt(args, a => parseExpire(a, name, unit, absolute)),
     }),
     run(ctx, { key, rest }) {
       const hash = hashToWrite(ctx, key)
       const options = granted(rest)
-      const atMs = Number(options.time) * (unit === 's' ? 1000 : 1) + (absolute ? 0 : ctx.nowMs)
-      if (atMs > EXPIRE_AT_MS_MAX) throw invalidExpireTime(name)
+      const atMs = fieldExpiryMs(options.time, ctx.nowMs, name)
       if (hash === undefined) answerAll(ctx, options.fields, NO_FIELD)
       else runExpire(ctx, key, hash, options, atMs)
     },
@@ -160,7 +121,7 @@ function ttlCommand(name: string, summary: string, read: Reading): CommandSpec<n
     ...(name.endsWith('ttl') ? { tips: ['nondeterministic_output'] } : {}),
     parse: (args: Args): FieldsOf<string[]> => ({
       key: args.key(),
-      rest: attempt(args, a => parseFields(a, COUNT_TO_READ)),
+      rest: attempt(args, parseFields),
     }),
     run(ctx, { key, rest }) {
       const hash = hashAt(ctx, key)
@@ -188,7 +149,7 @@ const hpersist = defineCommand({
   complexity: 'O(log N) for each field',
   parse: (args: Args): FieldsOf<string[]> => ({
     key: args.key(),
-    rest: attempt(args, a => parseFields(a, COUNT_TO_READ)),
+    rest: attempt(args, parseFields),
   }),
   run(ctx, { key, rest }) {
     const hash = hashToWrite(ctx, key)

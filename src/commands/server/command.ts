@@ -123,7 +123,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   defineCommand({
     ...COMMON,
     name: 'command|getkeys',
-    arity: -4,
+    arity: -3,
     since: '2.8.13',
     summary: 'The keys of a whole command.',
     complexity: 'O(N) in the number of arguments',
@@ -138,7 +138,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   defineCommand({
     ...COMMON,
     name: 'command|getkeysandflags',
-    arity: -4,
+    arity: -3,
     since: '7.0.0',
     summary: 'The keys of a whole command with what it does to each.',
     complexity: 'O(N) in the number of arguments',

@@ -20,7 +20,7 @@ import {
   stringToChange,
 } from './string-store.js'
 
-const BAD_OFFSET = 'ERR bit offset is not an integer or out of range'
+export const BAD_OFFSET = 'ERR bit offset is not an integer or out of range'
 const BAD_BIT = 'ERR bit is not an integer or out of range'
 
 function parseOffset(args: Args): number {
@@ -29,7 +29,7 @@ function parseOffset(args: Args): number {
   return offset
 }
 
-function checkOffset(ctx: CommandContext, offset: number): void {
+export function checkOffset(ctx: CommandContext, offset: number): void {
   if (Math.floor(offset / 8) >= ctx.settings.protoMaxBulkLen) throw new ReplyError(BAD_OFFSET)
 }
 
@@ -107,23 +107,10 @@ function bitsOf(range: BitRange, length: number): { from: number; to: number } {
   return { from: first * range.unitBits, to: (last + 1) * range.unitBits }
 }
 
-/** Parsed, or the fault: a key that does not exist, or holds no string, is told before a wrong range. */
-type Late<T> = { readonly value: T; readonly fault: undefined } | { readonly value: undefined; readonly fault: unknown }
-
-function late<T>(parse: () => T): Late<T> {
-  try {
-    return { value: parse(), fault: undefined }
-  } catch (fault) {
-    return { value: undefined, fault }
-  }
-}
-
 function parseCountRange(args: Args): BitRange {
   if (args.remaining === 0) return { start: 0, end: undefined, unitBits: 8 }
   if (args.remaining === 1 || args.remaining > 3) throw new ReplyError(replyErrors.syntax)
   const [start, end] = [args.integer(), args.integer()]
-  // Nothing is counted whatever the unit, and then it is not looked at.
-  if (isBeforeString(start, end)) return { start, end, unitBits: 8 }
   return { start, end, unitBits: parseUnit(args) }
 }
 
@@ -142,15 +129,14 @@ const bitcount = defineCommand({
   since: '2.6.0',
   summary: 'Counts the ones in the string value of a key, or in a part of it.',
   complexity: 'O(N) in the bytes looked at',
-  parse: (args: Args) => ({ key: args.key(), range: late(() => parseCountRange(args)) }),
+  parse: (args: Args) => ({ key: args.key(), range: parseCountRange(args) }),
   run(ctx, { key, range }) {
     const entry = ctx.db.find(key)
     if (entry === undefined) return ctx.reply.integer(0)
     const value = stringOf(entry)
-    if (range.value === undefined) throw range.fault
-    const { start, end = start } = range.value
+    const { start, end = start } = range
     if (isBeforeString(start, end)) return ctx.reply.integer(0)
-    const { from, to } = bitsOf(range.value, value.length)
+    const { from, to } = bitsOf(range, value.length)
     ctx.reply.integer(countIn(value, from, to))
   },
 })
@@ -182,23 +168,22 @@ const bitpos = defineCommand({
     const key = args.key()
     const bit = args.integer()
     if (bit !== 0 && bit !== 1) throw new ReplyError('ERR The bit argument must be 1 or 0.')
-    return { key, bit, range: late(() => parsePositionRange(args)) }
+    return { key, bit, range: parsePositionRange(args) }
   },
   run(ctx, { key, bit, range }) {
     const entry = ctx.db.find(key)
     if (entry === undefined) return ctx.reply.integer(bit === 1 ? -1 : 0)
     const value = stringOf(entry)
-    if (range.value === undefined) throw range.fault
     const { length } = value
-    const { from, to } = bitsOf(range.value, length)
+    const { from, to } = bitsOf(range, length)
     if (from >= to) return ctx.reply.integer(-1)
     const position = findIn(value, bit, from, to)
     // Without an end the string goes on in zeros for ever.
-    ctx.reply.integer(position < 0 && bit === 0 && range.value.end === undefined ? length * 8 : position)
+    ctx.reply.integer(position < 0 && bit === 0 && range.end === undefined ? length * 8 : position)
   },
 })
 
-const OPERATIONS: readonly BitOperation[] = ['and', 'or', 'xor', 'not']
+const OPERATIONS: readonly BitOperation[] = ['and', 'or', 'xor', 'not', 'diff', 'diff1', 'andor', 'one']
 
 const bitop = defineCommand({
   name: 'bitop',
@@ -217,6 +202,9 @@ const bitop = defineCommand({
     const sources = parseKeys(args)
     if (operation === 'not' && sources.length !== 1) {
       throw new ReplyError('ERR BITOP NOT must be called with a single source key.')
+    }
+    if (sources.length < 2 && ['diff', 'diff1', 'andor'].includes(operation)) {
+      throw new ReplyError(`ERR BITOP ${operation.toUpperCase()} must be called with at least two source keys.`)
     }
     return { operation, target, sources }
   },

@@ -1,6 +1,9 @@
-// All rows of the string family, bitmaps included.
+// All rows of the string family, bitmaps and HyperLogLogs included.
 
 import { bitmapCommands } from './bitmap.js'
+import { bitfieldCommands } from './bitfield.js'
+import { hyperloglogCommands } from './hyperloglog.js'
+import { stringComparers } from './string-compare.js'
 import { lcs } from './lcs.js'
 import type { CommandSpec } from '../table/spec.js'
 import { stringChangers } from './string-change.js'
@@ -12,5 +15,8 @@ export const stringCommands: readonly CommandSpec<never>[] = [
   ...stringGetters,
   ...stringChangers,
   ...bitmapCommands,
+  ...bitfieldCommands,
+  ...stringComparers,
+  ...hyperloglogCommands,
   lcs,
 ]

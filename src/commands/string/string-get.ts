@@ -86,7 +86,7 @@ const getex = defineCommand({
   },
 })
 
-function removeKey(ctx: CommandContext, key: string): void {
+export function removeKey(ctx: CommandContext, key: string): void {
   ctx.db.remove(key)
   ctx.effect('DEL', key)
   ctx.touched(key)

@@ -1,13 +1,17 @@
-// The option grammar of SET and GETEX: condition, expiry, GET, KEEPTTL, PERSIST, each pair that contradicts itself a
-// syntax error. Pure: times become absolute when the command runs.
+// The option grammar of SET, MSETEX and GETEX: condition, expiry, GET, KEEPTTL, PERSIST, each pair that contradicts
+// itself a syntax error. Pure: times become absolute when the command runs.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
 import type { ExpireTime } from '../shared/expire-time.js'
+import { COMPARISONS } from './string-condition.js'
+import type { StringCondition } from './string-condition.js'
+import { givenContent } from './string-store.js'
 
 export interface StringOptions {
   nx: boolean
   xx: boolean
+  condition: StringCondition | undefined
   get: boolean
   keepTtl: boolean
   persist: boolean
@@ -17,13 +21,14 @@ export interface StringOptions {
 }
 
 type ExpireWord = 'EX' | 'PX' | 'EXAT' | 'PXAT'
-const EXPIRE_WORDS: readonly ExpireWord[] = ['EX', 'PX', 'EXAT', 'PXAT']
+export const EXPIRE_WORDS: readonly ExpireWord[] = ['EX', 'PX', 'EXAT', 'PXAT']
 
 /** The rest of the arguments. The number of an expiry is read last: a wrong word elsewhere is the earlier error. */
-export function parseStringOptions(args: Args, of: 'set' | 'getex'): StringOptions {
+export function parseStringOptions(args: Args, of: 'set' | 'msetex' | 'getex'): StringOptions {
   const options: StringOptions = {
     nx: false,
     xx: false,
+    condition: undefined,
     get: false,
     keepTtl: false,
     persist: false,
@@ -46,13 +51,13 @@ export function parseStringOptions(args: Args, of: 'set' | 'getex'): StringOptio
   try {
     options.expire = readTime(args, timeAt, word)
   } catch (error) {
-    if (of === 'set' || !(error instanceof ReplyError)) throw error
+    if (of !== 'getex' || !(error instanceof ReplyError)) throw error
     options.fault = error
   }
   return options
 }
 
-function takeWord(args: Args, options: StringOptions, of: 'set' | 'getex', expires: boolean): boolean {
+function takeWord(args: Args, options: StringOptions, of: 'set' | 'msetex' | 'getex', expires: boolean): boolean {
   if (of === 'getex') {
     if (expires || !args.take('PERSIST')) return false
     options.persist = true
@@ -60,9 +65,17 @@ function takeWord(args: Args, options: StringOptions, of: 'set' | 'getex', expir
   }
   if (!options.xx && args.take('NX')) options.nx = true
   else if (!options.nx && args.take('XX')) options.xx = true
-  else if (args.take('GET')) options.get = true
+  else if (of === 'set' && args.take('GET')) options.get = true
   else if (!expires && args.take('KEEPTTL')) options.keepTtl = true
-  else return false
+  else return of === 'set' && takeCondition(args, options)
+  return true
+}
+
+function takeCondition(args: Args, options: StringOptions): boolean {
+  if (options.nx || options.xx || args.remaining < 2) return false
+  const comparison = COMPARISONS.find(word => args.take(word))
+  if (comparison === undefined || comparison !== (options.condition?.comparison ?? comparison)) return false
+  options.condition = { comparison, operand: givenContent(args) }
   return true
 }
 

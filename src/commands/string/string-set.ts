@@ -1,5 +1,5 @@
-// SET and what Redis had before SET had options: SETNX, SETEX, PSETEX, GETSET, MSET, MSETNX. Relative expiries are
-// journaled as absolute ones; everything else depends on the data alone and is journaled as it came.
+// SET, SETNX, SETEX, PSETEX, GETSET, MSET, MSETNX and MSETEX. Relative expiries are journaled as absolute ones, and
+// comparisons and MSETEX as plain SETs; everything else depends on the data alone and is journaled as it came.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
@@ -12,6 +12,9 @@ import { parseStringOptions } from './string-options.js'
 import type { StringOptions } from './string-options.js'
 import { givenContent, replyString, storeContent, stringOf } from './string-store.js'
 import type { GivenContent } from './string-store.js'
+import { COMPARISONS, satisfies } from './string-condition.js'
+import type { Request } from '../../resp/request.js'
+import type { KeyEntry } from '../../keyspace/keyspace.js'
 
 interface SetOptions {
   readonly key: string
@@ -40,19 +43,49 @@ function runSetWith(ctx: CommandContext, key: string, content: GivenContent, opt
   const entry = options.get ? ctx.db.find(key) : ctx.db.findToWrite(key)
   // Before it is replaced; a refusal from here on takes back what was written.
   if (options.get && entry !== undefined) replyString(ctx, stringOf(entry))
-  const refused = entry === undefined ? options.xx : options.nx
+  const { condition } = options
+  const refused =
+    (entry === undefined ? options.xx : options.nx) ||
+    (condition !== undefined && !satisfies(entry && stringOf(entry), condition))
   if (!refused) {
-    const stored = storeContent(ctx, key, entry, content, options.keepTtl)
-    if (expireAtMs !== 0) ctx.db.setExpiry(stored, expireAtMs)
-    if (options.expire === undefined) ctx.changed()
-    else ctx.effect('SET', key, content, 'PXAT', wholeMs(expireAtMs))
-    ctx.touched(key)
-    ctx.notify('$', 'set', key)
-    if (expireAtMs !== 0) ctx.notify('g', 'expire', key)
+    storeExpiring(ctx, key, entry, content, expireAtMs, options.keepTtl)
+    if (expireAtMs === 0 && condition === undefined) ctx.changed()
+    else journalSet(ctx, key, content, expireAtMs, options.keepTtl)
   }
   if (options.get && entry !== undefined) return
   if (options.get || refused) ctx.reply.nullBulk()
   else ctx.reply.ok()
+}
+
+function storeExpiring(
+  ctx: CommandContext,
+  key: string,
+  entry: KeyEntry | undefined,
+  content: GivenContent,
+  expireAtMs: number,
+  keepTtl: boolean,
+): void {
+  const stored = storeContent(ctx, key, entry, content, keepTtl)
+  if (expireAtMs !== 0) ctx.db.setExpiry(stored, expireAtMs)
+  ctx.touched(key)
+  ctx.notify('$', 'set', key)
+  if (expireAtMs !== 0) ctx.notify('g', 'expire', key)
+}
+
+function journalSet(ctx: CommandContext, key: string, content: GivenContent, atMs: number, keepTtl: boolean): void {
+  if (atMs !== 0) ctx.effect('SET', key, content, 'PXAT', wholeMs(atMs))
+  else if (keepTtl) ctx.effect('SET', key, content, 'KEEPTTL')
+  else ctx.effect('SET', key, content)
+}
+
+/** SET returns the old value only with GET, and depends on it only with a comparison. */
+function setKeyFlags(request: Request): readonly string[] {
+  let compares = false
+  for (let i = 3; i < request.argc; i++) {
+    if (request.is(i, 'GET')) return ['RW', 'access', 'update']
+    compares ||= COMPARISONS.some(word => request.is(i, word))
+  }
+  return [compares ? 'RW' : 'OW', 'update']
 }
 
 const set = defineCommand({
@@ -61,7 +94,7 @@ const set = defineCommand({
   flags: Flag.Write | Flag.DenyOom,
   takesLarge: true,
   categories: ['string'],
-  keys: keysAt(['RW', 'access', 'update', 'variable_flags'], 1),
+  keys: [{ ...keysAt(['RW', 'access', 'update', 'variable_flags'], 1)[0], flagsFor: setKeyFlags }],
   group: 'string',
   since: '1.0.0',
   summary: 'Sets the string value of a key, on conditions and with an expiry if wanted.',
@@ -151,8 +184,12 @@ interface Pairs {
 
 function parsePairs(args: Args, name: string): Pairs {
   if (args.remaining % 2 !== 0) throw new ReplyError(replyErrors.wrongArity(name))
+  return takePairs(args, args.remaining / 2)
+}
+
+function takePairs(args: Args, count: number): Pairs {
   const pairs: Pairs = { keys: [], contents: [] }
-  while (args.remaining > 0) {
+  for (let i = 0; i < count; i++) {
     pairs.keys.push(args.key())
     pairs.contents.push(givenContent(args))
   }
@@ -198,11 +235,43 @@ const msetnx = defineCommand({
   since: '1.0.1',
   summary: 'Sets the string values of several keys if none of them exists.',
   complexity: 'O(N) in the number of keys',
-  tips: ['request_policy:multi_shard', 'response_policy:agg_min'],
   parse: (args: Args) => parsePairs(args, 'msetnx'),
   run(ctx, pairs) {
     for (const key of pairs.keys) if (ctx.db.findToWrite(key) !== undefined) return ctx.reply.integer(0)
     storePairs(ctx, pairs)
+    ctx.reply.integer(1)
+  },
+})
+
+const BAD_NUMKEYS = 'ERR invalid numkeys value'
+/** A SET effect with an expiry, apart from its key and value. */
+const SET_EFFECT_BYTES = 96
+
+const msetex = defineCommand({
+  name: 'msetex',
+  arity: -4,
+  flags: Flag.Write | Flag.DenyOom | Flag.MovableKeys,
+  categories: ['string'],
+  keys: [{ flags: ['OW', 'update'], begin: { index: 1 }, find: { keyNumIndex: 0, firstKey: 1, step: 2 } }],
+  group: 'string',
+  since: '8.4.0',
+  summary: 'Sets the string values of several keys with one expiry, optionally only if all or none of them exist.',
+  complexity: 'O(N) in the number of keys',
+  tips: ['request_policy:multi_shard', 'response_policy:all_succeeded'],
+  parse(args: Args) {
+    const count = args.integer(BAD_NUMKEYS)
+    if (count < 1 || count >= 2 ** 31) throw new ReplyError(BAD_NUMKEYS)
+    if (2 * count > args.remaining) throw new ReplyError('ERR wrong number of key-value pairs')
+    return { ...takePairs(args, count), options: parseStringOptions(args, 'msetex') }
+  },
+  run(ctx, { keys, contents, options: { nx, xx, expire, keepTtl } }) {
+    const expireAtMs = expire === undefined ? 0 : positiveExpireAtMsOf(expire, ctx.nowMs, 'msetex')
+    if (keys.some(key => (ctx.db.findToWrite(key) === undefined ? xx : nx))) return ctx.reply.integer(0)
+    ctx.reserveEffects(ctx.request.to - ctx.request.from + keys.length * SET_EFFECT_BYTES)
+    for (const [i, key] of keys.entries()) {
+      storeExpiring(ctx, key, ctx.db.findToWrite(key), contents[i], expireAtMs, keepTtl)
+      journalSet(ctx, key, contents[i], expireAtMs, keepTtl)
+    }
     ctx.reply.integer(1)
   },
 })
@@ -215,4 +284,5 @@ export const stringSetters: readonly CommandSpec<never>[] = [
   getset,
   mset,
   msetnx,
+  msetex,
 ]

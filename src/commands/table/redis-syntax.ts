@@ -11,7 +11,7 @@ const EXPIRE_IF = '[NX | XX | GT | LT]'
 const EXPIRY = 'EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds'
 const COMPARE = 'IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest'
 const FIELDS = 'FIELDS numfields field [field ...]'
-const WEIGHTED = `numkeys ${KEYS} [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]`
+const WEIGHTED = `numkeys ${KEYS} [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]`
 const UNIT = '<M | KM | FT | MI>'
 const RADIUS = `radius ${UNIT} [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC | DESC]`
 const GEO_SEARCH =
@@ -114,7 +114,7 @@ const SYNTAX: Readonly<Record<string, string>> = {
   getbit: 'key offset',
   bitcount: 'key [start:integer end:integer [BYTE | BIT]]',
   bitpos: 'key bit:integer [start:integer [end:integer [BYTE | BIT]]]',
-  bitop: `<AND | OR | XOR | NOT> destkey:key ${KEYS}`,
+  bitop: `<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey:key ${KEYS}`,
   bitfield:
     'key [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] ' +
     '<SET encoding offset value:integer | INCRBY encoding offset increment:integer> ...]',

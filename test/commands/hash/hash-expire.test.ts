@@ -72,19 +72,19 @@ t.test('a missing key has no fields, and another type is refused before all else
   t.equal(ask('EXISTS none'), ':0')
 })
 
-t.test('errors are those of Redis 7.4', async t => {
+t.test('errors are those of Redis 8.8', async t => {
   const { ask } = setUp()
   const noFields = '-ERR Mandatory argument FIELDS is missing or not at the right position'
   const count = '-ERR The `numfields` parameter must match the number of arguments'
-  t.equal(ask('HEXPIRE h 10 FIELD 1 a'), noFields)
-  t.equal(ask('HEXPIRE h 10 NX XX FIELDS 1 a'), noFields)
-  t.equal(ask('HEXPIRE h 10 NX a 1'), noFields)
+  t.equal(ask('HEXPIRE h 10 FIELD 1 a'), '-ERR unknown argument: FIELD')
+  t.equal(ask('HEXPIRE h 10 NX XX FIELDS 1 a'), '-ERR Multiple condition flags specified')
+  t.equal(ask('HEXPIRE h 10 NX a 1'), '-ERR unknown argument: a')
   t.equal(ask('HEXPIRE h x FIELDS 1 a'), '-ERR value is not an integer or out of range')
   t.equal(ask('HEXPIRE h -1 FIELDS 1 a'), '-ERR invalid expire time, must be >= 0')
   t.equal(ask('HEXPIRE h 10 FIELDS 0 a'), '-ERR Parameter `numFields` should be greater than 0')
   t.equal(ask('HEXPIRE h 10 FIELDS x a'), '-ERR Parameter `numFields` should be greater than 0')
-  t.equal(ask('HEXPIRE h 10 FIELDS 2 a'), count)
-  t.equal(ask('HEXPIRE h 10 FIELDS 1 a b'), count)
+  t.equal(ask('HEXPIRE h 10 FIELDS 2 a'), '-ERR wrong number of arguments')
+  t.equal(ask('HEXPIRE h 10 FIELDS 1 a b'), '-ERR unknown argument: b')
   t.equal(ask('HPEXPIRE h 70368744177664 FIELDS 1 a'), "-ERR invalid expire time in 'hpexpire' command")
   t.equal(ask('HEXPIREAT h 70368744178 FIELDS 1 a'), "-ERR invalid expire time in 'hexpireat' command")
   t.same(ask('HPEXPIREAT h 70368744177663 FIELDS 1 a'), [1])

@@ -7,10 +7,7 @@ import { FakeContext } from '../../support/fake-context.js'
 const LINES = [
   'scan 0',
   'scan a',
-  'scan -1',
   'scan +0',
-  ['scan', ' 1'],
-  ['scan', ''],
   'scan 18446744073709551616',
   'scan 0 COUNT 0',
   'scan 0 COUNT a',

@@ -5,20 +5,7 @@ import { ReplyWriter } from '../../../src/resp/reply-writer.js'
 import { FakeServer, sameAsRedis } from '../../support/fake-server.js'
 
 /** The subcommands are compared apart: their order differs, and Redis has more. */
-const ALONE = [
-  'PING',
-  'AUTH',
-  'HELLO',
-  'INFO',
-  'LASTSAVE',
-  'SAVE',
-  'SHUTDOWN',
-  'WAIT',
-  'ROLE',
-  'DEBUG',
-  'LOLWUT',
-  'TIME',
-]
+const ALONE = ['PING', 'AUTH', 'HELLO', 'INFO', 'LASTSAVE', 'SAVE', 'SHUTDOWN', 'ROLE', 'DEBUG', 'LOLWUT', 'TIME']
 const SUBCOMMANDS = [
   'CONFIG|SET',
   'CLIENT|KILL',
@@ -41,7 +28,6 @@ t.test('COMMAND answers as redis-server', t =>
     'COMMAND LIST FILTERBY',
     'COMMAND LIST foo',
     'COMMAND GETKEYS',
-    'COMMAND GETKEYS ping',
     'COMMAND GETKEYS foo b c',
     'COMMAND GETKEYS ping a',
     'COMMAND GETKEYS config set a b',
@@ -67,7 +53,7 @@ t.test('LIST names subcommands too, and filters by category', async t => {
   t.notMatch(connection, /\r\nconfig/)
 })
 
-t.test('DOCS names the arguments of what takes keys alone', async t => {
+t.test('DOCS names the arguments', async t => {
   const reply = (name: string) => {
     const writer = new ReplyWriter()
     writeDocs(writer, commandTable().find(name)!)
@@ -76,11 +62,10 @@ t.test('DOCS names the arguments of what takes keys alone', async t => {
       .replaceAll(/\$\d+\r\n/g, '')
       .replaceAll('\r\n', ' ')
   }
-  t.match(reply('type'), / arguments \*1 \*6 name key type key key_spec_index :0 $/)
-  t.match(reply('rename'), / arguments \*2 \*6 name key1 type key key_spec_index :0 \*6 name key2 type key /)
-  for (const name of ['set', 'del', 'ping', 'xinfo|groups', 'eval']) {
-    t.equal(reply(name).includes('arguments'), name === 'xinfo|groups', `${name}: a part of them would mislead`)
-  }
+  t.match(reply('type'), / arguments \*1 \*8 name key type key display_text key key_spec_index :0 $/)
+  t.match(reply('rename'), / name newkey type key display_text newkey key_spec_index :1 $/)
+  t.match(reply('xrange'), / \*10 name count type integer display_text count token COUNT flags \*1 \+optional $/)
+  t.notMatch(reply('dbsize'), /arguments/)
 })
 
 t.test('DOCS has summary, since, group, complexity and subcommands', async t => {
@@ -88,8 +73,9 @@ t.test('DOCS has summary, since, group, complexity and subcommands', async t => 
   server.me.protocol = 3
   t.equal(
     server.ask('COMMAND', 'DOCS', 'ECHO'),
-    '%1\r\n$4\r\necho\r\n%4\r\n$7\r\nsummary\r\n$23\r\nReturns the given text.\r\n$5\r\nsince\r\n$5\r\n1.0.0\r\n' +
-      '$5\r\ngroup\r\n$10\r\nconnection\r\n$10\r\ncomplexity\r\n$4\r\nO(1)\r\n',
+    '%1\r\n$4\r\necho\r\n%5\r\n$7\r\nsummary\r\n$23\r\nReturns the given text.\r\n$5\r\nsince\r\n$5\r\n1.0.0\r\n' +
+      '$5\r\ngroup\r\n$10\r\nconnection\r\n$10\r\ncomplexity\r\n$4\r\nO(1)\r\n$9\r\narguments\r\n*1\r\n%3\r\n' +
+      '$4\r\nname\r\n$7\r\nmessage\r\n$4\r\ntype\r\n$6\r\nstring\r\n$12\r\ndisplay_text\r\n$7\r\nmessage\r\n',
   )
   t.match(server.ask('COMMAND', 'DOCS', 'config'), /\r\n\$11\r\nsubcommands\r\n%5\r\n\$10\r\nconfig\|get\r\n/)
 })

@@ -59,8 +59,8 @@ t.test(
     t.same(passOf(ctx, 'HSCAN', 'COUNT', '50', 'NOVALUES').given.sort(), ['f', 'g', ...fields].sort())
     ctx.ask('SADD', 's', 'm')
     ctx.ask('ZADD', 'z', '1', 'm')
-    t.equal(ctx.ask('SSCAN', 's', '0', 'NOVALUES'), '-ERR syntax error\r\n')
-    t.equal(ctx.ask('ZSCAN', 'z', '0', 'NOVALUES'), '-ERR syntax error\r\n')
+    t.equal(ctx.ask('SSCAN', 's', '0', 'NOVALUES'), '-ERR NOVALUES option can only be used in HSCAN\r\n')
+    t.equal(ctx.ask('ZSCAN', 'z', '0', 'NOVALUES'), '-ERR NOVALUES option can only be used in HSCAN\r\n')
   },
 )
 

@@ -85,8 +85,7 @@ t.test('who waits is served new entries, journaled as any delivery', async t => 
 })
 
 t.test('who waits hears that the group, the key or its type went', async t => {
-  const gone = '-NOGROUP the consumer group this client was blocked on no longer exists\r\n'
-  const keyGone = '-UNBLOCKED the stream key no longer exists\r\n'
+  const gone = "-NOGROUP No such key 's' or consumer group 'g' in XREADGROUP with GROUP option\r\n"
   const waiting = () => {
     const ctx = contextWith('XGROUP CREATE s g $ MKSTREAM')
     ask(ctx, 'XREADGROUP GROUP g c BLOCK 0 STREAMS s >')
@@ -98,10 +97,10 @@ t.test('who waits hears that the group, the key or its type went', async t => {
   t.equal(destroyed.ctx.serve(destroyed.wait, 's'), gone)
   const deleted = waiting()
   deleted.ctx.db.remove('s')
-  t.equal(deleted.ctx.serve(deleted.wait, 's'), keyGone)
+  t.equal(deleted.ctx.serve(deleted.wait, 's'), gone)
   const replaced = waiting()
   replaced.ctx.db.put('s', StringValue.create(replaced.ctx.rows, 'text'))
-  t.equal(replaced.ctx.serve(replaced.wait, 's'), keyGone)
+  t.match(replaced.ctx.serve(replaced.wait, 's'), /^-WRONGTYPE/)
 })
 
 t.test('history never waits', async t => {

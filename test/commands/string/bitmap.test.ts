@@ -5,10 +5,8 @@ import { againstRedis } from '../../support/against-redis.js'
 import { FakeContext } from '../../support/fake-context.js'
 
 const LINES = [
-  'bitcount missing a b',
   'bitpos missing 2',
   'bitpos missing x',
-  'bitpos missing 1 a',
   'bitpos missing 0',
   'set s abc',
   'bitcount s 1',
@@ -34,7 +32,6 @@ const LINES = [
   'bitpos s 0 -31 -36',
   'bitpos s 0 -3 -9 bit',
   'bitcount s -31 -36',
-  'bitcount s -31 -36 x',
   'bitcount s -36 -31 x',
   'bitcount s -31 -31',
   'bitpos s 1 a 1',

@@ -64,13 +64,13 @@ t.test('internal rows are neither listed nor found by name', async t => {
 t.test('texts for what is unknown are those of redis-server 7.0', async t => {
   const table = new CommandTable([row('config', { subcommands: [row('config|get')] })])
   const text = (...args: string[]) => table.unknownText(requestOf(args))
-  t.equal(text('foo'), "ERR unknown command 'foo', with args beginning with: ")
+  t.equal(text('foo'), "ERR unknown command 'foo'")
   t.equal(text('foo', 'a\0b', 'c'), "ERR unknown command 'foo', with args beginning with: 'a' 'c' ")
   t.equal(
     text('foo', 'a'.repeat(100), 'b'.repeat(100), 'c'),
     `ERR unknown command 'foo', with args beginning with: '${'a'.repeat(100)}' '${'b'.repeat(25)}' `,
   )
-  t.equal(text('f'.repeat(200)), `ERR unknown command '${'f'.repeat(128)}', with args beginning with: `)
+  t.equal(text('f'.repeat(200)), `ERR unknown command '${'f'.repeat(128)}'`)
   t.equal(text('Config', 'x'.repeat(200)), `ERR unknown subcommand '${'x'.repeat(128)}'. Try CONFIG HELP.`)
 })
 

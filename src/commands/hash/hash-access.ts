@@ -1,0 +1,142 @@
+// HSETEX, HGETEX and HGETDEL: access to fields that also changes their lifetime. The outcomes are journaled as HSET,
+// HDEL, HPEXPIREAT and HPERSIST.
+
+import { replyBeforeChange } from '../../resp/reply.js'
+import type { HashValue } from '../../types/hash/hash-value.js'
+import { settleRemoval } from '../shared/fields-store.js'
+import { attempt, granted } from '../stream/stream-arguments.js'
+import { replyContent } from '../string/string-store.js'
+import type { Args } from '../table/args.js'
+import type { CommandContext } from '../table/context.js'
+import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import type { CommandSpec } from '../table/spec.js'
+import { fieldExpiryMs, parseAccess, parseFields } from './hash-field-options.js'
+import { createHash, hashToWrite, listpackLimits } from './hash-store.js'
+import { requireEntries } from '../../base/working-memory.js'
+
+const COMMON = { categories: ['hash'], group: 'hash', since: '8.0.0', complexity: 'O(log N) for each field' } as const
+/** An HPEXPIREAT effect, apart from its key and fields. */
+const EXPIRY_EFFECT_BYTES = 128
+
+/** At replay a past time is stored, because the removal follows in the journal. */
+function isPast(ctx: CommandContext, atMs: number): boolean {
+  return atMs <= ctx.nowMs && !ctx.replaying
+}
+
+/** Replies with the values and returns the fields that exist. If `removing`, a repeated field is null. */
+function replyValues(
+  ctx: CommandContext,
+  hash: HashValue | undefined,
+  fields: readonly string[],
+  removing: boolean,
+): string[] {
+  requireEntries(0, Math.min(fields.length, hash?.count ?? 0))
+  const found = new Set<string>()
+  replyBeforeChange(ctx.reply, () => {
+    ctx.reply.array(fields.length)
+    for (const field of fields) {
+      const value = removing && found.has(field) ? undefined : hash?.get(field)
+      if (value === undefined) ctx.reply.nullBulk()
+      else {
+        replyContent(ctx.reply, value)
+        found.add(field)
+      }
+    }
+  })
+  return [...found]
+}
+
+function removeFields(ctx: CommandContext, key: string, hash: HashValue, fields: readonly string[]): void {
+  for (const field of fields) hash.remove(field)
+  ctx.effectList(['HDEL', key, ...fields])
+  settleRemoval(ctx, key, hash, 'h', 'hdel')
+}
+
+function expireFields(
+  ctx: CommandContext,
+  key: string,
+  hash: HashValue,
+  fields: readonly string[],
+  atMs: number,
+): void {
+  if (isPast(ctx, atMs)) return removeFields(ctx, key, hash, fields)
+  for (const field of fields) hash.setExpiry(field, atMs)
+  ctx.db.noteFieldExpiry(ctx.db.peek(key)!, atMs)
+  ctx.effectList(['HPEXPIREAT', key, atMs, 'FIELDS', fields.length, ...fields])
+  ctx.touched(key)
+  ctx.notify('h', 'hexpire', key)
+}
+
+const hgetdel = defineCommand({
+  ...COMMON,
+  name: 'hgetdel',
+  arity: -5,
+  flags: Flag.Write | Flag.Fast,
+  keys: keysAt(['RW', 'access', 'delete'], 1),
+  summary: 'Returns the values of fields of a hash and deletes the fields.',
+  parse: (args: Args) => ({ key: args.key(), fields: attempt(args, parseFields) }),
+  run(ctx, { key, fields }) {
+    const hash = hashToWrite(ctx, key)
+    const found = replyValues(ctx, hash, granted(fields), true)
+    if (hash !== undefined && found.length > 0) removeFields(ctx, key, hash, found)
+  },
+})
+
+const hgetex = defineCommand({
+  ...COMMON,
+  name: 'hgetex',
+  arity: -5,
+  flags: Flag.Write | Flag.Fast,
+  keys: keysAt(['RW', 'access', 'update'], 1),
+  summary: 'Returns the values of fields of a hash and sets or removes their expiry.',
+  parse: (args: Args) => ({ key: args.key(), options: attempt(args, a => parseAccess(a, 'hgetex')) }),
+  run(ctx, { key, options }) {
+    const hash = hashToWrite(ctx, key)
+    const { fields, expiry } = granted(options)
+    const atMs = typeof expiry === 'object' ? fieldExpiryMs(expiry, ctx.nowMs, 'hgetex') : undefined
+    const found = replyValues(ctx, hash, fields, atMs !== undefined && isPast(ctx, atMs))
+    if (hash === undefined || found.length === 0 || expiry === undefined) return
+    if (atMs !== undefined) return expireFields(ctx, key, hash, found, atMs)
+    const persisted = found.filter(field => hash.persist(field))
+    if (persisted.length === 0) return
+    ctx.effectList(['HPERSIST', key, 'FIELDS', persisted.length, ...persisted])
+    ctx.touched(key)
+    ctx.notify('h', 'hpersist', key)
+  },
+})
+
+const hsetex = defineCommand({
+  ...COMMON,
+  name: 'hsetex',
+  arity: -6,
+  flags: Flag.Write | Flag.DenyOom | Flag.Fast,
+  keys: keysAt(['RW', 'update'], 1),
+  summary: 'Sets fields of a hash and their expiry, optionally only if all or none of them exist.',
+  parse: (args: Args) => ({ key: args.key(), options: parseAccess(args, 'hsetex') }),
+  run(ctx, { key, options: { fields, values, expiry, condition } }) {
+    const atMs = typeof expiry === 'object' ? fieldExpiryMs(expiry, ctx.nowMs, 'hsetex') : undefined
+    const found = hashToWrite(ctx, key)
+    if (condition !== undefined && fields.some(field => (found?.has(field) === true) !== (condition === 'FXX'))) {
+      return ctx.reply.integer(0)
+    }
+    const keepsExpiry = expiry === 'KEEPTTL'
+    const expiring = keepsExpiry && found !== undefined ? fields.filter(field => found.expiryOf(field) !== 0) : []
+    const requestBytes = ctx.request.to - ctx.request.from
+    ctx.reserveEffects(2 * requestBytes + (expiring.length + 1) * (key.length + EXPIRY_EFFECT_BYTES))
+    const hash = found ?? createHash(ctx, key)
+    const limits = listpackLimits(ctx)
+    const effect: (string | Buffer)[] = ['HSET', key]
+    for (let i = 0; i < fields.length; i++) {
+      hash.set(fields[i], values[i], limits, keepsExpiry)
+      effect.push(fields[i], values[i])
+    }
+    ctx.effectList(effect)
+    for (const field of expiring) ctx.effect('HPEXPIREAT', key, hash.expiryOf(field), 'FIELDS', 1, field)
+    ctx.touched(key)
+    ctx.notify('h', 'hset', key)
+    if (atMs !== undefined) expireFields(ctx, key, hash, fields, atMs)
+    ctx.reply.integer(1)
+  },
+})
+
+export const hashAccessors: readonly CommandSpec<never>[] = [hgetdel, hgetex, hsetex]

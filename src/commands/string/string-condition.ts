@@ -1,0 +1,55 @@
+// Comparisons of a string with an expected value or digest: IFEQ, IFNE, IFDEQ and IFDNE.
+
+import { createRequire } from 'node:module'
+import { ReplyError } from '../../base/errors.js'
+import { LargeArgument } from '../../resp/large-argument.js'
+import { PiecedString } from '../../types/string/pieced-string.js'
+import type { AnyString, GivenContent } from './string-store.js'
+
+export const COMPARISONS = ['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'] as const
+const DIGEST_CHARS = 16
+
+export interface StringCondition {
+  readonly comparison: (typeof COMPARISONS)[number]
+  readonly operand: GivenContent
+}
+
+/** Loaded on first use, which keeps a second addon out of the startup time. */
+let xxhash: typeof import('@node-rs/xxhash') | undefined
+
+/** The 64-bit XXH3 hash in hexadecimal. */
+export function digestOf(value: AnyString): string {
+  xxhash ??= createRequire(import.meta.url)('@node-rs/xxhash') as NonNullable<typeof xxhash>
+  const format = (hash: bigint): string => hash.toString(16).padStart(DIGEST_CHARS, '0')
+  if (!(value instanceof PiecedString)) return format(xxhash.xxh3.xxh64(value.bytes()))
+  const hasher = xxhash.xxh3.Xxh3.withSeed()
+  value.visit(0, value.length, part => {
+    hasher.update(part)
+    return false
+  })
+  return format(hasher.digest())
+}
+
+/** A missing value differs from everything. @throws ReplyError for a malformed digest */
+export function satisfies(value: AnyString | undefined, { comparison, operand }: StringCondition): boolean {
+  const wantsEqual = comparison.endsWith('EQ')
+  if (value === undefined) return !wantsEqual
+  if (!comparison.startsWith('IFD')) return equals(value, operand) === wantsEqual
+  if (typeof operand !== 'string' || operand.length !== DIGEST_CHARS) {
+    throw new ReplyError(`ERR must be exactly ${DIGEST_CHARS} hexadecimal characters`)
+  }
+  return (digestOf(value) === operand.toLowerCase()) === wantsEqual
+}
+
+function equals(value: AnyString, operand: GivenContent): boolean {
+  if (value.length !== operand.length) return false
+  if (typeof operand === 'string') {
+    const content = value.content()
+    return operand === (typeof content === 'string' ? content : content.latin1Slice())
+  }
+  const bytes = operand instanceof LargeArgument ? operand.whole() : operand
+  if (!(value instanceof PiecedString)) return value.bytes().equals(bytes)
+  let differs = false
+  value.visit(0, value.length, (part, at) => (differs = !part.equals(bytes.subarray(at, at + part.length))))
+  return !differs
+}
