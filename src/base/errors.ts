@@ -35,6 +35,7 @@ export class UsageError extends Error {
 export const replyErrors = {
   syntax: 'ERR syntax error',
   notAnInteger: 'ERR value is not an integer or out of range',
+  notNegatable: 'ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807',
   notAFloat: 'ERR value is not a valid float',
   wrongType: 'WRONGTYPE Operation against a key holding the wrong kind of value',
   noSuchKey: 'ERR no such key',

@@ -201,42 +201,25 @@ function scale(mantissa: bigint, exponent: number): number | undefined {
   return value === 0 || value === Infinity ? undefined : value
 }
 
-const SIGNIFICANT_DIGITS = 17
-/** Enough to tell an exact half from what only looks like one. */
-const EXACT_DIGITS = 60
+/** Whole numbers up to this magnitude are printed with all their digits. */
+const PRINTED_INTEGER_MAX = 2 ** 62
 
-/** `value` as Redis prints doubles: C's %.17g, with 'inf', '-inf' and 'nan'. */
+/** The shortest digits that read back as `value`, laid out as Redis does since 7.2; or 'inf', '-inf', 'nan'. */
 export function formatDouble(value: number): string {
   if (Number.isSafeInteger(value)) return Object.is(value, -0) ? '-0' : String(value)
   if (value !== value) return 'nan'
   if (value === Infinity) return 'inf'
   if (value === -Infinity) return '-inf'
-  const text = roundedHalfEven(Math.abs(value))
-  const e = text.indexOf('e')
-  const digits = (text.charAt(0) + text.slice(2, e)).replace(/0+$/, '')
-  return (value < 0 ? '-' : '') + layOut(digits, Number(text.slice(e + 1)))
-}
-
-/** The 17 significant digits in exponential form. JavaScript rounds an exact half up, C to the even digit. */
-function roundedHalfEven(magnitude: number): string {
-  const exact = magnitude.toExponential(EXACT_DIGITS)
-  const e = exact.indexOf('e')
-  const cut = exact.slice(0, SIGNIFICANT_DIGITS + 1)
-  const tie = /^50*$/.test(exact.slice(SIGNIFICANT_DIGITS + 1, e))
-  if (tie && Number(cut.at(-1)) % 2 === 0) return cut + exact.slice(e)
-  return magnitude.toExponential(SIGNIFICANT_DIGITS - 1)
-}
-
-function layOut(digits: string, exponent: number): string {
-  if (exponent < -4 || exponent >= SIGNIFICANT_DIGITS) {
-    const mantissa = digits.length > 1 ? `${digits[0]}.${digits.slice(1)}` : digits
-    const size = String(Math.abs(exponent)).padStart(2, '0')
-    return `${mantissa}e${exponent < 0 ? '-' : '+'}${size}`
-  }
-  if (exponent < 0) return `0.${'0'.repeat(-exponent - 1)}${digits}`
-  const whole = digits.slice(0, exponent + 1).padEnd(exponent + 1, '0')
-  const fraction = digits.slice(exponent + 1)
-  return fraction === '' ? whole : `${whole}.${fraction}`
+  const magnitude = Math.abs(value)
+  if (magnitude >= 1e-3 && magnitude < 1e4) return String(value)
+  if (Number.isInteger(value) && magnitude <= PRINTED_INTEGER_MAX) return String(BigInt(value))
+  const scientific = value.toExponential()
+  const e = scientific.indexOf('e')
+  const fractionDigits = Math.max(e - (value < 0 ? 3 : 2), 0)
+  const lastDigitExponent = Number(scientific.slice(e + 1)) - fractionDigits
+  if (lastDigitExponent < -6 || lastDigitExponent > 7) return scientific
+  if (lastDigitExponent < 0) return String(value)
+  return scientific.slice(0, e).replace('.', '') + '0'.repeat(lastDigitExponent)
 }
 
 function isDigit(c: number): boolean {

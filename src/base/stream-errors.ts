@@ -21,13 +21,16 @@ export const streamErrors = {
   trimWithoutStrategy: 'ERR syntax error, XTRIM must be called with a trimming strategy',
 
   setIdBelowGivenTombstone: 'ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id',
+  setIdBelowTombstone: 'ERR The ID specified in XSETID is smaller than current max_deleted_entry_id',
   setIdBelowTop: 'ERR The ID specified in XSETID is smaller than the target stream top item',
   entriesAddedNegative: 'ERR entries_added must be positive',
   entriesAddedBelowLength: 'ERR The entries_added specified in XSETID is smaller than the target stream length',
 
   timeoutNotAnInteger: 'ERR timeout is not an integer or out of range',
   timeoutNegative: 'ERR timeout is negative',
-  unbalanced: "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
+  unbalancedRead: "ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be specified.",
+  unbalancedGroupRead:
+    "ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified.",
   groupInRead: 'ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.',
   noAckInRead: 'ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.',
   claimInRead: 'ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead.',
@@ -44,8 +47,6 @@ export const streamErrors = {
     `specifying a proper ID, or use the > ID to get new messages. The ${id} ID would just return an empty result set.`,
   noGroupInRead: (key: string, group: string) =>
     quoting`NOGROUP No such key '${key}' or consumer group '${group}' in XREADGROUP with GROUP option`,
-  keyGone: 'UNBLOCKED the stream key no longer exists',
-  groupGone: 'NOGROUP the consumer group this client was blocked on no longer exists',
 
   noKeyOrGroup: (key: string, group: string) => quoting`NOGROUP No such key '${key}' or consumer group '${group}'`,
   noGroup: (key: string, group: string) => quoting`NOGROUP No such consumer group '${group}' for key name '${key}'`,

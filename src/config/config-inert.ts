@@ -121,7 +121,6 @@ const memoryRows = {
   'lazyfree-lazy-user-del': flag(false, LAZY),
   'lazyfree-lazy-user-flush': flag(false, LAZY),
   'list-compress-depth': int(0, 'Pages are compressed on disk by LMDB.'),
-  'hll-sparse-max-bytes': option(memory(0, LONG_MAX), 3000, 'The HyperLogLog commands are left out.'),
 }
 
 const processRows = {

@@ -382,6 +382,7 @@ const dataTypes = {
   'set-max-intset-entries': option(count(), 512, 'Maximum members of an intset-encoded set.'),
   'set-max-listpack-entries': option(count(), 128, 'No effect. A set stays packed up to 256 members.', INERT),
   'set-max-listpack-value': option(memory(), 64, 'No effect. A set stays packed up to 3,900 bytes.', INERT),
+  'hll-sparse-max-bytes': option(memory(), 3000, 'Maximum size of a HyperLogLog in the sparse encoding.'),
   'zset-max-listpack-entries': option(count(), 128, 'Maximum members of a listpack-encoded sorted set.', {
     aliases: ['zset-max-ziplist-entries'],
   }),

@@ -2,7 +2,8 @@
 // executor, which looks up the row and does what is said here.
 
 import { replyErrors } from '../base/errors.js'
-import { denialText, logDenial } from '../commands/acl/acl-log.js'
+import { logDenial } from '../commands/acl/acl-log.js'
+import { describeDenial } from '../commands/shared/denial-text.js'
 import { MASTER_DOWN } from '../commands/table/replication.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
@@ -106,7 +107,7 @@ export class Admission {
     if (denial === undefined) return undefined
     const context = session.multi === undefined ? 'toplevel' : 'multi'
     logDenial(this.#state.server, session, context, { denial, row, request, username: account.name })
-    return denialText(denial, row)
+    return `NOPERM ${describeDenial(denial, row, account.name)}`
   }
 
   /** Kept back by CLIENT PAUSE, by a reload, or, if it writes, by a checkpoint that has too much to bring in. */

@@ -10,7 +10,7 @@ import type { Log } from '../base/log.js'
 import { printable } from '../base/printable.js'
 import { allocate } from '../base/allocation.js'
 import { logDenial } from '../commands/acl/acl-log.js'
-import { Denied } from '../commands/acl/acl-selector.js'
+import { describeDenial } from '../commands/shared/denial-text.js'
 import { ScriptFlag } from '../commands/table/scripts.js'
 import type { LibraryFunction } from '../commands/table/scripts.js'
 import type { Server } from '../commands/table/server.js'
@@ -71,13 +71,6 @@ const NOT_ALLOWED = 'ERR This Redis command is not allowed from script'
 const READ_ONLY = 'ERR Write commands are not allowed from read-only scripts.'
 const OUT_OF_MEMORY = "OOM command not allowed when used memory > 'maxmemory'."
 const INVALID_CHECK = 'ERR Invalid command passed to redis.acl_check_cmd()'
-
-const DENIED_TO_SCRIPT: Record<number, string> = {
-  [Denied.Command]: "ERR The user executing the script can't run this command or subcommand",
-  [Denied.Key]:
-    "ERR The user executing the script can't access at least one of the keys mentioned in the command arguments",
-  [Denied.Channel]: "ERR The user executing the script can't publish to the channel mentioned in the command",
-}
 
 export class ScriptCalls {
   /** Set for the time of a run. */
@@ -288,7 +281,7 @@ export class ScriptCalls {
     if (denial === undefined) return undefined
     const what = { denial, row, request, username: account.name }
     logDenial(this.#host.executor.server, this.#caller ?? this.session, 'lua', what)
-    return DENIED_TO_SCRIPT[denial.reason]
+    return `ERR ACL failure in script: ${describeDenial(denial, row, account.name)}`
   }
 
   #serve(service: number): void {

@@ -25,6 +25,9 @@ const CASES = `msetnx|mset [k# v]; mget|exists|touch [k#]; bitop OR bits [k#]; d
   zdiffstore to N [k#]; srem set [m#]; hset hash [f# v]; hmset hash [g# v]; hmget hash [f#]
   hexpire|hpexpire hash 9000000 FIELDS N [f# g#]; httl|hpttl|hexpiretime|hpexpiretime|hpersist hash FIELDS N [f#]
   hexpireat|hpexpireat hash 1 FIELDS N [f# g#]; hdel hash [f#]; lpush|rpush|lpushx|rpushx list [#]
+  hsetex hash EX 9000 FIELDS PAIRS [f# v]; hgetex hash PERSIST FIELDS N [f#]; hgetdel hash FIELDS N [f#]
+  msetex PAIRS [x# v] EX 9000; bitfield bits [INCRBY u8 # 1]; bitfield_ro bits [GET u8 #]
+  pfadd|pfcount|pfmerge hll [k#]; geopos|geohash geo [m#]
   lmpop N [k#] LEFT; blmpop 0.001 N [k#] LEFT
   zadd zset [# m#]; geoadd geo [1 1 m#]; zmscore|zrem zset [m#]; zmpop N [k#] MIN; bzmpop 0.001 N [k#] MIN
   rpush one 1; sort|sort_ro one [GET k#*]; xadd s 1 [f# v]; xgroup create s g 0; xgroup create empty g 0 MKSTREAM
@@ -55,6 +58,7 @@ function expand(template: string, count: number): string[] {
   const groups = template.match(/\[.*?\]/g) ?? []
   const repeats = Math.ceil(count / groups.join(' ').split(' ').length)
   return template
+    .replace(' PAIRS ', ` ${repeats} `)
     .replace(' N ', ` ${repeats * (groups[0] ?? '').split(' ').length} `)
     .replace(/\[(.*?)\]/g, (_, group: string) => {
       const parts = group.split('#')

@@ -58,7 +58,11 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       INCR $string; DECR $string; INCRBY $string $int; DECRBY $string $int; INCRBYFLOAT $string $score
       GET $string; MGET $string $string; GETDEL $string; GETEX $string PERSIST|PX,$ms; STRLEN $string
       GETRANGE $string $int $offset; SUBSTR $string $int $int; MSET a $member b $member & LCS a b
-      GETBIT $string $offset; BITCOUNT $string; BITPOS $string 0|1; BITOP AND|OR|XOR $string $string $string`,
+      GETBIT $string $offset; BITCOUNT $string; BITPOS $string 0|1; BITOP AND|OR|XOR|DIFF|ONE $string $string $string
+      BITFIELD $string OVERFLOW WRAP|SAT|FAIL INCRBY|SET i5|u3|i64 $offset $int; BITFIELD_RO $string GET u9 $offset
+      SET $string $value IFEQ|IFNE $value |KEEPTTL|PX,$ms; DELEX $string IFEQ|IFNE $value; DELIFEQ $string $value
+      DIGEST $string; MSETEX 2 $string $value $string $value |NX|XX |KEEPTTL|PX,$ms
+      2x PFADD hll|hll2 *$member; PFCOUNT hll |hll2; PFMERGE hll|$string hll2; PFDEBUG TODENSE|DECODE hll2`,
   },
   hash: {
     fill: `EVAL $hsetMany 1 $hash $many $value`,
@@ -70,7 +74,9 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       HEXPIRE $hash $count $when FIELDS #$member; HPEXPIRE $hash $ms $when FIELDS #$member
       HEXPIREAT $hash $soonS FIELDS #$member; HPEXPIREAT $hash $soonMs FIELDS #$member
       HTTL $hash FIELDS #$member; HPTTL $hash FIELDS #$member
-      HEXPIRETIME $hash FIELDS #$member; HPEXPIRETIME $hash FIELDS #$member`,
+      HEXPIRETIME $hash FIELDS #$member; HPEXPIRETIME $hash FIELDS #$member
+      2x HSETEX $hash ||FNX|FXX |KEEPTTL|PX,$ms|PXAT,$soonMs FIELDS 2 $member $value $member $value
+      HGETEX $hash PERSIST|PX,$ms|PX,0 FIELDS #$member; HGETDEL $hash FIELDS #$member`,
   },
   list: {
     fill: `EVAL $rpushMany 1 $list $many $value`,
@@ -97,6 +103,10 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
     commands: `
       5x ZADD $zset $when *$score,$member; ZINCRBY $zset $score $member; 2x ZREM $zset *$member
       GEOADD $zset $count $count $member; ZPOPMIN $zset |$many; ZPOPMAX $zset |$count; ZMPOP 1 $zset MIN|MAX
+      GEOPOS $zset *$member; GEOHASH $zset *$member; GEODIST $zset $member $member
+      GEOSEARCH $zset FROMLONLAT 1 1 BYBOX 900 900 km; GEOSEARCHSTORE $zset $zset FROMLONLAT 1 1 BYRADIUS 20000 km
+      GEORADIUS $zset 1 1 900|20000 km STORE|STOREDIST $zset; GEORADIUS_RO $zset 1 1 900 km
+      GEORADIUSBYMEMBER $zset $member 9 km STOREDIST $zset; GEORADIUSBYMEMBER_RO $zset $member 9 km
       BZPOPMIN $zset 0; BZPOPMAX $zset $zset 0; BZMPOP 0 1 $zset MIN|MAX COUNT $count
       2x ZREMRANGEBYRANK $zset $int $int; 2x ZREMRANGEBYSCORE $zset $score $score|+inf
       ZCARD $zset; ZCOUNT $zset $score +inf; ZSCORE $zset $member; ZMSCORE $zset *$member; ZSCAN $zset 0
@@ -141,7 +151,7 @@ export const ADMINISTRATIVE = `
   COMMAND |COUNT|DOCS,get|GETKEYS,get,k|GETKEYSANDFLAGS,get,k|HELP|INFO,get|LIST; SLOWLOG GET|HELP|LEN|RESET
   ACL CAT|DELUSER,u|DRYRUN,default,ping|GENPASS|GETUSER,u|HELP|LIST|LOAD|LOG|SAVE|SETUSER,u|USERS|WHOAMI
   LATENCY DOCTOR|GRAPH,command|HELP|HISTOGRAM|HISTORY,command|LATEST|RESET
-  MEMORY DOCTOR|HELP|MALLOC-STATS|PURGE|STATS; 3x DEBUG DIGEST; SHUTDOWN ABORT
+  MEMORY DOCTOR|HELP|MALLOC-STATS|PURGE|STATS; 3x DEBUG DIGEST; SHUTDOWN ABORT; PFSELFTEST
   CLUSTER ADDSLOTS,1|ADDSLOTSRANGE,1,2|BUMPEPOCH|COUNT-FAILURE-REPORTS,n|COUNTKEYSINSLOT,1|DELSLOTS,1|SLOTS|SHARDS
   CLUSTER DELSLOTSRANGE,1,2|FAILOVER|FLUSHSLOTS|FORGET,n|GETKEYSINSLOT,1,1|HELP|INFO|KEYSLOT,k|LINKS|MYID|NODES
   CLUSTER MEET,127.0.0.1,$port|REPLICAS,n|REPLICATE,n|RESET|SAVECONFIG|SET-CONFIG-EPOCH,1|SETSLOT,1,STABLE|SLAVES,n`

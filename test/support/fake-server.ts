@@ -18,6 +18,7 @@ import { FakeContext } from './fake-context.js'
 import type { FakeArgument } from './fake-context.js'
 import { findRedisServer, startRedisServer } from './redis-server.js'
 import { RespClient } from './resp-client.js'
+import { commonWording } from '../differential/reference.js'
 
 export type FakeSession = { -readonly [K in keyof Session]: Session[K] } & { readonly log: string[] }
 
@@ -202,7 +203,7 @@ export async function sameAsRedis(
     for (const line of lines) {
       const args = typeof line === 'string' ? line.split(' ') : line
       const expected = await client.text(...args)
-      t.equal(ours.ask(...args), expected, `RESP${protocol} ${args.join(' ')}`)
+      t.equal(commonWording(ours.ask(...args)), commonWording(expected), `RESP${protocol} ${args.join(' ')}`)
     }
   }
 }

@@ -15,6 +15,8 @@ export interface KillFilter {
   address?: string
   localAddress?: string
   user?: string
+  /** Selects connections at least this many seconds old. */
+  maxAge?: number
   skipMe: boolean
 }
 
@@ -27,6 +29,9 @@ export function parseKill(args: Args): KillFilter {
       const error = 'ERR client-id should be greater than 0'
       filter.id = args.integer(error)
       if (filter.id < 1) throw new ReplyError(error)
+    } else if (args.take('MAXAGE')) {
+      filter.maxAge = args.integer('ERR maxage is not an integer or out of range')
+      if (filter.maxAge < 1) throw new ReplyError('ERR maxage should be greater than 0')
     } else if (args.take('TYPE')) {
       const word = args.text()
       filter.type = clientTypeOf(word)
@@ -58,7 +63,7 @@ export function kill(ctx: CommandContext, filter: KillFilter): void {
   // Closing takes a session out of the collection: it must not be walked meanwhile.
   const sessions = Array.from(ctx.server.sessions())
   for (const session of sessions) {
-    if (session.closing || !selects(filter, session)) continue
+    if (session.closing || !selects(filter, session, ctx.nowMs)) continue
     if (session.id === ctx.session.id) {
       if (filter.skipMe) continue
       killedMe = true
@@ -73,8 +78,9 @@ export function kill(ctx: CommandContext, filter: KillFilter): void {
   if (killedMe) ctx.session.close('after-reply')
 }
 
-function selects(filter: KillFilter, session: Session): boolean {
+function selects(filter: KillFilter, session: Session, nowMs: number): boolean {
   return (
+    (filter.maxAge === undefined || nowMs - session.createdAtMs >= filter.maxAge * 1000) &&
     (filter.id === undefined || filter.id === session.id) &&
     (filter.user === undefined || filter.user === session.account.name) &&
     (filter.type === undefined || filter.type === typeOfSession(session)) &&

@@ -249,6 +249,7 @@ const rows: readonly CommandSpec<never>[] = [
         '* ID <client-id>',
         '* TYPE (NORMAL|MASTER|REPLICA|PUBSUB)',
         '* USER <username>',
+        '* MAXAGE <seconds>, connections at least this old.',
         '* SKIPME (YES|NO), whether this connection is spared (default: yes).',
       ],
       ['LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)|ID <client-id> [...]]', 'Connections, one per line.'],

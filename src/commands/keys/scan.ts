@@ -14,13 +14,11 @@ const BATCH_KEYS = 1024
 const CURSOR_MAX = 0xffffffffffffffffn
 const INVALID_CURSOR = 'ERR invalid cursor'
 
-/** A cursor as C's strtoul takes it: a sign is allowed and wraps, nothing at all is 0. @throws ReplyError */
+/** An unsigned 64-bit integer. @throws ReplyError */
 export function parseCursor(text: string): bigint {
-  if (text === '') return 0n
-  if (!/^[+-]?\d+$/.test(text)) throw new ReplyError(INVALID_CURSOR)
-  const value = BigInt(text.replace(/^[+-]/, ''))
-  if (value > CURSOR_MAX) throw new ReplyError(INVALID_CURSOR)
-  return text.startsWith('-') ? BigInt.asUintN(64, -value) : value
+  const digits = /^[ \t-\r]*\+?0*(\d{1,20})$/.exec(text)?.[1]
+  if (digits === undefined || BigInt(digits) > CURSOR_MAX) throw new ReplyError(INVALID_CURSOR)
+  return BigInt(digits)
 }
 
 export interface ScanOptions {
@@ -36,14 +34,15 @@ export interface ScanOptions {
 /** What only one of the scans knows. */
 type OwnOption = 'TYPE' | 'NOVALUES'
 
-/** `[MATCH pattern] [COUNT count] [<own>]` to the end. @param own elsewhere a syntax error */
+/** `[MATCH pattern] [COUNT count] [<own>]` to the end. @param own elsewhere an error */
 export function parseScanOptions(args: Args, own?: OwnOption): ScanOptions {
   let count = COUNT_DEFAULT
   let pattern: string | undefined
   let type: string | undefined
   let fieldsOnly = false
   while (args.remaining > 0) {
-    if (own === 'NOVALUES' && args.take('NOVALUES')) {
+    if (args.take('NOVALUES')) {
+      if (own !== 'NOVALUES') throw new ReplyError('ERR NOVALUES option can only be used in HSCAN')
       fieldsOnly = true
       continue
     }

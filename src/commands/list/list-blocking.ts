@@ -94,7 +94,7 @@ function waitingPopCommand(name: string, summary: string, end: End): CommandSpec
   return defineCommand({
     name,
     arity: -3,
-    flags: Flag.Write | Flag.NoScript | Flag.Blocking,
+    flags: Flag.Write | Flag.Blocking,
     categories: ['list'],
     keys: POP_KEYS,
     group: 'list',
@@ -186,7 +186,7 @@ function runWaitingMove(ctx: CommandContext, { move, timeoutMs }: WaitingMove): 
 const blmove = defineCommand<WaitingMove>({
   name: 'blmove',
   arity: 6,
-  flags: Flag.Write | Flag.DenyOom | Flag.NoScript | Flag.Blocking,
+  flags: Flag.Write | Flag.DenyOom | Flag.Blocking,
   categories: ['list'],
   keys: MOVE_KEYS,
   group: 'list',
@@ -200,7 +200,7 @@ const blmove = defineCommand<WaitingMove>({
 const brpoplpush = defineCommand<WaitingMove>({
   name: 'brpoplpush',
   arity: 4,
-  flags: Flag.Write | Flag.DenyOom | Flag.NoScript | Flag.Blocking,
+  flags: Flag.Write | Flag.DenyOom | Flag.Blocking,
   categories: ['list'],
   keys: MOVE_KEYS,
   group: 'list',

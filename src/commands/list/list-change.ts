@@ -76,9 +76,12 @@ const lrem = defineCommand({
   complexity: 'O(N + M log N) for N elements and M runs of equal ones removed',
   parse(args: Args) {
     const key = args.key()
-    return { key, count: args.integer(), value: args.bytes() }
+    return { key, count: args.int64(), value: args.bytes() }
   },
-  run(ctx, { key, count, value }) {
+  run(ctx, { key, count: exactCount, value }) {
+    // An older journal may hold this count.
+    if (exactCount === -(2n ** 63n) && !ctx.replaying) throw new ReplyError(replyErrors.notNegatable)
+    const count = Number(exactCount)
     const list = listToWrite(ctx, key)
     if (list === undefined) return ctx.reply.integer(0)
     const removed = list.removeEqual(value, count === 0 ? Infinity : Math.abs(count), count < 0)

@@ -1,6 +1,6 @@
 // LLEN, LINDEX, LRANGE, LPOS.
 
-import { ReplyError } from '../../base/errors.js'
+import { ReplyError, replyErrors } from '../../base/errors.js'
 import { WorkingMemory, NUMBER_BYTES } from '../../base/working-memory.js'
 import type { ListValue } from '../../types/list/list-value.js'
 import type { Args } from '../table/args.js'
@@ -82,7 +82,6 @@ const RANK_ZERO =
   'from the end of the list'
 const COUNT_NEGATIVE = "ERR COUNT can't be negative"
 const MAXLEN_NEGATIVE = "ERR MAXLEN can't be negative"
-/** Redis cannot negate it and passes nothing over. */
 const RANK_MIN = -(2n ** 63n)
 
 interface PositionOptions {
@@ -110,8 +109,9 @@ function parsePosition(args: Args): PositionOptions {
     if (args.take('RANK')) {
       const rank = args.int64()
       if (rank === 0) throw new ReplyError(RANK_ZERO)
+      if (rank === RANK_MIN) throw new ReplyError(replyErrors.notNegatable)
       options.backwards = rank < 0
-      options.skip = rank === RANK_MIN ? 0 : Math.abs(Number(rank)) - 1
+      options.skip = Math.abs(Number(rank)) - 1
     } else if (args.take('COUNT')) {
       options.count = unlimitedByZero(args.integer(COUNT_NEGATIVE), COUNT_NEGATIVE)
     } else if (args.take('MAXLEN')) {

@@ -134,13 +134,13 @@ function reading(name: string, summary: string, operation: Operation): CommandSp
   })
 }
 
-function storing(name: string, access: 'RW' | 'OW', summary: string, operation: Operation): CommandSpec<never> {
+function storing(name: string, summary: string, operation: Operation): CommandSpec<never> {
   return defineCommand({
     name,
     arity: -3,
     flags: Flag.Write | Flag.DenyOom,
     categories: ['set'],
-    keys: [...keysAt([access, 'update'], 1), ...keysAt(['RO', 'access'], 2, -1)],
+    keys: [...keysAt(['OW', 'update'], 1), ...keysAt(['RO', 'access'], 2, -1)],
     group: 'set',
     since: '1.0.0',
     summary,
@@ -189,8 +189,8 @@ export const setAlgebra: readonly CommandSpec<never>[] = [
   reading('sinter', 'Members that all of several sets have.', intersect),
   reading('sunion', 'Members that any of several sets has.', unite),
   reading('sdiff', 'Members of the first set that none of the others has.', subtract),
-  storing('sinterstore', 'RW', 'Stores the members that all of several sets have.', intersect),
-  storing('sunionstore', 'OW', 'Stores the members that any of several sets has.', concatenate),
-  storing('sdiffstore', 'OW', 'Stores the members of the first set that none of the others has.', subtract),
+  storing('sinterstore', 'Stores the members that all of several sets have.', intersect),
+  storing('sunionstore', 'Stores the members that any of several sets has.', concatenate),
+  storing('sdiffstore', 'Stores the members of the first set that none of the others has.', subtract),
   sintercard,
 ]

@@ -6,7 +6,6 @@ import { streamErrors } from '../../base/stream-errors.js'
 import { ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Args } from '../table/args.js'
-import type { CommandContext } from '../table/context.js'
 import { COUNT_ALL, idAt, takeCount } from './stream-arguments.js'
 import { ReadBudget } from './stream-read-budget.js'
 
@@ -123,7 +122,8 @@ function takeTimeoutMs(a: Args): number {
 }
 
 function takeStreams(a: Args, options: ReadOptions): void {
-  if (a.remaining % 2 === 1) throw new ReplyError(streamErrors.unbalanced)
+  if (a.remaining % 2 === 1)
+    throw new ReplyError(a.request.is(0, 'XREAD') ? streamErrors.unbalancedRead : streamErrors.unbalancedGroupRead)
   const count = a.remaining / 2
   for (let i = 0; i < count; i++) options.keys.push(a.key())
   for (let i = 0; i < count; i++) options.ids.push(takeReadId(a))
@@ -143,10 +143,4 @@ function takeReadId(a: Args): StreamId {
     if (sign === PLUS) return ID_LAST
   }
   return idAt(request, i) ?? ID_MALFORMED
-}
-
-/** Scripts cannot wait, and Redis says so where other blocking commands just do not. */
-export function refuseBlockInScript(ctx: CommandContext, blockMs: number): void {
-  if (blockMs === BLOCK_NOT || !ctx.session.isScript) return
-  throw new ReplyError(`ERR ${ctx.request.text(0)} command is not allowed with BLOCK option from scripts`)
 }

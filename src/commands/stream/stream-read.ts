@@ -14,16 +14,7 @@ import type { LongReply } from '../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { COUNT_ALL, endAt, startAt, streamAt, streamIfAny, takeCount, writeEntries } from './stream-arguments.js'
 import type { ReadBudget } from './stream-read-budget.js'
-import {
-  BLOCK_NOT,
-  budgetOf,
-  ID_DOLLAR,
-  ID_LAST,
-  ID_MALFORMED,
-  ID_NEW,
-  parseRead,
-  refuseBlockInScript,
-} from './stream-read-options.js'
+import { BLOCK_NOT, budgetOf, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from './stream-read-options.js'
 import type { ReadOptions } from './stream-read-options.js'
 import { requireRangeFits, requireReadFits } from './stream-reply-size.js'
 
@@ -333,7 +324,6 @@ export const xread = defineCommand<ReadOptions>({
   parse: a => parseRead(a, false),
   run(ctx, options) {
     const { keys, ids } = options
-    refuseBlockInScript(ctx, options.blockMs)
     const sources = keys.map((key, i) => sourceOf(key, streamAt(ctx, key), ids[i]))
     if (serveRead(ctx, sources, options)) return
     if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) return ctx.reply.nullArray()

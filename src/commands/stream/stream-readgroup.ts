@@ -1,7 +1,7 @@
 // XREADGROUP and XACK. Uses: stream-read-options, stream-read (shape of the reply), stream-arguments.
 // Deliveries and claims are journaled as outcomes, per stream.
 
-import { ReplyError } from '../../base/errors.js'
+import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import { equalIds, ID_MAX, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
@@ -24,16 +24,7 @@ import { openGroup, preloadRead } from './stream-preload.js'
 import type { ReadBudget } from './stream-read-budget.js'
 import { closeReplies, EntriesReply, longRead, mayBeLong, writeStreamReplies } from './stream-read.js'
 import type { StreamReply } from './stream-read.js'
-import {
-  BLOCK_NOT,
-  budgetOf,
-  ID_DOLLAR,
-  ID_LAST,
-  ID_MALFORMED,
-  ID_NEW,
-  parseRead,
-  refuseBlockInScript,
-} from './stream-read-options.js'
+import { BLOCK_NOT, budgetOf, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from './stream-read-options.js'
 import type { ReadOptions } from './stream-read-options.js'
 import { requireReadFits } from './stream-reply-size.js'
 
@@ -302,12 +293,14 @@ class ReadGroupWait implements Wait {
     const { options } = this
     const stream = streamIfAny(ctx, key)
     if (stream === undefined) {
-      ctx.reply.error(streamErrors.keyGone)
+      ctx.reply.error(
+        ctx.db.peek(key) === undefined ? streamErrors.noGroupInRead(key, options.group) : replyErrors.wrongType,
+      )
       return true
     }
     const group = stream.group(options.group)
     if (group === undefined) {
-      ctx.reply.error(streamErrors.groupGone)
+      ctx.reply.error(streamErrors.noGroupInRead(key, options.group))
       return true
     }
     const hasWork = needsPlan(group, options, ctx.nowMs)
@@ -361,7 +354,6 @@ export const xreadgroup = defineCommand<ReadOptions>({
     }
   },
   run(ctx, options) {
-    refuseBlockInScript(ctx, options.blockMs)
     const targets = targetsOf(ctx, options)
     if (serveTargets(ctx, options, targets)) return
     if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()

@@ -21,19 +21,9 @@ export function keyPlaces(spec: Pick<CommandSpec, 'keys'>, request: Request): Ke
   return places
 }
 
-/** Behind the name, the key and the value. */
-const FIRST_OPTION = 3
-
-/**
- * The flags of a key in this very request. 'variable_flags' stands for commands that return the old value only when
- * they are asked to: without the word GET they overwrite blindly.
- */
-export function flagsIn({ flags }: KeySpec, request: Request): readonly string[] {
-  if (!flags.includes('variable_flags')) return flags.filter(flag => flag !== 'incomplete')
-  for (let i = FIRST_OPTION; i < request.argc; i++) {
-    if (request.is(i, 'GET')) return flags.filter(flag => flag !== 'variable_flags')
-  }
-  return ['OW', 'update']
+/** The flags of a key in this very request. */
+export function flagsIn(key: KeySpec, request: Request): readonly string[] {
+  return key.flagsFor?.(request) ?? key.flags.filter(flag => flag !== 'incomplete')
 }
 
 export interface KeyAccess {

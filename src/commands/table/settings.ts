@@ -15,6 +15,7 @@ export const JOURNALED_SETTINGS = [
   ['zset-max-listpack-value', 'zsetMaxListpackValue'],
   ['set-max-intset-entries', 'setMaxIntsetEntries'],
   ['string-row-max-bytes', 'stringRowMaxBytes'],
+  ['hll-sparse-max-bytes', 'hllSparseMaxBytes'],
 ] as const
 
 export type WriteSettings = Readonly<Pick<ConfigValues, (typeof JOURNALED_SETTINGS)[number][1] | 'protoMaxBulkLen'>>

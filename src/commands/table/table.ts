@@ -123,6 +123,7 @@ export class CommandTable {
     if (container !== undefined && request.argc > 1) {
       return `ERR unknown subcommand '${cString(request, 1).slice(0, NAME_SHOWN_MAX)}'. Try ${name.toUpperCase()} HELP.`
     }
+    if (request.argc === 1) return `ERR unknown command '${name.slice(0, NAME_SHOWN_MAX)}'`
     let shown = ''
     for (let i = 1; i < request.argc && shown.length < NAME_SHOWN_MAX; i++) {
       shown += `'${cString(request, i).slice(0, NAME_SHOWN_MAX - shown.length)}' `
@@ -171,6 +172,7 @@ function checkSpec(spec: CommandSpec<never>, parent: CommandSpec<unknown> | unde
     if (key.flags.includes('not_key')) continue
     if (key.begin === 'unknown' || !('index' in key.begin)) continue
     assert(key.begin.index > 0, `${spec.name}: the name is no key`)
+    if (key.locate !== undefined) continue
     assert(key.begin.index < Math.abs(spec.arity), `${spec.name}: the first key lies outside the minimum arity`)
   }
 }

@@ -1,8 +1,8 @@
-// GEOADD: members of a sorted set whose scores are places. It alone of its family is here: what it writes is a sorted
-// set like any other.
+// GEOADD: members of a sorted set whose scores are places.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { geohash52, LATITUDE_MAX, LONGITUDE_MAX } from '../../base/geohash.js'
+import type { Position } from '../../base/geohash.js'
 import type { Args } from '../table/args.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { newAddOptions, runAdd } from './zset-add.js'
@@ -22,7 +22,8 @@ function parseGeoadd(args: Args): AddOptions {
   const scores: number[] = []
   const members: string[] = []
   while (args.remaining > 0) {
-    scores.push(parsePlace(args))
+    const { longitude, latitude } = parsePosition(args)
+    scores.push(geohash52(longitude, latitude))
     members.push(args.text())
   }
   options.scores = scores
@@ -30,13 +31,13 @@ function parseGeoadd(args: Args): AddOptions {
   return options
 }
 
-function parsePlace(args: Args): number {
+export function parsePosition(args: Args): Position {
   const longitude = args.double()
   const latitude = args.double()
   if (Math.abs(longitude) > LONGITUDE_MAX || Math.abs(latitude) > LATITUDE_MAX) {
     throw new ReplyError(`ERR invalid longitude,latitude pair ${shown(longitude)},${shown(latitude)}`)
   }
-  return geohash52(longitude, latitude)
+  return { longitude, latitude }
 }
 
 /** As C's %f. */

@@ -42,6 +42,7 @@ function parseCountedKeys(args: Args, name: string): string[] {
 
 function takeAggregate(args: Args): Aggregate {
   if (args.take('SUM')) return 'sum'
+  if (args.take('COUNT')) return 'count'
   if (args.take('MIN')) return 'min'
   if (args.take('MAX')) return 'max'
   throw new ReplyError(replyErrors.syntax)

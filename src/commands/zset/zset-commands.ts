@@ -2,6 +2,8 @@
 
 import type { CommandSpec } from '../table/spec.js'
 import { geoadd } from './geo-add.js'
+import { geoReaders } from './geo-read.js'
+import { geoSearches } from './geo-search.js'
 import { zsetAdders } from './zset-add.js'
 import { zsetAlgebra } from './zset-algebra.js'
 import { zsetPops } from './zset-pop.js'
@@ -13,6 +15,8 @@ import { zsetRemovers } from './zset-remove.js'
 export const zsetCommands: readonly CommandSpec<never>[] = [
   ...zsetAdders,
   geoadd,
+  ...geoReaders,
+  ...geoSearches,
   ...zsetReaders,
   ...zsetRanges,
   ...zsetRemovers,

@@ -6,7 +6,7 @@ import { LargeMap } from '../../base/large-map.js'
 import { MAP_ENTRY_BYTES, WorkingMemory, SCORED_BYTES } from '../../base/working-memory.js'
 import type { ScoredMember, ZsetValue } from '../../types/zset/zset-value.js'
 
-export type Aggregate = 'sum' | 'min' | 'max'
+export type Aggregate = 'sum' | 'min' | 'max' | 'count'
 
 const SET_SCORE = 1
 /** Members that are taken from an extra copy of the first input rather than looked up in the others, at most. */
@@ -49,7 +49,7 @@ export function unite(sources: readonly Source[], aggregate: Aggregate, budget =
     // Nothing looks up the members of the last source, which is the largest.
     const indexed = i < sources.length - 1
     source.each((member, score) => {
-      const weighted = number(source.weight * score)
+      const weighted = number(contribution(aggregate, source, score))
       const known = byName.get(member)
       if (known !== undefined) {
         known.score = aggregated(aggregate, known.score, weighted)
@@ -72,11 +72,11 @@ export function intersect(
   const [first, ...others] = smallestFirst(sources)
   const members: ScoredMember[] = []
   first.each((member, score) => {
-    let sum = number(first.weight * score)
+    let sum = number(contribution(aggregate, first, score))
     for (const other of others) {
       const found = other.value === first.value ? score : other.scoreOf(member)
       if (found === undefined) return
-      sum = aggregated(aggregate, sum, found * other.weight)
+      sum = aggregated(aggregate, sum, contribution(aggregate, other, found))
     }
     budget.charge(SCORED_BYTES + member.length)
     members.push({ member, score: sum })
@@ -128,8 +128,12 @@ function smallestFirst(sources: readonly Source[]): Source[] {
   return [...sources].sort((a, b) => a.count - b.count)
 }
 
+function contribution(aggregate: Aggregate, { weight }: Source, score: number): number {
+  return aggregate === 'count' ? weight : weight * score
+}
+
 function aggregated(aggregate: Aggregate, a: number, b: number): number {
-  if (aggregate === 'sum') return number(a + b)
+  if (aggregate === 'sum' || aggregate === 'count') return number(a + b)
   if (aggregate === 'min') return b < a ? b : a
   return b > a ? b : a
 }

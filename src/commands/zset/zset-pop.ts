@@ -211,7 +211,7 @@ function blocking(end: End, summary: string): CommandSpec<never> {
   return defineCommand({
     name: `bzpop${end}`,
     arity: -3,
-    flags: Flag.Write | Flag.NoScript | Flag.Blocking | Flag.Fast,
+    flags: Flag.Write | Flag.Blocking | Flag.Fast,
     categories: ['sortedset'],
     keys: keysAt(['RW', 'access', 'delete'], 1, -2),
     group: 'sorted-set',

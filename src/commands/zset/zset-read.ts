@@ -12,9 +12,6 @@ import type { CommandSpec } from '../table/spec.js'
 import { granted } from '../stream/stream-arguments.js'
 import { zsetAt } from './zset-store.js'
 
-/** Redis packs whole numbers up to here as integers, and ZSCAN shows them as packed. */
-const PACKED_INTEGER_MAX = 2 ** 62
-
 function replyScore(reply: Reply, score: number | undefined): void {
   if (score === undefined) reply.nullBulk()
   else reply.double(score)
@@ -97,11 +94,6 @@ function ranking(name: string, since: string, summary: string, isDescending: boo
   })
 }
 
-function scannedScore(score: number, isPacked: boolean): string {
-  const isInteger = isPacked && Number.isInteger(score) && Math.abs(score) <= PACKED_INTEGER_MAX
-  return isInteger ? String(BigInt(score)) : formatDouble(score)
-}
-
 const zscan = defineCommand({
   name: 'zscan',
   arity: -3,
@@ -124,11 +116,10 @@ const zscan = defineCommand({
       return
     }
     const { count, pattern } = granted(scan.options)
-    const isPacked = zset.encoding === 'listpack'
     const texts: string[] = []
     const next = zset.scan(scan.cursor, count, (member, score) => {
       if (pattern !== undefined && !globMatch(pattern, member)) return
-      texts.push(member, scannedScore(score, isPacked))
+      texts.push(member, formatDouble(score))
     })
     reply.latin1(String(next))
     reply.array(texts.length)

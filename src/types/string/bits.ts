@@ -74,7 +74,7 @@ function wordsWithin(bytes: Uint8Array, from: number, to: number): { begin: numb
 
 const NO_WORDS = new Int32Array(0)
 
-export type BitOperation = 'and' | 'or' | 'xor' | 'not'
+export type BitOperation = 'and' | 'or' | 'xor' | 'not' | 'diff' | 'diff1' | 'andor' | 'one'
 
 /** The operands combined byte by byte, as if all were as long as the longest; 'not' takes one operand. */
 export function combineBits(operation: BitOperation, operands: readonly Uint8Array[]): Buffer {
@@ -82,10 +82,30 @@ export function combineBits(operation: BitOperation, operands: readonly Uint8Arr
   const result = allocate(length)
   result.set(operands[0])
   result.fill(0, operands[0].length)
+  if (operation === 'one') return keepUniqueBits(result, operands.slice(1))
+  if (operation === 'diff' || operation === 'diff1' || operation === 'andor') {
+    const others = allocate(length).fill(0)
+    for (let k = 1; k < operands.length; k++) combineInto('or', others, operands[k])
+    if (operation !== 'andor') invert(operation === 'diff' ? others : result)
+    combineInto('and', result, others)
+    return result
+  }
   if (operation === 'not') invert(result)
   for (let k = 1; k < operands.length; k++) {
     combineInto(operation, result, operands[k])
     if (operation === 'and') result.fill(0, operands[k].length)
+  }
+  return result
+}
+
+/** Leaves in `result` the bits that are set exactly once among it and `others`. */
+function keepUniqueBits(result: Buffer, others: readonly Uint8Array[]): Buffer {
+  const repeated = allocate(result.length).fill(0)
+  for (const other of others) {
+    for (let i = 0; i < other.length; i++) {
+      repeated[i] |= result[i] & other[i]
+      result[i] = (result[i] | other[i]) & ~repeated[i]
+    }
   }
   return result
 }
