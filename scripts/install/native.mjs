@@ -6,6 +6,7 @@ import { copyFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, writ
 import { createRequire } from 'node:module'
 import { availableParallelism } from 'node:os'
 import { dirname, join } from 'node:path'
+import { patchLmdb } from './lmdb-patches.mjs'
 import { manifest, packageDirectory } from './npm-packages.mjs'
 import { Stamp } from './stamp.mjs'
 import { InstallError, root, runStep } from './steps.mjs'
@@ -15,6 +16,7 @@ const ADDON = join(root, 'native/build/Release/millrace.node')
 const LUAJIT = 'libluajit-5.1.so.2'
 /** src/storage/lmdb/binding.ts loads it from here. */
 const LMDB = join(root, 'native/build/lmdb')
+const LMDB_INPUTS = ['scripts/install/native.mjs', 'scripts/install/lmdb-patches.mjs']
 
 /** @param variables for the environment; compiler and linker flags add to those of the user */
 function nodeGyp(title, directory, variables) {
@@ -61,9 +63,8 @@ export const addonTarget = {
 /** lmdb's prebuilt binary takes three times as long to write a page (docs/design/durability.md). */
 export const lmdbTarget = {
   tools: ['node-gyp'],
-  fallback: "lmdb's prebuilt binary will be used, which makes checkpoints slower",
-  stamp: () =>
-    new Stamp(join(LMDB, 'build/Release/lmdb.node'), ['scripts/install/native.mjs'], manifest.dependencies.lmdb),
+  fallback: "lmdb's prebuilt binary will be used, which makes checkpoints slower and worker.terminate() unsafe",
+  stamp: () => new Stamp(join(LMDB, 'build/Release/lmdb.node'), LMDB_INPUTS, manifest.dependencies.lmdb),
   async build() {
     const source = packageDirectory('lmdb')
     const addonApi = dirname(createRequire(join(source, 'package.json')).resolve('node-addon-api'))
@@ -75,12 +76,8 @@ export const lmdbTarget = {
     }
     cpSync(addonApi, join(LMDB, 'node_modules/node-addon-api'), { recursive: true })
     try {
-      await nodeGyp('compiling LMDB', LMDB, {
-        ENABLE_V8_FUNCTIONS: 'false',
-        // By default, an error in a thread that is being terminated aborts the process.
-        CXXFLAGS: '-DNODE_API_SWALLOW_UNTHROWABLE_EXCEPTIONS',
-        LDFLAGS: '-Wl,-z,nodelete',
-      })
+      patchLmdb(LMDB)
+      await nodeGyp('compiling LMDB', LMDB, { ENABLE_V8_FUNCTIONS: 'false', LDFLAGS: '-Wl,-z,nodelete' })
     } finally {
       for (const name of ['src', 'dependencies', 'node_modules']) rmSync(join(LMDB, name), { recursive: true })
     }

@@ -13,6 +13,10 @@ t.test('terminating a worker spares the host, keeps the data and frees the direc
   t.has(node(['host.mjs', 'terminate', tempDir(t)]), DONE)
 })
 
+t.test('a thread can be terminated inside an LMDB transaction or call', async t => {
+  t.has(node(['lmdb-termination.mjs', tempDir(t)]), { status: 0, stdout: 'done\n' })
+})
+
 t.test("children inherit no file, and close() restores the host's signal handlers", async t => {
   t.has(node(['host.mjs', 'close', tempDir(t)]), DONE)
 })
