@@ -162,8 +162,9 @@ export class Applier {
     try {
       this.#perform(row, database, command)
     } catch (error) {
-      // On a replica that its clients write to, conflicts are expected.
-      if (error instanceof ReplyError && !executor.server.replication.holdsExpiry) return
+      // Conflicts are expected on a replica that takes writes or evicts keys.
+      const { replication, config } = executor.server
+      if (error instanceof ReplyError && !(replication.holdsExpiry && config.values.replicaIgnoreMaxmemory)) return
       throw new Error(`${row.name} failed: ${(error as Error).message}`)
     }
     this.#journal(database, journaled)

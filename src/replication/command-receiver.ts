@@ -37,6 +37,7 @@ export class CommandReceiver implements Receiver {
   /** The selected database at `offset`, which is never inside a transaction. */
   database = 0
   readonly #parts: ReplicationParts
+  #received: { readonly from: number; readonly input: SpooledInput } | undefined
 
   /** @param position by default, where the journal says that the data is */
   constructor(parts: ReplicationParts, position?: RedisPosition) {
@@ -44,6 +45,10 @@ export class CommandReceiver implements Receiver {
     const { upstream } = parts.dataset.applyState
     const isCurrent = upstream?.sequence === parts.dataset.store.sink.journal.nextSequence - 1
     Object.assign(this, position ?? (isCurrent ? upstream.position : {}))
+  }
+
+  get readOffset(): number {
+    return this.#received === undefined ? this.offset : this.#received.from + this.#received.input.receivedBytes
   }
 
   forget(): void {
@@ -90,6 +95,7 @@ export class CommandReceiver implements Receiver {
   }
 
   async #applyStream(host: ReceiverHost, input: SpooledInput): Promise<never> {
+    this.#received = { from: this.offset, input }
     const applier = host.beginStreaming()
     const parser = new RequestParser(BULK_BYTES_MAX)
     const reading: Reading = {

@@ -26,6 +26,8 @@ export class JournalReceiver implements Receiver {
   /** The journal's own, until a client writes to this replica. */
   #position: JournalPosition
   #epoch: (Epoch & { readonly name: string }) | undefined
+  /** The frame of records that is being applied. */
+  #frame: { readonly body: Buffer; at: number } | undefined
   /** A record that continues in the next frame. */
   #partial: { readonly bytes: Buffer; filled: number } | undefined
 
@@ -42,6 +44,13 @@ export class JournalReceiver implements Receiver {
     return this.#position.sequence - 1
   }
 
+  get readOffset(): number {
+    let { offset } = this
+    if (this.#frame === undefined || this.#partial !== undefined) return offset
+    for (let { body, at } = this.#frame, length; (length = recordBytesAt(body, at)) > 0; at += length) offset++
+    return offset
+  }
+
   forget(): void {
     this.#position.id = '?'
   }
@@ -50,7 +59,7 @@ export class JournalReceiver implements Receiver {
     const fileBytes = /^\+CHECKPOINT (\d{1,15})$/.exec(reply)?.[1]
     if (fileBytes !== undefined) await this.#copyCheckpoint(host, Number(fileBytes))
     else if (reply !== '+CONTINUE' || this.id === '?') throw new Error(`unexpected reply to PSYNC: ${reply}`)
-    this.#epoch = this.#partial = undefined
+    this.#epoch = this.#partial = this.#frame = undefined
     const applier = host.beginStreaming()
     for (;;) {
       const { type, body } = await readFrame(host.socket)
@@ -83,13 +92,14 @@ export class JournalReceiver implements Receiver {
   }
 
   #applyFrame(applier: Applier, body: Buffer): Promise<void> {
-    let at = 0
+    const frame = (this.#frame = { body, at: 0 })
     return applier.run(() => {
+      const { at } = frame
       if (this.#partial === undefined) {
         const length = body.length - at < RECORD.BODY ? 0 : body.readInt32LE(at + RECORD.LENGTH)
         if (at + length <= body.length) {
           this.#applyRecord(applier, body, at)
-          return (at += length) < body.length
+          return (frame.at += length) < body.length
         }
         this.#partial = { bytes: Buffer.allocUnsafe(length), filled: 0 }
       }
@@ -99,7 +109,7 @@ export class JournalReceiver implements Receiver {
         this.#partial = undefined
         this.#applyRecord(applier, partial.bytes, 0)
       }
-      return (at += copied) < body.length
+      return (frame.at += copied) < body.length
     })
   }
 

@@ -224,6 +224,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
     log.notice(primary === undefined ? 'Promoted to primary' : `Now a replica of ${primary.host}:${primary.port}`)
     if (primary === undefined) dataset.applyState.recovered(false)
     if (!wasPrimary) return
+    if (handover === undefined) this.#replicas.demoted()
     for (const session of sessions) {
       if (session.waiter === undefined) continue
       session.reply.error(DEMOTED)

@@ -26,6 +26,8 @@ export interface Receiver {
   readonly id: string
   /** What has been applied, in the primary's unit. */
   readonly offset: number
+  /** What has been received. */
+  readonly readOffset: number
   /** Follows the primary, which has answered PSYNC with `reply`, until that fails. */
   follow(host: ReceiverHost, reply: string): Promise<never>
   /** The position no longer describes the data. */

@@ -56,7 +56,12 @@ export class Replicas {
   get firstSequence(): number {
     const { archive, sink } = this.#parts.dataset.store
     const oldest = archive.segments.at(0) ?? sink.opened?.segments.at(0)
-    return Math.max(oldest?.first ?? this.offsets.journal + 1, this.#readableFrom)
+    return Math.max(oldest?.first ?? sink.opened?.writtenSequence ?? 1, this.#readableFrom)
+  }
+
+  get backlogBytes(): number {
+    const spool = this.stream?.spool
+    return this.#parts.dataset.store.archive.bytes + (spool === undefined ? 0 : spool.end - spool.start)
   }
 
   /** Replicas that count for min-replicas-to-write. */
@@ -134,6 +139,11 @@ export class Replicas {
     this.#trimStream()
     if (dataset.store.archive.enabled && this.#hasExpired('journal')) dataset.store.archive.disable()
     this.#trimArchive()
+    const oldest: Offsets = { journal: this.firstSequence - 1, commands: this.stream?.spool.start ?? 0 }
+    for (const sender of this.senders) {
+      if (sender.state === 'wait_bgsave' || sender.sentOffset >= oldest[sender.kind]) continue
+      sender.close(new Error('it is further behind than repl-backlog-size allows'))
+    }
   }
 
   /** Disconnects all. Redis replicas will need a full sync. */
@@ -141,6 +151,12 @@ export class Replicas {
     for (const sender of this.senders) sender.close()
     this.#endStream()
     this.#readableFrom = 0
+  }
+
+  /** Redis replicas expect to be disconnected when their primary is demoted. */
+  demoted(): void {
+    this.#flush()
+    this.#endStream()
   }
 
   #newJournalSender(parts: SenderParts, request: SyncRequest): Sender {
@@ -203,16 +219,18 @@ export class Replicas {
     if (this.#batching) this.#batchTimer = this.#batchTimer?.refresh() ?? setTimeout(() => this.#flush(), BATCH_MS)
   }
 
-  /** What is kept in any case, and what a connected replica may hold. A full disk takes the backlog's space back. */
+  /** What is kept in any case, and what a connected replica may hold. The backlog shrinks as the disk fills. */
   get #limits(): { keptBytes: number; heldBytes: number } {
     const { replBacklogSize, clientOutputBufferLimit } = this.#parts.config.values
-    const { disk } = this.#parts.dataset.store
-    const keptBytes = disk.fault === undefined ? replBacklogSize : 0
+    const { diskFreeBytes, diskReserveBytes } = this.#parts.dataset.store.disk.figures()
+    const roomBytes = Math.max(this.backlogBytes + diskFreeBytes - diskReserveBytes, 0)
+    const keptBytes = Math.min(replBacklogSize, roomBytes / 2)
     return { keptBytes, heldBytes: keptBytes + (clientOutputBufferLimit.replica.hardBytes || Infinity) }
   }
 
   #trimArchive(): void {
     const { archive } = this.#parts.dataset.store
+    if (!archive.enabled) return
     const { keptBytes, heldBytes } = this.#limits
     archive.trim(keptBytes, this.#slowest('journal') + 1)
     archive.trim(heldBytes)

@@ -21,6 +21,10 @@ export class SpooledInput {
     this.#spool = new Spool(parts.config.values.dir)
   }
 
+  get receivedBytes(): number {
+    return this.#spool.end
+  }
+
   /** Takes over reading the socket. Never rejects. */
   async start(): Promise<void> {
     while (this.#failure === undefined) {

@@ -86,7 +86,7 @@ function linkFields({ clock, config: { values } }: Status, link: PrimaryLink, of
     master_link_status: isUp ? 'up' : 'down',
     master_last_io_seconds_ago: isUp ? since(link.socket?.receivedUs) : -1,
     master_sync_in_progress: Number(link.state === 'sync'),
-    slave_read_repl_offset: offset,
+    slave_read_repl_offset: isUp ? link.receiver!.readOffset : offset,
     // Sentinel promotes the highest. Data that is being replaced says nothing about the primary's stream.
     slave_repl_offset: link.isDiverged ? 0 : offset,
     ...(link.state === 'sync' && {
@@ -106,15 +106,14 @@ function linkFields({ clock, config: { values } }: Status, link: PrimaryLink, of
 
 function backlogFields({ replicas, dataset, config }: Status): Fields {
   const { archive } = dataset.store
-  const spool = replicas.stream?.spool
   const stream = soleCommandStream(replicas)
-  const isActive = archive.enabled || spool !== undefined
+  const isActive = archive.enabled || replicas.stream !== undefined
   const first = stream === undefined ? replicas.firstSequence : stream.spool.start + 1
   return {
     repl_backlog_active: Number(isActive),
     repl_backlog_size: config.values.replBacklogSize,
     repl_backlog_first_byte_offset: isActive ? first : 0,
     repl_backlog_histlen: isActive ? (stream?.offset ?? replicas.offsets.journal) + 1 - first : 0,
-    ...(isActive && { repl_backlog_disk_bytes: archive.bytes + (spool === undefined ? 0 : spool.end - spool.start) }),
+    ...(isActive && { repl_backlog_disk_bytes: replicas.backlogBytes }),
   }
 }

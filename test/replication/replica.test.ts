@@ -1,6 +1,11 @@
 // What clients see of a replica and its primary.
 
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
+import { Config } from '../../src/config/config.js'
+import { NEEDS_OPENSSL, startTlsServer } from '../net/tls/fixture.js'
+import { tempDir } from '../support/temp-dir.js'
 import { assertSameState } from '../simulation/state.js'
 import { caughtUp, info, Proxy, startNode, until, words } from './harness.js'
 
@@ -77,6 +82,16 @@ t.test('an expired key is hidden until the primary deletes it', async t => {
   t.equal(await replica.say('DBSIZE'), '1')
 })
 
+t.test('so is an expired hash field', async t => {
+  await primary.say('DEBUG SET-ACTIVE-EXPIRE 0', 'HSET h brief 1 lasting 2', 'HPEXPIRE h 1 FIELDS 1 brief', 'WAIT 1 0')
+  await until('it is hidden', async () => (await replica.say('HGET h brief')) === 'nil')
+  t.equal(
+    await replica.say('HGETALL h', 'HSCAN h 0', 'HEXISTS h brief', 'HTTL h FIELDS 1 brief'),
+    'lasting 2 0 lasting 2 0 -2',
+  )
+  await primary.say('DEBUG SET-ACTIVE-EXPIRE 1', 'DEL h')
+})
+
 t.test("the primary's write settings hold across the replica's checkpoints and restarts", async t => {
   for (let i = 0; i < 3; i++) {
     await primary.say(...Array<string>(10).fill('XADD nodes * f v'), 'WAIT 1 0')
@@ -149,9 +164,43 @@ t.test('a writable replica keeps following, and is copied anew after a restart',
   t.equal(await replica.say('TYPE local'), 'list')
 })
 
-t.test('a promoted replica takes writes and expires keys', async t => {
-  await primary.say('FLUSHALL', 'DEBUG SET-ACTIVE-EXPIRE 0', 'SET brief v PX 1', 'WAIT 1 0')
-  t.equal(await replica.say('MULTI', 'SLAVEOF NO ONE', 'EXEC', 'SET k 7'), 'OK QUEUED OK OK')
-  await until('the key expires', async () => (await replica.say('DBSIZE')) === '1')
-  t.equal(await replica.say('DEBUG LOADAOF', 'KEYS *'), 'OK k')
+t.test('expiry and delivery timers start at promotion', async t => {
+  primary.server.timers.manual = true
+  await primary.say(
+    'FLUSHALL',
+    'DEBUG SET-ACTIVE-EXPIRE 0',
+    'MULTI',
+    'XSCHEDULE s IN 1 f v',
+    'SET brief v PX 1',
+    'EXEC',
+    'WAIT 1 0',
+  )
+  await until('both are due', async () => (await replica.say('GET brief')) === 'nil')
+  replica.server.timers.runDue()
+  t.equal(await replica.say('XLEN s', 'DBSIZE'), '0 2')
+  t.equal(await replica.say('MULTI', 'SLAVEOF NO ONE', 'EXEC'), 'OK QUEUED OK')
+  await until('both have happened', async () => (await replica.say('XLEN s', 'DBSIZE')) === '1 1')
+  t.equal(await replica.say('SET k 7', 'DEBUG LOADAOF', 'GET k', 'XLEN s'), 'OK OK 7 1')
+})
+
+t.test('TLS', NEEDS_OPENSSL, async t => {
+  const secure = await startTlsServer(t, { shutdownTimeout: 0 })
+  const client = secure.open()
+  const values = { ...secure.files, tlsReplication: true, replicaof: `127.0.0.1 ${secure.port}` }
+  await client.text('SET', 'copied', 1)
+  const follower = await startNode(t, values)
+  await client.lines(['WAIT 1 0', 'SET streamed 2', 'WAIT 1 0'])
+  t.equal(await follower.say('MGET copied streamed'), '1 2')
+})
+
+t.test('CONFIG REWRITE keeps the role', async t => {
+  const file = join(tempDir(t), 'millrace.conf')
+  writeFileSync(file, '')
+  const config = Config.fromCommandLine([file])
+  for (const role of [`127.0.0.1 ${proxy.port}`, '']) {
+    await replica.say(`REPLICAOF ${role || 'NO ONE'}`)
+    config.setReplicaOf(replica.server.config.values.replicaof)
+    config.rewrite()
+    t.equal(Config.fromCommandLine([file]).values.replicaof, role)
+  }
 })
