@@ -5,7 +5,6 @@ import { randomBelow } from '../../base/random.js'
 import type { HashValue } from '../../types/hash/hash-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { hashAt } from './hash-store.js'
 import { parseRandomCount } from '../set/set-read.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { replyContent } from '../string/string-store.js'
@@ -64,7 +63,7 @@ export const hrandfield = defineCommand({
   tips: ['nondeterministic_output'],
   parse,
   run(ctx, { key, count, withValues }) {
-    const hash = hashAt(ctx, key)
+    const hash = ctx.db.typed<HashValue>(key, 'hash')
     if (hash === undefined) {
       if (count === undefined) ctx.reply.nullBulk()
       else ctx.reply.array(0)

@@ -2,7 +2,7 @@
 
 import type { Content } from '../../types/hashed/fields.js'
 import type { Reply } from '../../resp/reply.js'
-import type { HashValue } from '../../types/hash/hash-value.js'
+import type { ReadableHash } from '../../types/hash/unexpired-hash.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { parseHashScan, replyScan } from '../shared/fields-scan.js'
@@ -20,7 +20,7 @@ interface KeyAndField {
 type WriteField = (reply: Reply, field: string, value: Content) => void
 
 /** All fields of a hash, each written by `write`; a large one is sent as the client takes it. */
-function replyFields(ctx: CommandContext, hash: HashValue | undefined, write: WriteField): void {
+function replyFields(ctx: CommandContext, hash: ReadableHash | undefined, write: WriteField): void {
   const read = hash !== undefined && hash.contentBytes > LONG_REPLY_BYTES && ctx.mayStream ? hash.longRead() : undefined
   if (read !== undefined) ctx.stream(new ReadReply(read, reply => (field, value) => write(reply, field, value)))
   else hash?.each((field, value) => write(ctx.reply, field, value))

@@ -2,11 +2,14 @@
 
 import { HashValue } from '../../types/hash/hash-value.js'
 import type { ListpackLimits } from '../../types/hash/hash-value.js'
+import { unexpired } from '../../types/hash/unexpired-hash.js'
+import type { ReadableHash } from '../../types/hash/unexpired-hash.js'
 import type { CommandContext } from '../table/context.js'
 
 /** The hash of a key, looked up as Redis' reading commands do. @throws ReplyError WRONGTYPE */
-export function hashAt(ctx: CommandContext, key: string): HashValue | undefined {
-  return ctx.db.typed<HashValue>(key, 'hash')
+export function hashAt(ctx: CommandContext, key: string): ReadableHash | undefined {
+  const hash = ctx.db.typed<HashValue>(key, 'hash')
+  return hash !== undefined && ctx.keyspace.expiryHeld ? unexpired(hash, ctx.nowMs) : hash
 }
 
 /** As hashAt(), for commands that Redis counts as neither hit nor miss. */
