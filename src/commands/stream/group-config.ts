@@ -107,6 +107,8 @@ export function setGroupConfig(ctx: CommandContext, key: string, { group, change
       // With few pending entries, deliveries do not pause at all.
       reindexLanes(outcome)
     })
+    ctx.touched(key)
+    ctx.notify('t', 'xcfgset', key)
   }
   ctx.reply.ok()
 }

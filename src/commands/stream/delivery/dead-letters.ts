@@ -69,7 +69,7 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   const { ctx, target } = outcome
   if (key === target.key) throw new ReplyError('ERR the stream is its own DEADLETTER target')
   const existing = streamToWrite(ctx, key)
-  const refusal = existing && backlogRefusal(existing)
+  const refusal = (existing && backlogRefusal(existing)) ?? ctx.server.durability.growthRefusal?.(entry.bytesOf(1))
   if (refusal !== undefined) throw new ReplyError(refusal)
   const id = existing === undefined ? idOf(Math.max(ctx.nowMs, 1)) : existing.idAt(ctx.nowMs)
   if (id === undefined) throw new ReplyError(streamErrors.exhausted)

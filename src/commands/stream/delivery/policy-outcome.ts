@@ -161,6 +161,7 @@ export class PolicyOutcome {
     for (const [name, delta] of this.#counts) {
       const change = ['count', name, delta] as const
       apply(ctx, target, change)
+      ctx.server.timers?.count(name, delta)
       this.#changes.push(change)
     }
     if (this.#changes.length === 0) return

@@ -1,0 +1,92 @@
+// millrace/delivery, and the worker's serverPolicy on Millrace and on Redis.
+
+import { Redis } from 'ioredis'
+import t from 'tap'
+import type { Test } from 'tap'
+import * as delivery from '../../src/sdk/delivery/index.js'
+import { listDeadLetters, MemoryAuthority, Worker } from '../../src/sdk/worker/index.js'
+import type { Job, WorkerOptions } from '../../src/sdk/worker/index.js'
+import { findRedisServer, startRedisServer } from '../support/redis-server.js'
+import { groupRig } from './group-rig.js'
+
+t.setTimeout(600_000)
+
+function connect(t: Test, port: number, options: object = {}): Redis {
+  const redis = new Redis({ host: '127.0.0.1', port, ...options })
+  t.teardown(() => redis.disconnect())
+  return redis
+}
+
+async function startWorker(t: Test, redis: Redis, options: Partial<WorkerOptions> & Pick<WorkerOptions, 'handler'>) {
+  const base = { redis, stream: 's', group: 'g', authority: new MemoryAuthority(), serverPolicy: true }
+  const worker = await Worker.start({ ...base, ...options }, one => one.on('error', error => t.error(error)))
+  t.teardown(() => worker.stop())
+  return worker
+}
+
+for (const options of [{ protocol: 2 }, { keyPrefix: 'app:', protocol: 3, replyMapping: 'resp3', stringNumbers: true }]) {
+  t.test(`the helpers, with ${JSON.stringify(options)}`, async t => {
+    const { port, pass } = await groupRig(t, '', '')
+    const redis = connect(t, port, options)
+    await delivery.schedule(redis, 'q', { inMs: 5 }, { n: 1 })
+    const token = await delivery.schedule(redis, 'q', { at: new Date(2e12) }, { n: 2 })
+    await redis.xgroup('CREATE', 'q', 'g', 0)
+    pass(5)
+    const listed = []
+    for await (const entry of delivery.listScheduled(redis, 'q')) listed.push(entry)
+    t.strictSame(listed, [{ token, dueMs: 2e12, fields: { n: '2' } }])
+    t.same([await delivery.unschedule(redis, 'q', token), await delivery.unschedule(redis, 'q', token)], [true, false])
+
+    const limits = { maxAgeMs: 9000, maxLen: 5, maxBytes: null, drop: 'any', maxBacklog: 1, fsync: 'always' } as const
+    await delivery.setStreamPolicy(redis, 'q', limits)
+    t.hasStrict(await delivery.getStreamPolicy(redis, 'q'), { ...limits, scheduledAdded: 1, slowestGroup: 'g' })
+    t.equal(await redis.xadd('q', '*', 'n', 3).catch(delivery.isBacklogError), true)
+
+    const policy = { ackWaitMs: 9, backoff: { minMs: 1, maxMs: 2 }, deadLetter: 'dead', consumerTtlMs: null }
+    await delivery.setGroupPolicy(redis, 'q', 'g', policy)
+    await redis.xreadgroup('GROUP', 'g', 'ann', 'STREAMS', 'q', '>')
+    const [[id]] = await redis.xrange('q', '-', '+')
+    t.equal(await delivery.nack(redis, 'q', 'g', id, { delayMs: 7 }), 1)
+    t.equal(await delivery.nack(redis, 'q', 'g', [id], { mode: 'fatal' }), 1)
+    t.hasStrict((await listDeadLetters(redis, 'dead').next()).value, { stream: 'q', entryId: id, fields: { n: '1' } })
+    t.equal(await delivery.redrive(redis, 'q', 'g', { count: 5 }), 1)
+    t.hasStrict(await delivery.getGroupPolicy(redis, 'q', 'g'), { ...policy, nacked: 2, deadLettered: 1, ready: 1 })
+    await t.rejects(delivery.setGroupPolicy(redis, 'q', 'g', { ackWait: 1 } as never), /unknown option 'ackWait'/)
+  })
+}
+
+for (const [name, binary] of [['Millrace', ''], ['Redis', findRedisServer()], ['Redis 8', process.env.REDIS8_SERVER]]) {
+  t.test(`serverPolicy on ${name}`, { skip: binary === undefined && `needs ${name}` }, async t => {
+    const peer = binary === '' ? undefined : await startRedisServer([], binary)
+    t.teardown(() => peer?.stop())
+    const redis = connect(t, (peer ?? (await groupRig(t, '', ''))).port, { keyPrefix: 'app:' })
+    const deliveries: number[] = []
+    const handler = async (job: Job): Promise<void> => {
+      deliveries.push(job.deliveries)
+      throw new Error('poison')
+    }
+    const worker = await startWorker(t, redis, { handler, deliveriesMax: 3, backoffMs: () => 0 })
+    t.equal(worker.usesServerPolicy, peer === undefined)
+    await Promise.all([new Promise(resolve => worker.on('deadLettered', resolve)), redis.xadd('s', '*', 'n', 1)])
+    t.same(deliveries, [1, 2, 3])
+    t.match((await listDeadLetters(redis, 's:dead').next()).value, { reason: 'poison', deliveries: 3 })
+    if (peer === undefined) t.match(await delivery.getGroupPolicy(redis, 's', 'g'), { nacked: 2, deadLetter: 's:dead' })
+  })
+}
+
+t.test('a worker takes over from a dead one, and renews a redriven job whose entry was trimmed', async t => {
+  const { port, read, pass, call } = await groupRig(t, '', 'a')
+  await read('crashed')
+  const idleMs = async (): Promise<unknown> => ((await call('XPENDING s g - + 1')) as unknown[][])[0][2]
+  const deliveries: number[] = []
+  const handler = async (job: Job): Promise<void> => {
+    if (deliveries.push(job.deliveries) === 1) throw new Error('outage')
+    pass(10)
+    while ((await idleMs()) !== 0) continue
+  }
+  const worker = await startWorker(t, connect(t, port), { handler, deliveriesMax: 2, heartbeatMs: 5 })
+  await Promise.all([new Promise(resolve => worker.on('deadLettered', resolve)), pass(30_000)])
+  await call('XTRIM s MAXLEN 0')
+  await Promise.all([new Promise(resolve => worker.on('processed', resolve)), call('XREDRIVE s g')])
+  t.same(deliveries, [2, 1])
+})

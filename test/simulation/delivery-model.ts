@@ -1,0 +1,237 @@
+// Drives a stream with policies and two groups, and predicts every reply. Commands run on whole seconds; schedules,
+// retention and timeouts fall due at different points of a second, so that their order is defined.
+
+import assert from 'node:assert/strict'
+import RedisParser from 'redis-parser'
+import type { Seeded } from '../support/seeded.js'
+import { GroupModel } from './group-model.js'
+import type { Entry } from './group-model.js'
+import { SCRIPTS } from './templates.js'
+import type { Command } from './workload.js'
+
+export interface ModelHost {
+  nowMs(): number
+  /** Resolves with the raw reply to the last command. */
+  send(commands: readonly Command[]): Promise<string>
+  /** Advances the clock and runs the timers. */
+  pass(ms: number): Promise<void>
+  note(event: string): void
+}
+
+const setting = (value: number): string => (value === Infinity ? 'NONE' : String(value))
+const replyOf = (entries: readonly Entry[]): unknown[] => entries.map(({ id, words }) => [id, words])
+
+export class DeliveryModel {
+  readonly #rng: Seeded
+  readonly #host: ModelHost
+  readonly #groups: GroupModel[]
+  readonly #counters = { 'scheduled-added': 0, trimmed: 0, 'dropped-unfinished': 0 }
+  #limits = { length: Infinity, ageMs: Infinity, bytes: Infinity, any: false }
+  #maxBacklog = Infinity
+  #entries: Entry[] = []
+  #scheduled: { token: unknown; dueMs: number; words: string[] }[] = []
+  #last = { ms: 0, sequence: 0, rank: 0 }
+
+  constructor(rng: Seeded, host: ModelHost) {
+    this.#rng = rng
+    this.#host = host
+    this.#groups = ['g', 'h'].map(name => new GroupModel(name, () => this.#entries, host.note))
+  }
+
+  async start(): Promise<void> {
+    const rng = this.#rng
+    this.#maxBacklog = rng.pick([Infinity, Infinity, 12])
+    for (const group of this.#groups) {
+      // The instant at which a timeout makes room for a scheduled entry is not defined.
+      if (this.#maxBacklog === Infinity) group.ackWait = rng.pick([1000, 3000])
+      await this.#expect(`XGROUP CREATE jobs ${group.name} 0 MKSTREAM`, 'OK')
+      await this.#configure(group)
+    }
+    await this.#configureStream()
+  }
+
+  async step(): Promise<void> {
+    const rng = this.#rng
+    const group = rng.pick(this.#groups)
+    const actions: [weight: number, () => Promise<void>][] = [
+      [10, () => this.#add()],
+      [3, () => this.#schedule()],
+      [1, () => this.#unschedule()],
+      [14, () => this.#read(group)],
+      [14, () => this.#finish(group)],
+      [5, () => this.#passSecond()],
+      [1, () => this.#expect(`XREDRIVE jobs ${group.name} COUNT 3`, group.redrive(3))],
+      [1, () => this.#configure(group)],
+      [1, () => this.#configureStream()],
+      [1, () => this.#move()],
+    ]
+    await rng.pick(actions.flatMap(([weight, action]) => Array<typeof action>(weight).fill(action)))()
+  }
+
+  async verify(): Promise<void> {
+    await this.#expect('XRANGE jobs - +', replyOf(this.#entries))
+    await this.#expectFields('XCFGGET jobs', { ...this.#counters, scheduled: this.#scheduled.length })
+    for (const { name, pending, letters, counters, blocked } of this.#groups) {
+      const rows = pending.map(({ entry, owner, atMs, deliveries }) => {
+        return [entry.id, owner, owner === '' ? -1 : this.#host.nowMs() - atMs, deliveries]
+      })
+      await this.#expect(`XPENDING jobs ${name} - + 100000`, rows)
+      await this.#expectFields(`XCFGGET jobs GROUP ${name}`, { ...counters, 'lookahead-used': blocked.length })
+      const stored = (await this.#call(`XRANGE dead-${name} - +`)) as [string, string[]][]
+      assert.deepEqual(stored.map(([, words]) => words), letters.map(({ header, entry }) => [...header, ...entry.words]))
+    }
+  }
+
+  /** Directly, in a transaction or in a script. An error becomes its code. */
+  async #call(line: string): Promise<unknown> {
+    const command = line.split(' ')
+    const commands = this.#rng.chance(0.8)
+      ? [command]
+      : this.#rng.pick([[['MULTI'], command, ['EXEC']], [['EVAL', SCRIPTS.call, '0', ...command]]])
+    const raw = await this.#host.send(commands)
+    let reply: unknown
+    const parser = new RedisParser({
+      returnReply: value => (reply = value),
+      returnError: error => (reply = error.message.split(' ')[0]),
+    })
+    parser.execute(Buffer.from(commands.length > 1 ? raw.slice('*1\r\n'.length) : raw, 'latin1'))
+    return reply
+  }
+
+  async #expect(line: string, reply: unknown): Promise<void> {
+    assert.deepEqual({ line, reply: await this.#call(line) }, { line, reply })
+  }
+
+  async #expectFields(line: string, fields: Record<string, number>): Promise<void> {
+    const reply = (await this.#call(line)) as unknown[]
+    assert.deepEqual(Object.fromEntries(Object.keys(fields).map(name => [name, reply[reply.indexOf(name) + 1]])), fields)
+  }
+
+  #configure(group: GroupModel): Promise<void> {
+    const rng = this.#rng
+    group.maxDeliver = rng.pick([1, 2, 3, 3, Infinity])
+    group.maxPending = rng.pick([3, 8, Infinity])
+    group.backoff = rng.pick([0, 1000, 2000])
+    group.setOrder(rng.pick([0, 0, 3, 100]))
+    const { name, ackWait, maxDeliver, maxPending, backoff, lookAhead } = group
+    const retries = `ACKWAIT ${setting(ackWait)} MAXDELIVER ${setting(maxDeliver)} BACKOFF ${backoff} ${backoff}`
+    const flow = `MAXPENDING ${setting(maxPending)} ORDERBY ${lookAhead > 0 ? `k LOOKAHEAD ${lookAhead}` : 'NONE'}`
+    return this.#expect(`XCFGSET jobs GROUP ${name} ${retries} ${flow} DEADLETTER dead-${name}`, 'OK')
+  }
+
+  #configureStream(): Promise<void> {
+    const rng = this.#rng
+    const [length, ageMs, bytes] = [rng.pick([0, 6]), 4200, 9000].map(limit => (rng.chance(0.4) ? limit : Infinity))
+    this.#limits = { length, ageMs, bytes, any: this.#maxBacklog === Infinity && rng.chance(0.3) }
+    const retention = `MAXLEN ${setting(length)} MAXAGE ${setting(ageMs)} MAXBYTES ${setting(bytes)}`
+    const rest = `MAXBACKLOG ${setting(this.#maxBacklog)} FSYNC ${rng.pick(['ALWAYS', 'NONE'])}`
+    return this.#expect(`XCFGSET jobs ${retention} DROP ${this.#limits.any ? 'ANY' : 'ACKED'} ${rest}`, 'OK')
+  }
+
+  async #move(): Promise<void> {
+    if (this.#rng.chance(0.5)) await this.#expect('COPY jobs other', 1)
+    else await this.#expect('RENAME jobs other', 'OK')
+    await this.#expect('RENAME other jobs', 'OK')
+  }
+
+  #words(): string[] {
+    const rng = this.#rng
+    const body = String(rng.below(1e9)).repeat(rng.pick([1, 1, 400]))
+    return [rng.chance(0.9) ? 'k' : 'other', rng.pick(['a', 'a', 'ab', 'c', 'long'.repeat(20)]), 'body', body]
+  }
+
+  get #isFull(): boolean {
+    return this.#groups.some(group => group.unread.length + group.pending.length >= this.#maxBacklog)
+  }
+
+  #append(words: string[]): string {
+    const ms = this.#host.nowMs()
+    this.#last = { ms, sequence: ms === this.#last.ms ? this.#last.sequence + 1 : 0, rank: this.#last.rank + 1 }
+    const id = `${ms}-${this.#last.sequence}`
+    this.#entries.push({ id, rank: this.#last.rank, words })
+    return id
+  }
+
+  #add(): Promise<void> {
+    const words = this.#words()
+    if (this.#isFull) this.#host.note('backlog')
+    return this.#expect(`XADD jobs * ${words.join(' ')}`, this.#isFull ? 'BACKLOG' : this.#append(words))
+  }
+
+  async #schedule(): Promise<void> {
+    const [words, delayMs] = [this.#words(), 300 + 1000 * this.#rng.below(4)]
+    const token = await this.#call(`XSCHEDULE jobs IN ${delayMs} ${words.join(' ')}`)
+    this.#scheduled.push({ token, dueMs: this.#host.nowMs() + delayMs, words })
+    this.#scheduled.sort((a, b) => a.dueMs - b.dueMs)
+  }
+
+  async #unschedule(): Promise<void> {
+    for (const { token } of this.#scheduled.splice(this.#rng.below(3), 1)) {
+      for (const reply of [1, 0]) await this.#expect(`XUNSCHEDULE jobs ${token}`, reply)
+    }
+  }
+
+  #read(group: GroupModel): Promise<void> {
+    const [consumer, count] = [this.#rng.pick(['ann', 'bob']), this.#rng.between(1, 5)]
+    const entries = group.read(consumer, count, this.#host.nowMs())
+    const reply = entries.length === 0 ? null : [['jobs', replyOf(entries)]]
+    return this.#expect(`XREADGROUP GROUP ${group.name} ${consumer} COUNT ${count} STREAMS jobs >`, reply)
+  }
+
+  /** Acknowledges, renews or nacks an entry that was delivered, perhaps too late. */
+  async #finish(group: GroupModel): Promise<void> {
+    const [rng, nowMs] = [this.#rng, this.#host.nowMs()]
+    const one = rng.pick(group.pending.filter(({ state }) => state !== 'new'))
+    if (one === undefined) return
+    const { id } = one.entry
+    if (rng.chance(0.5)) {
+      group.remove(one)
+      return this.#expect(`XACK jobs ${group.name} ${id}`, 1)
+    }
+    if (one.state === 'flight' && group.exists(one) && rng.chance(0.3)) {
+      one.atMs = nowMs
+      return this.#expect(`XCLAIM jobs ${group.name} ${one.owner} 0 ${id} JUSTID`, [id])
+    }
+    const mode = rng.pick(['FAIL', 'FAIL', 'SILENT', 'FATAL'])
+    const delayMs = mode === 'FATAL' ? undefined : rng.pick([undefined, undefined, 0, 1000, 1001])
+    if (mode === 'SILENT') one.deliveries = Math.max(one.deliveries - 1, 0)
+    group.count('nacked')
+    group.fail(one, mode === 'FATAL' ? 'fatal' : 'nack', nowMs + (delayMs ?? group.backoff))
+    await this.#expect(`XNACK jobs ${group.name} ${mode} IDS 1 ${id}${delayMs === undefined ? '' : ` DELAY ${delayMs}`}`, 1)
+  }
+
+  async #passSecond(): Promise<void> {
+    const host = this.#host
+    await host.pass(300)
+    while (this.#scheduled[0]?.dueMs <= host.nowMs() && !this.#isFull) {
+      this.#append(this.#scheduled.shift()!.words)
+      this.#count('scheduled-added')
+    }
+    this.#trim()
+    await host.pass(300)
+    this.#trim()
+    await host.pass(399)
+    await host.pass(1)
+    for (const group of this.#groups) group.expire(host.nowMs())
+  }
+
+  #trim(): void {
+    const { length, ageMs, bytes, any } = this.#limits
+    const sizeOf = ({ id, words }: Entry): number =>
+      [id, ...words].reduce((sum, word) => sum + `$${word.length}\r\n${word}\r\n`.length, '*2\r\n*4\r\n'.length)
+    this.#entries = this.#entries.filter((entry, i, all) => {
+      const bytesFromHere = all.slice(i).reduce((sum, later) => sum + sizeOf(later), 0)
+      const isWithin = all.length - i <= length && bytesFromHere <= bytes && this.#host.nowMs() - parseInt(entry.id) <= ageMs
+      const isNeeded = this.#groups.some(group => group.needs(entry))
+      if (isWithin || (isNeeded && !any)) return true
+      this.#count('trimmed')
+      if (isNeeded) this.#count('dropped-unfinished')
+      return false
+    })
+  }
+
+  #count(counter: 'scheduled-added' | 'trimmed' | 'dropped-unfinished'): void {
+    this.#counters[counter]++
+    this.#host.note(counter)
+  }
+}
