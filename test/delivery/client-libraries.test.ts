@@ -24,7 +24,10 @@ async function startWorker(t: Test, redis: Redis, options: Partial<WorkerOptions
   return worker
 }
 
-for (const options of [{ protocol: 2 }, { keyPrefix: 'app:', protocol: 3, replyMapping: 'resp3', stringNumbers: true }]) {
+for (const options of [
+  { protocol: 2 },
+  { keyPrefix: 'app:', protocol: 3, replyMapping: 'resp3', stringNumbers: true },
+]) {
   t.test(`the helpers, with ${JSON.stringify(options)}`, async t => {
     const { port, pass } = await groupRig(t, '', '')
     const redis = connect(t, port, options)
@@ -55,7 +58,11 @@ for (const options of [{ protocol: 2 }, { keyPrefix: 'app:', protocol: 3, replyM
   })
 }
 
-for (const [name, binary] of [['Millrace', ''], ['Redis', findRedisServer()], ['Redis 8', process.env.REDIS8_SERVER]]) {
+for (const [name, binary] of [
+  ['Millrace', ''],
+  ['Redis', findRedisServer()],
+  ['Redis 8', process.env.REDIS8_SERVER],
+]) {
   t.test(`serverPolicy on ${name}`, { skip: binary === undefined && `needs ${name}` }, async t => {
     const peer = binary === '' ? undefined : await startRedisServer([], binary)
     t.teardown(() => peer?.stop())

@@ -127,6 +127,13 @@ t.test('claims and history reads respect MAXDELIVER', async t => {
   )
 })
 
+t.test('history reads and XAUTOCLAIM deliver a last attempt alone', async t => {
+  const { call, read } = await groupRig(t, 'MAXDELIVER 2', 'abc')
+  await read()
+  t.same(numbersOf(await call('XREADGROUP GROUP g ann STREAMS s 0')), [1])
+  t.same(await call('XAUTOCLAIM s g bob 0 2-0'), ['3-0', [['2-0', ['k', 'b']]], []])
+})
+
 t.test('a target that refuses keeps the entry pending and does not stall the group', async t => {
   for (const [setup, error] of [
     [['SET dead x'], /^WRONGTYPE/],
@@ -212,14 +219,14 @@ t.test('a hot value blocks others only at the look-ahead', async t => {
 
 t.test('an entry that is deleted in flight keeps its value until it times out', async t => {
   const long = 'x'.repeat(100)
-  const { call, read, pass, info } = await groupRig(t, 'ORDERBY k ACKWAIT 100', [long, long, long, `${long}y`])
+  const { call, read, pass, info } = await groupRig(t, 'ORDERBY k ACKWAIT 1000', [long, long, long, `${long}y`])
   t.same(await read(), [1, 4])
   for (const line of ['XACK s g 4-0', 'XCFGSET s MAXLEN 2 DROP ANY']) await call(line)
-  pass(99)
+  pass(999)
   t.equal(await call('XLEN s'), 2)
   t.same(await call('XCLAIM s g ann 0 1-0 JUSTID'), ['1-0'])
   await call('XAUTOCLAIM s g bob 50 0 COUNT 1')
-  pass(99)
+  pass(999)
   t.same(await read(), [])
   pass(1)
   t.same(await read(), [3])

@@ -78,7 +78,10 @@ export class DeliveryModel {
       await this.#expect(`XPENDING jobs ${name} - + 100000`, rows)
       await this.#expectFields(`XCFGGET jobs GROUP ${name}`, { ...counters, 'lookahead-used': blocked.length })
       const stored = (await this.#call(`XRANGE dead-${name} - +`)) as [string, string[]][]
-      assert.deepEqual(stored.map(([, words]) => words), letters.map(({ header, entry }) => [...header, ...entry.words]))
+      assert.deepEqual(
+        stored.map(([, words]) => words),
+        letters.map(({ header, entry }) => [...header, ...entry.words]),
+      )
     }
   }
 
@@ -104,7 +107,10 @@ export class DeliveryModel {
 
   async #expectFields(line: string, fields: Record<string, number>): Promise<void> {
     const reply = (await this.#call(line)) as unknown[]
-    assert.deepEqual(Object.fromEntries(Object.keys(fields).map(name => [name, reply[reply.indexOf(name) + 1]])), fields)
+    assert.deepEqual(
+      Object.fromEntries(Object.keys(fields).map(name => [name, reply[reply.indexOf(name) + 1]])),
+      fields,
+    )
   }
 
   #configure(group: GroupModel): Promise<void> {
@@ -197,7 +203,10 @@ export class DeliveryModel {
     if (mode === 'SILENT') one.deliveries = Math.max(one.deliveries - 1, 0)
     group.count('nacked')
     group.fail(one, mode === 'FATAL' ? 'fatal' : 'nack', nowMs + (delayMs ?? group.backoff))
-    await this.#expect(`XNACK jobs ${group.name} ${mode} IDS 1 ${id}${delayMs === undefined ? '' : ` DELAY ${delayMs}`}`, 1)
+    await this.#expect(
+      `XNACK jobs ${group.name} ${mode} IDS 1 ${id}${delayMs === undefined ? '' : ` DELAY ${delayMs}`}`,
+      1,
+    )
   }
 
   async #passSecond(): Promise<void> {
@@ -221,7 +230,8 @@ export class DeliveryModel {
       [id, ...words].reduce((sum, word) => sum + `$${word.length}\r\n${word}\r\n`.length, '*2\r\n*4\r\n'.length)
     this.#entries = this.#entries.filter((entry, i, all) => {
       const bytesFromHere = all.slice(i).reduce((sum, later) => sum + sizeOf(later), 0)
-      const isWithin = all.length - i <= length && bytesFromHere <= bytes && this.#host.nowMs() - parseInt(entry.id) <= ageMs
+      const isWithin =
+        all.length - i <= length && bytesFromHere <= bytes && this.#host.nowMs() - parseInt(entry.id) <= ageMs
       const isNeeded = this.#groups.some(group => group.needs(entry))
       if (isWithin || (isNeeded && !any)) return true
       this.#count('trimmed')

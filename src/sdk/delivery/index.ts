@@ -30,10 +30,16 @@ export async function getStreamPolicy(redis: RedisClient, key: string): Promise<
 }
 
 /** Options that are left out stay as they are; `null` clears one. */
-export async function setGroupPolicy(redis: RedisClient, key: string, group: string, policy: Partial<GroupPolicy>): Promise<void> {
+export async function setGroupPolicy(
+  redis: RedisClient,
+  key: string,
+  group: string,
+  policy: Partial<GroupPolicy>,
+): Promise<void> {
   const connection = Connection.borrow(redis)
   const { deadLetter } = policy
-  const prefixed = typeof deadLetter === 'string' ? { ...policy, deadLetter: connection.keyPrefix + deadLetter } : policy
+  const prefixed =
+    typeof deadLetter === 'string' ? { ...policy, deadLetter: connection.keyPrefix + deadLetter } : policy
   await connection.textWithKey('XCFGSET', key, 'GROUP', group, policyArguments(prefixed, GROUP_OPTIONS))
 }
 
@@ -49,7 +55,12 @@ export async function getGroupPolicy(redis: RedisClient, key: string, group: str
 }
 
 /** Resolves with the token that cancels the entry. */
-export async function schedule(redis: RedisClient, key: string, { inMs, at }: DueTime, fields: Readonly<Record<string, string | Buffer | number>>): Promise<string> {
+export async function schedule(
+  redis: RedisClient,
+  key: string,
+  { inMs, at }: DueTime,
+  fields: Readonly<Record<string, string | Buffer | number>>,
+): Promise<string> {
   if ((inMs === undefined) === (at === undefined)) throw new UsageError('expected either inMs or at')
   const due = inMs === undefined ? ['AT', Math.ceil(Number(at))] : ['IN', Math.ceil(inMs)]
   return Connection.borrow(redis).textWithKey('XSCHEDULE', key, due, Object.entries(fields).flat())
@@ -63,7 +74,7 @@ export async function unschedule(redis: RedisClient, key: string, token: string)
 /** Earliest first. */
 export async function* listScheduled(redis: RedisClient, key: string): AsyncGenerator<ScheduledEntry> {
   const connection = Connection.borrow(redis)
-  for (let after: string[] = []; ; ) {
+  for (let after: string[] = []; ;) {
     const page = await connection.textWithKey<[string, number, string[]][]>('XSCHEDULED', key, after)
     if (page.length === 0) return
     for (const [token, dueMs, words] of page) yield { token, dueMs, fields: Object.fromEntries(pairsOf(words)) }
@@ -72,7 +83,13 @@ export async function* listScheduled(redis: RedisClient, key: string): AsyncGene
 }
 
 /** Resolves with the number of entries released. */
-export async function nack(redis: RedisClient, key: string, group: string, ids: string | readonly string[], { mode = 'fail', delayMs }: NackOptions = {}): Promise<number> {
+export async function nack(
+  redis: RedisClient,
+  key: string,
+  group: string,
+  ids: string | readonly string[],
+  { mode = 'fail', delayMs }: NackOptions = {},
+): Promise<number> {
   const list = typeof ids === 'string' ? [ids] : ids
   if (list.length === 0) return 0
   const delay = delayMs === undefined ? [] : ['DELAY', Math.ceil(delayMs)]
@@ -80,7 +97,12 @@ export async function nack(redis: RedisClient, key: string, group: string, ids: 
 }
 
 /** Resolves with the number of dead letters that went back to the group. */
-export async function redrive(redis: RedisClient, key: string, group: string, { count }: { count?: number } = {}): Promise<number> {
+export async function redrive(
+  redis: RedisClient,
+  key: string,
+  group: string,
+  { count }: { count?: number } = {},
+): Promise<number> {
   return Connection.borrow(redis).textWithKey('XREDRIVE', key, group, count === undefined ? [] : ['COUNT', count])
 }
 

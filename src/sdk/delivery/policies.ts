@@ -59,8 +59,24 @@ export interface GroupStatus extends GroupPolicy {
   consumersExpired: number
 }
 
-export const STREAM_OPTIONS: readonly (keyof StreamPolicy)[] = ['maxAgeMs', 'maxLen', 'maxBytes', 'drop', 'maxBacklog', 'fsync']
-export const GROUP_OPTIONS: readonly (keyof GroupPolicy)[] = ['ackWaitMs', 'maxDeliver', 'backoff', 'deadLetter', 'maxPending', 'consumerTtlMs', 'orderBy', 'lookAhead']
+export const STREAM_OPTIONS: readonly (keyof StreamPolicy)[] = [
+  'maxAgeMs',
+  'maxLen',
+  'maxBytes',
+  'drop',
+  'maxBacklog',
+  'fsync',
+]
+export const GROUP_OPTIONS: readonly (keyof GroupPolicy)[] = [
+  'ackWaitMs',
+  'maxDeliver',
+  'backoff',
+  'deadLetter',
+  'maxPending',
+  'consumerTtlMs',
+  'orderBy',
+  'lookAhead',
+]
 
 function keywordOf(option: string): string {
   return option.replace(/Ms$/, '').toUpperCase()

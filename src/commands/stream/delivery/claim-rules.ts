@@ -53,10 +53,13 @@ export class ClaimRules {
   }
 
   filter({ claims, deletedIds, next }: Look, minIdleMs: number): Look {
+    const admitted = claims.filter(({ row }) => this.admits(row.id, row, false))
+    const last = this.justId ? -1 : admitted.findIndex(({ row }) => this.delivery.isLastAttempt(row.deliveries))
+    const end = last < 0 ? admitted.length : Math.max(last, 1)
     return {
-      claims: claims.filter(({ row }) => this.admits(row.id, row, false)),
+      claims: admitted.slice(0, end),
       deletedIds: deletedIds.filter(id => !this.keepsDeleted(id, minIdleMs)),
-      next,
+      next: admitted.at(end)?.row.id ?? next,
     }
   }
 

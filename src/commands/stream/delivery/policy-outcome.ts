@@ -89,6 +89,7 @@ export class PolicyOutcome {
   #changes: Change[] = []
   readonly #counts = new Map<Counter, number>()
   #unwrittenBytes = 0
+  #reservedBytes = 0
 
   private constructor(
     readonly ctx: CommandContext,
@@ -111,8 +112,15 @@ export class PolicyOutcome {
 
   /** Makes room in the journal for one more change and `bytes` of other effects. @throws ReplyError */
   reserve(bytes: number): void {
+    this.#flush()
+    this.#reserveChanges(bytes + CHANGE_BYTES)
+    this.#reservedBytes = CHANGE_BYTES
+  }
+
+  #reserveChanges(bytes: number): void {
     const { key, group } = this.target
-    this.ctx.reserveEffects(FRAMING_BYTES + key.length + group.name.length + this.#unwrittenBytes + bytes)
+    this.ctx.reserveEffects(FRAMING_BYTES + key.length + group.name.length + bytes)
+    this.#reservedBytes = bytes
   }
 
   configure(policy: GroupPolicy): void {
@@ -149,11 +157,13 @@ export class PolicyOutcome {
 
   #add(change: Change, bytes: number): void {
     if (this.#changes.length === CHANGES_PER_EFFECT) this.#flush()
-    this.reserve(bytes)
+    const neededBytes = this.#unwrittenBytes + CHANGE_BYTES + bytes
+    // The context adds up all reservations, so they grow geometrically.
+    if (neededBytes > this.#reservedBytes) this.#reserveChanges(neededBytes + this.#unwrittenBytes)
     this.ctx.keyspace.rows.misses.disarm()
     apply(this.ctx, this.target, change)
     this.#changes.push(change)
-    this.#unwrittenBytes += CHANGE_BYTES + bytes
+    this.#unwrittenBytes = neededBytes
   }
 
   #flush(): void {
@@ -170,7 +180,7 @@ export class PolicyOutcome {
     ctx.wake(target.key)
     this.#changes = []
     this.#counts.clear()
-    this.#unwrittenBytes = 0
+    this.#unwrittenBytes = this.#reservedBytes = 0
   }
 }
 

@@ -20,7 +20,7 @@ import type { KeyedGroup } from './policy-outcome.js'
 import { hasPendingAhead, pendingRoom, ReadPlan } from './read-plan.js'
 
 /** An upper bound for what one entry adds to the journal. */
-const ENTRY_JOURNAL_BYTES = 256
+const ENTRY_JOURNAL_BYTES = 320
 const PRELOAD_MAX = 1000
 const CLEANUPS_MAX = 1000
 

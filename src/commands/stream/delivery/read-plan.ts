@@ -3,7 +3,6 @@
 
 import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { oneMore } from '../../../types/stream/count.js'
 import { Queue } from '../../../types/stream/delivery/delivery-index.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import { LOOK_AHEAD_DEFAULT } from '../../../types/stream/delivery/group-policy.js'
@@ -80,7 +79,7 @@ export class ReadPlan {
   }
 
   get isLastAttempt(): boolean {
-    return this.count === 1 && this.#delivery.isExhausted(oneMore(this.pending[0]?.row.deliveries ?? 0))
+    return this.count === 1 && this.#delivery.isLastAttempt(this.pending[0]?.row.deliveries ?? 0)
   }
 
   #addQueue(queue: Queue, nowMs: number): void {
@@ -148,7 +147,7 @@ export class ReadPlan {
   /** Whether the reply takes one more entry. A last attempt shares it with no other. */
   #admit(entry: WireSlice, deliveries: Count): boolean {
     const { count, claimIdleMs, noAck } = this.#options
-    const isLast = !noAck && this.#delivery.isExhausted(oneMore(deliveries))
+    const isLast = !noAck && this.#delivery.isLastAttempt(deliveries)
     const bytes = entry.bytesOf(1) + (claimIdleMs === undefined ? 0 : DELIVERY_BYTES)
     const admitted = !(isLast && this.count > 0) && this.#budget?.takes(bytes) !== false
     this.#closed = !admitted || isLast || this.count + 1 >= count

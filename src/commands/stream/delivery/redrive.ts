@@ -85,7 +85,7 @@ function runRedrive(ctx: CommandContext, { key, group, count }: RedriveOptions):
   if (source === undefined || letters.length === 0) return ctx.reply.integer(0)
   PolicyOutcome.record(ctx, target, outcome => {
     const overhead = 512 + Math.ceil((key.length + group.length) / 256)
-    outcome.reserve(letters.reduce((sum, { entry }) => sum + entry.length + overhead, sourceKey.length))
+    outcome.reserve(letters.reduce((sum, { entry }) => sum + 2 * (entry.length + overhead), sourceKey.length))
     for (const { id, entry } of letters) {
       outcome.hold(id, 0, HOLD_NEW, outcome.delivery.laneFor(sliceOfEntry(entry)))
       outcome.setPayload(id, entry)

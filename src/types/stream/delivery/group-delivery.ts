@@ -4,6 +4,7 @@
 import { createHash } from 'node:crypto'
 import { formatId, getId, ID_MIN, parseId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
+import { oneMore } from '../count.js'
 import type { Count } from '../count.js'
 import type { WireSlice } from '../entries/entry-run.js'
 import type { EntryLookup } from '../pel/pel-look.js'
@@ -86,6 +87,11 @@ export class GroupDelivery implements PelObserver {
   /** Whether an entry that was delivered so often may not be delivered again. */
   isExhausted(deliveries: Count): boolean {
     return deliveries >= (this.policy.maxDeliver ?? Infinity)
+  }
+
+  /** Whether the next delivery of such an entry is its last, which shares its reply with no other. */
+  isLastAttempt(deliveries: Count): boolean {
+    return this.isExhausted(oneMore(deliveries))
   }
 
   /** Claims do not get around a delay or the order. */
