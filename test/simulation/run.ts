@@ -1,5 +1,5 @@
 // The crash simulation's command line:
-// npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify] [--unload]
+// npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify] [--unload] [--model]
 // Runs consecutive seeds, each on an empty directory, and prints counts of what happened as JSON.
 
 import { seedCrypto } from './seeded-crypto.js'
@@ -19,6 +19,7 @@ const { values } = parseArgs({
     crashes: { type: 'string', default: '1000' },
     seed: { type: 'string', default: '1' },
     unload: { type: 'boolean' },
+    model: { type: 'boolean' },
     trace: { type: 'boolean' },
     'always-verify': { type: 'boolean' },
     'no-verify': { type: 'boolean' },
@@ -47,7 +48,7 @@ process.on('SIGINT', () => process.exit(130))
 process.on('SIGTERM', () => process.exit(143))
 process.on('exit', code => {
   rmSync(root, { recursive: true, force: true })
-  const mode = values.unload === true ? ' --unload' : ''
+  const mode = (values.unload === true ? ' --unload' : '') + (values.model === true ? ' --model' : '')
   if (code === 1)
     writeSync(2, `Repeat with: npm run simulate -- --seed ${seed} --crashes ${CRASHES_PER_SEED} --trace${mode}\n`)
 })
@@ -68,6 +69,7 @@ for (; counts.crashes < crashes; seed++) {
     loop,
     verifyShare: values['no-verify'] === true ? 0 : values['always-verify'] === true ? 1 : 0.75,
     unload: values.unload === true,
+    model: values.model === true,
     note,
   }).run()
   rmSync(dir, { recursive: true })

@@ -64,6 +64,17 @@ t.test('the same holds with everything unloaded after every command', async t =>
   for (const event of ['unloading', 'everything unloaded', 'cold read']) t.ok(counts[event] > counts.crashes, event)
 })
 
+t.test('delivery policies follow their model through crashes', async t => {
+  const crashes = String(Math.ceil(CRASHES / 4))
+  const { status, stdout, stderr } = simulate(['--model', '--crashes', crashes, '--seed', process.env.SEED ?? '1'])
+  if (!t.equal(status, 0, 'every reply is the predicted one', { stderr })) return
+  const counts = JSON.parse(stdout) as Record<string, number>
+  const groups = ['timed-out', 'redelivered', 'dead-lettered', 'blocked by order']
+  for (const event of [...groups, 'scheduled-added', 'trimmed']) {
+    t.ok(counts[event] > 0, event)
+  }
+})
+
 for (const { fix, row, finding } of [
   { fix: 'tree-id', row: 'Consumer(Group)?', finding: /in use before it was given out/ },
   { fix: 'producer-release', row: 'Producer', finding: /has lost its idempotent IDs/ },

@@ -7,6 +7,7 @@ import { findingText } from '../../src/cli/admin/finding-text.js'
 import { checkFolder } from '../../src/cli/admin/folder-check.js'
 import type { ConfigValues } from '../../src/config/config-options.js'
 import { Seeded } from '../support/seeded.js'
+import { DeliveryModel } from './delivery-model.js'
 import type { EventLoop } from './event-loop.js'
 import { Client, Instance, isWakeupPending } from './instance.js'
 import { assertSameReplies, forReference, splitReplies } from './replies.js'
@@ -23,6 +24,8 @@ export interface SimulationOptions {
   readonly verifyShare: number
   /** Checkpoints and unloads all values between any two requests. */
   readonly unload: boolean
+  /** Takes the commands from the delivery model, which predicts their replies. */
+  readonly model?: boolean
   /** Told of everything that happens. */
   note(event: string, commands?: readonly Command[]): void
 }
@@ -44,6 +47,7 @@ export class Simulation {
   #subject!: Instance
   #reference!: Instance
   #crashes = 0
+  #lastReply = ''
   /** Blocked, or stalled in a long reply. */
   readonly #waiting: Exchange[] = []
   /** Chances per command, drawn anew at each start. */
@@ -64,9 +68,14 @@ export class Simulation {
     const values = { dir: join(this.#options.dir, 'reference'), checkpointInterval: 0, checkpointReplayRecords: 0 }
     this.#reference = await loop.settle(Instance.start(values, loop.clock(0)))
     await this.#start()
-    for (let i = 0; i < 4; i++) await this.#exchange(this.#workload.fill())
+    const model = this.#options.model === true ? await this.#startModel() : undefined
+    for (let i = 0; i < 4 && model === undefined; i++) await this.#exchange(this.#workload.fill())
     while (this.#crashes < this.#options.crashes) {
       for (let left = rng.below(rng.pick([5, 20, 60])); left > 0; left--) {
+        if (model !== undefined) {
+          await model.step()
+          continue
+        }
         loop.advance(rng.chance(0.02) ? rng.below(6000) : rng.below(4))
         await this.#disturb()
         if (this.#reference.server.keyspace.timers.streamCount > 0 && rng.chance(0.15)) await this.#runTimers()
@@ -75,10 +84,29 @@ export class Simulation {
       }
       await this.#crash()
       await this.#start()
+      if (model !== undefined && (rng.chance(0.5) || this.#crashes === this.#options.crashes)) await model.verify()
       // Not always: comparing loads every value, and commands must meet unloaded ones too.
       if (rng.chance(0.15) || this.#crashes === this.#options.crashes) await this.#compare()
     }
     await loop.settle(Promise.all([this.#subject.close(), this.#reference.close()]))
+  }
+
+  async #startModel(): Promise<DeliveryModel> {
+    const model = new DeliveryModel(this.#rng, {
+      nowMs: () => this.#loop.wallMs,
+      note: this.#options.note,
+      send: async commands => {
+        await this.#disturb()
+        await this.#exchange(commands, false)
+        return this.#lastReply
+      },
+      pass: async ms => {
+        await this.#disturb()
+        await this.#runTimers(ms)
+      },
+    })
+    await model.start()
+    return model
   }
 
   get #dir(): string {
@@ -106,10 +134,10 @@ export class Simulation {
   }
 
   /** After a pause that outlasts the slack of any timer, both servers must have the same work due. */
-  async #runTimers(): Promise<void> {
+  async #runTimers(pauseMs = 1000): Promise<void> {
     if (this.#waiting.length > 0) return
     this.#options.note('timers')
-    this.#loop.advance(1000)
+    this.#loop.advance(pauseMs)
     for (const { server } of [this.#subject, this.#reference]) server.timers.runDue()
     await this.#loop.turn()
   }
@@ -248,6 +276,7 @@ export class Simulation {
   #finish({ commands, subject, reference }: Exchange): void {
     const replies = splitReplies(subject.take())
     assertSameReplies(commands, replies, splitReplies(reference.take()))
+    this.#lastReply = replies.at(-1) ?? ''
     replies.forEach((reply, i) => this.#workload.observe(commands[i], reply))
     subject.close()
     reference.close()

@@ -40,6 +40,8 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       2x XNACK $stream $group SILENT|FAIL|FATAL IDS #$id ||FORCE|RETRYCOUNT,$count
       3x XCLAIM $stream $group $consumer $idle *$id ||IDLE,$idle|RETRYCOUNT,$count|LASTID,$id |FORCE |JUSTID
       3x XAUTOCLAIM $stream $group $consumer $idle 0|$id COUNT $count|$many |JUSTID
+      3x XCFGSET $stream GROUP $group $delivery DEADLETTER dead; XCFGGET $stream GROUP $group
+      XNACK $stream $group SILENT|FAIL IDS #$id DELAY $idle; XREDRIVE $stream $group |COUNT,$count
       XPENDING $stream $group; 3x XPENDING $stream $group |IDLE,$idle - + $many |$consumer
       XINFO GROUPS $stream; XINFO CONSUMERS $stream $group; XINFO STREAM $stream FULL`,
   },
@@ -161,6 +163,7 @@ export const MACROS: Readonly<Record<string, string>> = {
   trim: 'MAXLEN,$many|MAXLEN,~,$many|MAXLEN,~,$count,LIMIT,$many|MINID,$id|MINID,~,$id|MAXLEN,0',
   firstDelivery: 'XREADGROUP,GROUP,g2,c0,COUNT,$count,STREAMS,$same,>|XCLAIM,$same,g2,c0,0,$id,FORCE',
   policy: '|KEEPREF|DELREF|ACKED',
+  delivery: 'ACKWAIT,$many|ACKWAIT,NONE|MAXDELIVER,2|BACKOFF,1,50|MAXPENDING,$many|ORDERBY,f|ORDERBY,f|ORDERBY,NONE',
   when: '||||NX|XX|GT|LT',
   side: 'LEFT|RIGHT',
   group: 'g0|g0|g0|g1|g2',

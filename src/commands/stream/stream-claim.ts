@@ -228,7 +228,8 @@ function lookFor({ stream, group }: StreamGroup, options: AutoClaimOptions, nowM
     deliveredMaxMs: minIdleMs <= 0 ? Infinity : nowMs - minIdleMs,
     foundMax: count,
     rowsMax: count * ROWS_PER_ENTRY,
-    goesOn: group.pendingCount > SKIPPING_PENDING_MIN,
+    // Without an idle time, the search could not skip the pages of entries that a policy holds.
+    goesOn: group.pendingCount > SKIPPING_PENDING_MIN && (delivery === undefined || minIdleMs > 0),
     accepts: delivery && (row => delivery.mayClaim(row, nowMs)),
   })
   preloadClaims(group, look.claims, group.consumer(options.consumer))

@@ -180,9 +180,11 @@ function historyOf(
       exhausted.push(row)
       continue
     }
+    const isLast = target.group.delivery?.isLastAttempt(row.deliveries) === true
+    if (isLast && rows.length > 0) break
     if (budget !== undefined && !budget.takes(target.group.entry(row.id)?.bytesOf(1) ?? DELETED_BYTES)) break
     rows.push(row)
-    if (rows.length === max) break
+    if (isLast || rows.length === max) break
   }
   return rows
 }
