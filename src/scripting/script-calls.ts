@@ -319,9 +319,10 @@ export class ScriptCalls {
 
   /** Whether the script may call the command; nothing is noted in ACL LOG. */
   #checkAcl(): void {
-    const row = this.#host.table.lookup(this.#request)
+    const row = this.#lookUp(this.#request)
     if (row === undefined || (row.flags & Flag.Internal) !== 0) throw new ReplyError(INVALID_CHECK)
-    if (this.session.account.check(row, this.#request) === undefined) this.#reply.integer(1)
+    const { account } = this.session
+    if (account.unrestricted || account.check(row, this.#request) === undefined) this.#reply.integer(1)
     else this.#reply.nullBulk()
   }
 

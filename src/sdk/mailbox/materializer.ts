@@ -257,16 +257,18 @@ export class Materializer {
     })
     const outcomes = await this.#mailbox.store.materializeFresh(calls)
     await this.#at('fast')
-    for (const [i, outcome] of outcomes.entries()) {
-      if (outcome instanceof MailboxError) return i + (await this.#refused(records[i], outcome))
-      if (outcome === 'gap' || outcome === 'diverged') {
-        await this.#lookAgain()
-        return i
-      }
+    let done = 0
+    for (const outcome of outcomes) {
+      if (outcome instanceof MailboxError || outcome === 'gap' || outcome === 'diverged') break
       this.#count(outcome)
-      this.#passedAll(records[i].logOffset)
+      done++
     }
-    return records.length
+    // The first record sets the floor of an empty lane, the last its watermark.
+    if (done > 0) for (const i of [0, done - 1]) this.#passedAll(records[i].logOffset)
+    const stop = outcomes.at(done)
+    if (stop instanceof MailboxError) return done + (await this.#refused(records[done], stop))
+    if (stop !== undefined) await this.#lookAgain()
+    return done
   }
 
   /** Answers 1 when the record is whole now, 0 when the place has to be found again. */
