@@ -9,7 +9,7 @@ import { ReplyError } from '../base/errors.js'
 import type { Rows } from '../storage/rows.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
 import { CRC64_BYTES, hasCrc64, putCrc64 } from './crc64.js'
-import { hashCodec, VALKEY_EXPIRING } from './hash-rdb.js'
+import { hashCodec } from './hash-rdb.js'
 import { listCodec } from './list-rdb.js'
 import { PayloadError } from './payload-error.js'
 import { RDB_VERSION, REDIS_VERSION_MAX } from './rdb-dialect.js'
@@ -20,9 +20,11 @@ import { RdbWriter } from './rdb-writer.js'
 import { setCodec } from './set-rdb.js'
 import { streamCodec } from './stream-rdb.js'
 import { stringCodec } from './string-rdb.js'
+import { VALKEY_TYPES } from './value-codec.js'
 import type { PackingLimits, ValueCodec } from './value-codec.js'
 import { zsetCodec } from './zset-rdb.js'
 
+const SHARED_TYPE_MAX = 21
 const VERSION_BYTES = 2
 const FOOTER_BYTES = VERSION_BYTES + CRC64_BYTES
 
@@ -44,9 +46,13 @@ export function writeValue(writer: RdbWriter, value: KeyValue): void {
   codec.write(writer, value)
 }
 
-/** Redis and Valkey share the type numbers below Valkey's first own one. */
-export function codecFor(code: number, isValkey: boolean): ValueCodec | undefined {
-  return (isValkey ? code > VALKEY_EXPIRING : code === VALKEY_EXPIRING) ? undefined : BY_CODE.get(code)
+/** The code by which the codecs know a type byte. */
+export function typeCode(byte: number, isValkey: boolean): number {
+  return isValkey && byte > SHARED_TYPE_MAX ? VALKEY_TYPES + byte : byte
+}
+
+export function codecFor(code: number): ValueCodec | undefined {
+  return BY_CODE.get(code)
 }
 
 export function versionOf(payload: Buffer): number {
@@ -83,8 +89,8 @@ export function isIntact(payload: Buffer): boolean {
  */
 export function valueOf(payload: Buffer, rows: Rows, limits: ReadLimits, packing: PackingLimits): KeyValue {
   const reader = new RdbReader(unsealed(payload), limits)
-  const code = reader.u8()
-  const codec = codecFor(code, versionOf(payload) === RDB_VERSION.VALKEY)
+  const code = typeCode(reader.u8(), versionOf(payload) === RDB_VERSION.VALKEY)
+  const codec = codecFor(code)
   if (codec === undefined) throw new PayloadError(`unknown type ${code}`)
   const steps = codec.read(reader, code, rows, packing)
   let step = steps.next()

@@ -1,7 +1,8 @@
 // Hashes in Redis' dumps: a listpack of fields and values in turn (type 16) while small in Redis' eyes, else field by
 // field (4). With expiries, as Redis 7.4 has them: the first of them, then field by field, each behind its distance to
 // the first (24); read is the listpack with the times between, too (25). Valkey 9 puts each expiry after its value (22).
-// Zipmaps (9) and ziplists (13) are read as well.
+// Zipmaps (9) and ziplists (13) are read as well, and so are the forms of Redis 7.4's release candidates, which lack
+// the first expiry (22, 23).
 
 import { HashValue } from '../types/hash/hash-value.js'
 import { ziplistToListpack, zipmapToListpack } from './legacy-encodings.js'
@@ -11,13 +12,16 @@ import { EmptyValueError, PayloadError } from './payload-error.js'
 import { RDB_VERSION } from './rdb-dialect.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
+import { VALKEY_TYPES } from './value-codec.js'
 import type { Steps, ValueCodec } from './value-codec.js'
 
 const HASH = 4
 const ZIPMAP = 9
 const ZIPLIST = 13
 const LISTPACK = 16
-export const VALKEY_EXPIRING = 22
+const VALKEY_EXPIRING = VALKEY_TYPES + 22
+const EARLY_EXPIRING = 22
+const EARLY_EXPIRING_LISTPACK = 23
 const EXPIRING = 24
 const EXPIRING_LISTPACK = 25
 /** Redis keeps times of fields in 48 bits. */
@@ -30,7 +34,17 @@ const FIELD_BYTES = 96
 
 export const hashCodec: ValueCodec = {
   type: 'hash',
-  codes: [HASH, ZIPMAP, ZIPLIST, LISTPACK, VALKEY_EXPIRING, EXPIRING, EXPIRING_LISTPACK],
+  codes: [
+    HASH,
+    ZIPMAP,
+    ZIPLIST,
+    LISTPACK,
+    VALKEY_EXPIRING,
+    EARLY_EXPIRING,
+    EARLY_EXPIRING_LISTPACK,
+    EXPIRING,
+    EXPIRING_LISTPACK,
+  ],
 
   write(writer, value) {
     const hash = value as HashValue
@@ -61,7 +75,7 @@ export const hashCodec: ValueCodec = {
       if (code === LISTPACK) readListpack(reader.string(), set)
       else if (code === ZIPLIST) readListpack(ziplistToListpack(reader.string()), set)
       else if (code === ZIPMAP) readListpack(zipmapToListpack(reader.string()), set)
-      else if (code === EXPIRING_LISTPACK) readExpiringListpack(reader, set)
+      else if (code === EXPIRING_LISTPACK || code === EARLY_EXPIRING_LISTPACK) readExpiringListpack(reader, code, set)
       else yield* readFields(reader, code, set)
       if (hash.count === 0) throw new EmptyValueError('empty hash')
     } catch (error) {
@@ -109,7 +123,7 @@ function writeExpiring(writer: RdbWriter, hash: HashValue): void {
 
 function writeForValkey(writer: RdbWriter, hash: HashValue): void {
   writer.needsVersion(RDB_VERSION.VALKEY)
-  writer.type(VALKEY_EXPIRING)
+  writer.type(VALKEY_EXPIRING - VALKEY_TYPES)
   writer.length(hash.count)
   hash.each((field, content) => {
     writer.text(field)
@@ -120,9 +134,9 @@ function writeForValkey(writer: RdbWriter, hash: HashValue): void {
 }
 
 function* readFields(reader: RdbReader, code: number, set: SetField): Steps {
-  const soonestMs = code === EXPIRING ? reader.int64() : 0
+  const soonestMs = code === EXPIRING ? reader.int64() : 1
   for (let rest = reader.count(PAIR_BYTES_MIN); rest > 0; rest--) {
-    const distance = code === EXPIRING ? reader.length() : 0
+    const distance = code === EXPIRING || code === EARLY_EXPIRING ? reader.length() : 0
     const field = reader.text()
     const value = ownContent(reader.string())
     if (code === VALKEY_EXPIRING) set(field, value, valkeyExpiry(reader.int64()))
@@ -137,8 +151,8 @@ function valkeyExpiry(atMs: number): number {
   return atMs === -1 ? 0 : Math.min(atMs || 1, EXPIRE_AT_MS_MAX)
 }
 
-function readExpiringListpack(reader: RdbReader, set: SetField): void {
-  reader.int64() // the first expiry, which follows from the others
+function readExpiringListpack(reader: RdbReader, code: number, set: SetField): void {
+  if (code === EXPIRING_LISTPACK) reader.int64() // the first expiry, which follows from the others
   const listpack = new ListpackReader(reader.string())
   while (!listpack.atEnd) {
     const field = listpack.text()

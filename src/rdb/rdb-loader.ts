@@ -4,7 +4,7 @@ import { printable } from '../base/printable.js'
 import type { Database } from '../keyspace/keyspace.js'
 import type { Rows } from '../storage/rows.js'
 import { CRC64_BYTES } from './crc64.js'
-import { codecFor } from './dump-payload.js'
+import { codecFor, typeCode } from './dump-payload.js'
 import type { FileReader } from './file-reader.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
 import { RDB_VERSION, REDIS_VERSION_MAX } from './rdb-dialect.js'
@@ -80,9 +80,10 @@ export class RdbLoader {
       }
       this.#key = reader.text()
       if (this.#hasMetadata) this.#requireSkip('module metadata records')
-      const codec = codecFor(code, this.#isValkey)
+      const type = typeCode(code, this.#isValkey)
+      const codec = codecFor(type)
       if (codec === undefined) this.#skipValue(code)
-      else yield* this.#readValue(this.#key, codec, code)
+      else yield* this.#readValue(this.#key, codec, type)
       this.#key = undefined
       this.#expireAtMs = 0
       this.#hasMetadata = false

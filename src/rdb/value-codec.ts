@@ -20,6 +20,9 @@ export interface PackingLimits {
 /** Work that yields when the reader's `shouldPause` says so. A checkpoint may run and pages may be unloaded then. */
 export type Steps<T = void> = Generator<void, T, undefined>
 
+/** Added to the type numbers that mean something else in Valkey than in Redis. */
+export const VALKEY_TYPES = 256
+
 export interface ValueCodec {
   readonly type: TypeName
   /** The types of RDB that read() understands. */

@@ -22,8 +22,8 @@ const TRANSLATIONS = new Map<string, (request: Request, db: Database) => Command
   ['xtrim', addOrTrim],
   ['xclaim', claim],
   ['xidmprecord', idempotentId],
-  // Not a write, but it updates the count cached in the value.
-  ['pfcount', () => undefined],
+  // It only updates the count cached in the value.
+  ['pfcount', () => []],
   ['script|load', () => []],
   ['script|flush', () => []],
 ])
@@ -31,11 +31,11 @@ const TRANSLATIONS = new Map<string, (request: Request, db: Database) => Command
 let table: CommandTable | undefined
 
 /**
- * Call right before running the result, which may be a view of the request. SELECT, MULTI, EXEC, PING, REPLCONF and
+ * Call right before running the result; undefined means the request itself. SELECT, MULTI, EXEC, PING, REPLCONF and
  * PUBLISH are the caller's.
  * @throws ReplyError for anything but a known change to the data
  */
-export function fromRedis(request: Request, db: Database): Buffer[] {
+export function fromRedis(request: Request, db: Database): Buffer[] | undefined {
   if (request.is(0, 'RESTORE-ASKING')) return [encodeCommand(['RESTORE', ...argumentsOf(request, 1)])]
   const row = (table ??= commandTable()).lookup(request)
   const translate = row && TRANSLATIONS.get(row.name)
@@ -47,7 +47,7 @@ export function fromRedis(request: Request, db: Database): Buffer[] {
     )
   }
   if (!row.takes(request.argc)) throw new ReplyError(replyErrors.wrongArity(row.name))
-  return translate?.(request, db)?.map(encodeCommand) ?? [request.buffer.subarray(request.from, request.to)]
+  return translate?.(request, db)?.map(encodeCommand)
 }
 
 function addOrTrim(request: Request): Command[] | undefined {

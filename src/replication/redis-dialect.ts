@@ -3,8 +3,6 @@
 import { DIALECTS, LOSSLESS, RDB_VERSION } from '../rdb/rdb-dialect.js'
 import type { Dialect, DialectName } from '../rdb/rdb-dialect.js'
 
-export type { Dialect } from '../rdb/rdb-dialect.js'
-
 export interface Handshake {
   readonly capabilities: ReadonlySet<string>
   readonly version?: string | undefined
@@ -22,7 +20,7 @@ export function dialectOf({ capabilities, version }: Handshake, configured: Dial
 /** For a command stream that both must understand. */
 export function commonDialect(a: Dialect, b: Dialect): Dialect {
   return {
-    version: a.version === b.version ? a.version : Math.min(redisVersion(a), redisVersion(b)),
+    version: Math.min(redisVersion(a), redisVersion(b)),
     activeTimes: a.activeTimes && b.activeTimes,
     fieldExpiry: a.fieldExpiry && b.fieldExpiry,
     idempotence: a.idempotence && b.idempotence,
@@ -31,6 +29,6 @@ export function commonDialect(a: Dialect, b: Dialect): Dialect {
 }
 
 /** The newest of Redis' RDB versions that it reads. */
-export function redisVersion({ version }: Dialect): number {
+function redisVersion({ version }: Dialect): number {
   return version === RDB_VERSION.VALKEY ? RDB_VERSION.ACTIVE_TIMES : version
 }

@@ -13,7 +13,6 @@ import type { Request } from '../resp/request.js'
 import { HashValue } from '../types/hash/hash-value.js'
 import { argumentsOf, encodeCommand, keywordAt } from './command-parts.js'
 import type { Command } from './command-parts.js'
-import { redisVersion } from './redis-dialect.js'
 import { addOrTrim, deletion, delivery, release } from './stream-to-redis.js'
 import type { Effect } from './stream-to-redis.js'
 
@@ -59,9 +58,7 @@ function aggregate(effect: Effect): Command[] | undefined {
 }
 
 function restore(effect: Effect): Command[] | undefined {
-  const version = versionOf(effect.request.bytes(3))
-  const { dialect } = effect
-  return version === dialect.version || version <= redisVersion(dialect) ? undefined : byValue(effect, 1)
+  return versionOf(effect.request.bytes(3)) <= effect.dialect.version ? undefined : byValue(effect, 1)
 }
 
 /** Sends the resulting value of a key in place of the command. */
@@ -71,7 +68,7 @@ function byValue({ request, db, dialect }: Effect, keyAt: number): Command[] {
   if (entry === undefined) return [['DEL', key]]
   const { value } = entry
   // Redis and Valkey share the commands for field expiry, but not its encoding.
-  const payload = dumpOf(value, Infinity, { ...dialect, version: redisVersion(dialect), fieldExpiry: false })
+  const payload = dumpOf(value, Infinity, { ...dialect, fieldExpiry: false })
   const commands: Command[] = [['RESTORE', key, wholeMs(entry.expireAtMs), payload, 'REPLACE', 'ABSTTL']]
   if (value instanceof HashValue && dialect.fieldExpiry && value.soonestExpiryMs !== 0) {
     value.each(field => {

@@ -46,7 +46,9 @@ export const importTool: ToolRun = async (argv, output) => {
       onProgress: done => progress.look(done),
     })
   const mayStay = (name: string): boolean => isRedisFile(name) || /\.(conf|acl|log|pid)$/.test(name)
-  const { keys, libraries, databases, skipped } = await withRuntimeTuning(true, () => makeFolder(dir, fill, mayStay))
+  const { keys, libraries, databases, skipped } = await withRuntimeTuning(true, () =>
+    makeFolder(dir, fill, mayStay),
+  ).finally(() => process.off('SIGINT', interrupt).off('SIGTERM', interrupt))
   if (json === true) output.out(`${JSON.stringify({ source, dir, bytes, keys, libraries, databases, skipped })}\n`)
   else {
     output.out(`${dir}: imported ${keys} keys and ${libraries} function libraries from ${bytes} bytes\n`)

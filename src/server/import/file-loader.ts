@@ -23,6 +23,9 @@ const STEP_BYTES = 256 * 1024
 const STEP_COMMANDS = 256
 const IGNORED = ['PING', 'PUBLISH', 'SPUBLISH']
 const SCRIPTS = ['EVAL', 'EVALSHA']
+/** Modules prefix their commands, except for vector sets. */
+const MODULE_COMMAND = /^(\w+\.\w+|VADD|VREM|VSETATTR)$/i
+const NAME_BYTES_MAX = 64
 /** Replay's messages are about the journal. */
 const REPLAY_FAILURE = /cannot be done again: (.*)\. The journal/s
 
@@ -52,6 +55,7 @@ export class FileLoader {
   readonly #executor: Executor
   readonly #replay: Replay
   readonly #nowMs: number
+  #skipsModules = false
   #location = (): string => 'offset 0'
 
   constructor(executor: Executor, nowMs: number) {
@@ -71,6 +75,7 @@ export class FileLoader {
     try {
       if (file.size === 0 && !file.path.endsWith('.aof')) throw new PayloadError('the file is empty')
       const from = isRdbHeader(bytesAt(file, 0)) ? yield* this.#loadRdb(file, options) : 0
+      this.#skipsModules = options.skipModules === true
       yield* this.#loadCommands(file, from, options.allowTruncated === true ? this.#completeEnd(file, from) : file.size)
     } catch (error) {
       if (!(error instanceof PayloadError || error instanceof ReplyError)) throw error
@@ -120,7 +125,8 @@ export class FileLoader {
       running = true
       if (request.is(0, 'SELECT')) db = this.#database(request.argc === 2 ? Number(request.text(1)) : NaN)
       else if (request.is(0, inTransaction ? 'EXEC' : 'MULTI')) inTransaction = !inTransaction
-      else if (!IGNORED.some(name => request.is(0, name))) this.#apply(request, db)
+      else if (!IGNORED.some(name => request.is(0, name)) && !this.#skipModuleCommand(request, db))
+        this.#apply(request, db)
       running = false
       if (commands % STEP_COMMANDS !== 0 && reader.offset - stepFrom < STEP_BYTES) continue
       this.#executor.keyspace.lazyFreeSome(STEP_COMMANDS)
@@ -146,14 +152,27 @@ export class FileLoader {
     return end
   }
 
+  #skipModuleCommand(request: Request, db: Database): boolean {
+    const name = request.lengths[0] <= NAME_BYTES_MAX ? request.text(0) : ''
+    if (MODULE_COMMAND.test(name)) {
+      if (!this.#skipsModules) throw new PayloadError('modules are not supported; --skip-modules leaves them out')
+    } else if (this.#skipsModules && /^RENAME(NX)?$/i.test(name) && request.argc === 3 && !db.held(request.text(1))) {
+      // A key that was skipped replaces the destination.
+      db.remove(request.text(2))
+    } else return false
+    this.#skip('module commands', 1)
+    return true
+  }
+
   #apply(request: Request, db: Database): void {
+    const bytes = request.buffer.subarray(request.from, request.to)
     const isScript = SCRIPTS.some(name => request.is(0, name))
     if (!isScript && !(request.is(0, 'SCRIPT') && request.argc === 3 && request.is(1, 'LOAD'))) {
-      for (const command of fromRedis(request, db)) this.#run(db.index, command)
+      for (const command of fromRedis(request, db) ?? [bytes]) this.#run(db.index, command)
       return
     }
     try {
-      this.#run(db.index, request.buffer.subarray(request.from, request.to))
+      this.#run(db.index, bytes)
     } catch (error) {
       // Before version 5, Redis logged a script that had written even if it failed afterwards.
       if (!(error instanceof PayloadError) || !/ script: [\da-f]{40}/.test(error.message)) throw error

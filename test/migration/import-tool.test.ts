@@ -1,0 +1,103 @@
+// `millrace import` with old, unusual and damaged input.
+
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { importTool } from '../../src/cli/admin/import.js'
+import { words } from '../replication/harness.js'
+import { tempDir } from '../support/temp-dir.js'
+import { aofFile, MODULE_EXTRAS, MODULE_KEY, OLD_ENCODINGS, rdbFile, text } from './handmade.js'
+import { runTool, startMillrace } from './peers.js'
+
+function directoryWith(files: Record<string, Buffer | string>): string {
+  const dir = tempDir(t)
+  for (const [name, bytes] of Object.entries(files)) writeFileSync(join(dir, name), bytes)
+  return dir
+}
+
+async function replies(dir: string, commands: string[]): Promise<Record<string, string>> {
+  const all = await (await startMillrace(t, dir)).client.lines(commands)
+  return Object.fromEntries(commands.map((command, i) => [command, words(all[i])]))
+}
+
+t.test("old encodings import into Redis' own directory, as a start there suggests", async t => {
+  const dir = directoryWith({
+    'dump.rdb': rdbFile(`${OLD_ENCODINGS}${MODULE_KEY}${MODULE_EXTRAS}\xfe\x20\0\x01k\x01v`),
+  })
+  await t.rejects(startMillrace(t, dir), { message: `millrace import ${dir}/dump.rdb --dir ${dir}` })
+  const { out } = await runTool(importTool, join(dir, 'dump.rdb'), '--dir', dir, '--skip-modules')
+  t.match(out, /imported 11 keys.*expired keys: 1.*empty keys: 1.*module keys: 1.*--databases 33/s)
+  await t.rejects(runTool(importTool, dir, '--dir', dir), /not an empty folder/)
+  const expected = {
+    'LRANGE list 0 -1': 'a -5',
+    'LRANGE ziplist 0 -1': 'a 12 -128 256 -8388608 16777216 -9223372036854775808 b',
+    'LRANGE quicklist 0 -1': 'a b',
+    'ZRANGE zset 0 -1 WITHSCORES': 'c -inf a 1.5 b inf',
+    'ZRANGE zipzset 0 -1 WITHSCORES': 'a 1 b 2.5',
+    'HGETALL zipmap': 'a b c d',
+    'HGETALL ziphash': 'a 0',
+    'HPEXPIRETIME candidate FIELDS 1 f': String(2 ** 44),
+    'EXPIRETIME seconds': '2147483647',
+    'GET tagged': 'v',
+  }
+  t.same(await replies(dir, Object.keys(expected)), expected)
+})
+
+t.test('a single AOF with a preamble, scripts and a torn end', async t => {
+  const preamble = rdbFile(`\xfa${text('aof-preamble')}\xc0\x01\xfd\x01\0\0\0\0${text('revived')}${text('v')}`)
+  const commands = aofFile(
+    'PERSIST revived',
+    `SET long ${'x'.repeat(600_000)}`,
+    "EVAL redis.call('INCR',KEYS[1]) 1 n",
+    "EVAL redis.call('INCR','n');error('late') 0",
+    'SET gone 1',
+    'PEXPIREAT gone 5',
+    'INCR gone',
+    'MULTI',
+    'INCR n',
+    'EXEC',
+    'MULTI',
+    'INCR n',
+    'EXEC',
+  )
+  const dir = directoryWith({ 'appendonly.aof': Buffer.concat([preamble, commands.subarray(0, -3)]) })
+  t.match((await runTool(importTool, dir, '--dir', dir, '--allow-truncated')).out, 'truncated end of the AOF: 47')
+  const expected = { 'MGET revived n gone': 'v 3 nil', 'STRLEN long': '600000' }
+  t.same(await replies(dir, Object.keys(expected)), expected)
+})
+
+t.test('bad input is located and leaves nothing behind', async t => {
+  const good = rdbFile(`\0${text('key')}${text('value')}`)
+  const cases: [Record<string, Buffer | string>, RegExp][] = [
+    [{ 'a.rdb': good.subarray(0, 17) }, /offset 15, key "key" of database 0: the file is truncated/],
+    [{ 'a.rdb': Buffer.from(good).fill(1, 16, 17) }, /offset 29: the checksum/],
+    [{ 'a.rdb': '' }, /offset 0: the file is empty/],
+    [{ 'a.rdb': rdbFile('', 'REDIS0099') }, /version 99/],
+    [{ 'a.rdb': rdbFile(MODULE_KEY) }, /key "json".*--skip-modules/],
+    [{ 'a.rdb': rdbFile('\0\x01\x1b\0\0\x01\x1b\0') }, /key "\\x1b".*duplicate/],
+    [{ 'a.rdb': rdbFile(`\xf5${text('nonsense')}`) }, /offset 19: .*metadata/],
+    [{ 'a.aof': aofFile('SET a 1', 'SET b 2').subarray(0, -1) }, /offset 27: the file is truncated/],
+    [{ 'a.aof': aofFile('MULTI', 'SET a 1') }, /inside a transaction/],
+    [{ 'a.aof': aofFile('SET a 1', 'LPUSH a 1') }, /offset 27, command "LPUSH" "a": WRONGTYPE/],
+    [{ 'a.aof': aofFile('CONFIG SET hz 5') }, /not a supported write command/],
+    [{ 'a.aof': aofFile('JSON.SET a . 1') }, /"JSON.SET" "a".*--skip-modules/],
+    [{ 'a.aof': 'hello' }, /offset 0: expected a command/],
+    [{ 'a.manifest': 'file b.aof seq 1 type i\n' }, /line 1: the file b.aof is missing/],
+    [{ 'a.manifest': '#\nfile ../b.aof seq 1 type i\n' }, /line 2: expected/],
+    [{ 'a.rdb': good, 'a.aof': '' }, /name the one to import/],
+  ]
+  const parent = tempDir(t)
+  mkdirSync(join(parent, 'existing'))
+  for (const [i, [files, message]] of cases.entries()) {
+    await t.rejects(
+      runTool(importTool, directoryWith(files), '--dir', join(parent, i % 2 ? 'new' : 'existing')),
+      message,
+    )
+  }
+  t.same(readdirSync(parent, { recursive: true }), ['existing'])
+})
+
+t.test('module commands in an AOF are skipped on request', async t => {
+  const dir = directoryWith({ 'a.aof': aofFile('JSON.SET a . 1', 'SET b old', 'RENAME a b', 'SET c 1') })
+  t.match((await runTool(importTool, dir, '--dir', dir, '--skip-modules')).out, /imported 1 keys.*module commands: 2/s)
+})
