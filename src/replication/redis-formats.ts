@@ -1,57 +1,70 @@
 // Everything that replication does in Redis' formats: RDB files and commands, in both directions.
 
-import { outcomeAsCommands } from '../commands/stream/stream-outcomes.js'
 import type { Handshake } from '../commands/table/replication.js'
-import { Flag } from '../commands/table/spec.js'
-import { Keyspace } from '../keyspace/keyspace.js'
 import type { Database } from '../keyspace/keyspace.js'
-import { rdbFileOf } from '../rdb/rdb-file.js'
-import { requestOf } from '../resp/request.js'
-import type { Request } from '../resp/request.js'
+import { DIALECTS } from '../rdb/rdb-dialect.js'
+import type { Dialect } from '../rdb/rdb-dialect.js'
+import { viewCommand } from '../recovery/replay.js'
+import { Request } from '../resp/request.js'
 import type { StoreSnapshot } from '../storage/lmdb/store-snapshot.js'
-import { ReadRows } from '../storage/read-rows.js'
+import { fromRedis } from './from-redis.js'
+import { importRdb } from './import-process.js'
 import type { ReplicationParts } from './parts.js'
+import { commonDialect, dialectOf } from './redis-dialect.js'
+import { rdbOfSnapshot } from './snapshot-rdb.js'
+import { toRedis } from './to-redis.js'
 
 /** Makes a closed data directory with everything in its checkpoint. Resolves with the stream's selected database. */
-export function importFile(
-  _parts: ReplicationParts,
-  _file: string,
-  _dir: string,
-  _signal: AbortSignal,
+export async function importFile(
+  { config, log }: ReplicationParts,
+  file: string,
+  dir: string,
+  signal: AbortSignal,
 ): Promise<number> {
-  return Promise.reject(new Error('following a Redis primary is not supported'))
+  return (await importRdb(file, dir, { config, log, signal })).streamDatabase
 }
 
-/** The effects for a command of a Redis primary. */
-export function effectsOf(request: Request, _db: Database): Iterable<Request> {
-  return [request]
+/** The effects for a command of a Redis primary. @throws ReplyError when it is not supported */
+export function effectsOf(request: Request, db: Database): Iterable<Request> {
+  return (
+    fromRedis(request, db)?.map(bytes => {
+      const effect = new Request()
+      viewCommand(effect, bytes)
+      return effect
+    }) ?? [request]
+  )
 }
 
 /** Must be started in the event-loop iteration in which the snapshot was taken. */
-export async function* encodeSnapshot(
-  { config, clock }: ReplicationParts,
+export function encodeSnapshot(
+  { config, dataset, log }: ReplicationParts,
   snapshot: StoreSnapshot,
-  _replica: Handshake,
-  _signal: AbortSignal,
-): AsyncGenerator<Buffer, void, undefined> {
-  const keyspace = new Keyspace({ rows: new ReadRows(snapshot.environment), databases: config.values.databases, clock })
-  keyspace.load()
-  yield rdbFileOf(keyspace, config.values.protoMaxBulkLen)
+  replica: Handshake,
+  signal: AbortSignal,
+): AsyncIterable<Buffer> {
+  const { dir, replRedisVersion } = config.values
+  return rdbOfSnapshot(
+    { dir, sequence: snapshot.sequence, onOpened: dataset.store.holdCheckpoints() },
+    { dialect: dialectOf(replica, replRedisVersion), functionsOnly: replica.functionsOnly, log, signal },
+  )
 }
 
 /** Turns effects into commands that every replica of one command stream understands. */
 export class Translator {
   readonly #parts: ReplicationParts
+  #dialect: Dialect = DIALECTS['8.8']
 
   constructor(parts: ReplicationParts) {
     this.#parts = parts
   }
 
-  addReplica(_replica: Handshake): void {}
+  addReplica(replica: Handshake): void {
+    if (replica.snapshotOnly) return
+    this.#dialect = commonDialect(this.#dialect, dialectOf(replica, this.#parts.config.values.replRedisVersion))
+  }
 
   /** `effect.buffer` holds exactly the effect, and may be returned. */
-  translate(_database: number, effect: Request, _nowMs: number): Iterable<Buffer> {
-    if (((this.#parts.executor.table.lookup(effect)?.flags ?? 0) & Flag.Internal) === 0) return [effect.buffer]
-    return (outcomeAsCommands(effect) ?? []).map(command => requestOf(command).buffer)
+  translate(database: number, effect: Request, nowMs: number): Iterable<Buffer> {
+    return toRedis(effect, this.#parts.executor.keyspace.database(database), nowMs, this.#dialect)
   }
 }
