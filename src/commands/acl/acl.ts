@@ -197,14 +197,14 @@ function dryRun({ reply, server, request }: CommandContext): void {
   const denial = user.check(row, inner)
   if (denial === undefined) reply.ok()
   else if (denial.reason === Denied.Command) {
-    reply.latin1(`This user has no permissions to run the '${row.name}' command`)
+    reply.latin1(`User ${user.name} has no permissions to run the '${row.name}' command`)
   } else {
-    reply.latin1(refusedArgument(inner, denial.at, denial.reason === Denied.Key ? 'key' : 'channel'))
+    reply.latin1(refusedArgument(user.name, inner, denial.at, denial.reason === Denied.Key ? 'key' : 'channel'))
   }
 }
 
-function refusedArgument(request: Request, at: number, what: string): string {
-  return quoting`This user has no permissions to access the '${request.text(at)}' ${what}`
+function refusedArgument(username: string, request: Request, at: number, what: string): string {
+  return quoting`User ${username} has no permissions to access the '${request.text(at)}' ${what}`
 }
 
 // --- the log
