@@ -9,6 +9,7 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ['psync', 'as sync; test/replication proves it'],
   ['xupstream', 'internal: unknown to clients'],
   ['script|debug', 'the reference refuses it in a pipeline, which the cells are'],
+  ['pfselftest', 'takes the reference seconds; differential/corrections runs it'],
   ['xclaimed', 'internal: unknown to clients'],
   ['xdelivered', 'internal: unknown to clients'],
   ['xnodelimits', 'internal: unknown to clients'],
@@ -24,9 +25,14 @@ export const LATER: ReadonlyMap<string, string> = new Map([
   ['waitaof', 'wait'],
   ['client|setinfo', 'client|setname'],
   ['client|no-touch', 'client|no-evict'],
-  ...['hexpire', 'hpexpire', 'hexpireat', 'hpexpireat'].map(name => [name, 'hset'] as const),
+  ...['hexpire', 'hpexpire', 'hexpireat', 'hpexpireat', 'hgetex', 'hgetdel'].map(name => [name, 'hdel'] as const),
   ...['httl', 'hpttl', 'hexpiretime', 'hpexpiretime'].map(name => [name, 'hmget'] as const),
   ['hpersist', 'hdel'],
+  ['hsetex', 'hset'],
+  ['msetex', 'msetnx'],
+  ['delex', 'del'],
+  ['delifeq', 'getdel'],
+  ['digest', 'get'],
   ['xackdel', 'xack'],
   ['xdelex', 'xdel'],
   ['xnack', 'xclaim'],
@@ -98,5 +104,12 @@ export const CELLS: ReadonlyMap<string, { readonly why: string; readonly ours: R
     // What Redis says depends on whether another cell has met the key before.
     { why: 'Redis tells the size of a key whose time has come; here it is gone for everybody', ours: /any [$_]/ },
   ],
+  ...['blpop', 'brpop', 'blmove', 'brpoplpush', 'bzpopmin', 'bzpopmax', 'wait', 'waitaof'].map(
+    name =>
+      [
+        `script ${name}`,
+        { why: 'Redis 7.0 refuses it in scripts', ours: /\n([$*]|-WRONGTYPE|any :|answered)/ },
+      ] as const,
+  ),
   ['full xcfgset', { why: 'its stand-in XSETID is refused when memory is full, it is not', ours: /-ERR no such key/ }],
 ])
