@@ -9,7 +9,8 @@ import { HOLD_NEW } from '../../../types/stream/delivery/delivery-index.js'
 import { sliceOfEntry } from '../../../types/stream/delivery/entry-fields.js'
 import type { EntryRun } from '../../../types/stream/entries/entry-run.js'
 import type { Stream } from '../../../types/stream/stream-api.js'
-import { denialText, logDenial } from '../../acl/acl-log.js'
+import { logDenial } from '../../acl/acl-log.js'
+import { describeDenial } from '../../shared/denial-text.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
@@ -51,7 +52,7 @@ function requireAccess(ctx: CommandContext, key: string, group: string): void {
   if (denial === undefined) return
   const context = session.isScript === true ? 'lua' : 'toplevel'
   logDenial(server, session, context, { denial, row, request, username: session.account.name })
-  throw new ReplyError(denialText(denial, row))
+  throw new ReplyError(`NOPERM ${describeDenial(denial, row, session.account.name)}`)
 }
 
 function findLetters(ctx: CommandContext, { key, group }: KeyedGroup, source: Stream, count: number): Letter[] {
