@@ -36,6 +36,19 @@ t.test('the worker in the README finishes new jobs, and abandoned ones on a late
   t.equal(redisCli('XPENDING tasks workers - + 10\n'), '(empty array)\n')
 })
 
+t.test('the plain worker in the README gets past a crash and a poison message', async t => {
+  const index = blocksOf('README.md', 'js').findIndex(block => block.includes('XCFGSET'))
+  const { stdout } = await runProgramOf('README.md', [String(server.port)], index)
+  const failures = Array<string>(3).fill('failed {poison')
+  t.same(stdout.trim().split('\n').sort(), ['dead letter {poison', ...failures, 'finished resize', 'finished upload'])
+  t.equal(redisCli('XREDRIVE demo workers\n'), '(integer) 1\n')
+})
+
+t.test('the examples on the delivery page run', async t => {
+  t.notMatch(redisCli(`DEL jobs\n${blocksOf('docs/delivery.md', '')[0]}`), '(error)')
+  t.equal((await runProgramOf('docs/delivery.md', [String(server.port)])).stdout, 'true 5\n')
+})
+
 t.test('the server accepts every command on the streams page', async t => {
   const [setup, ...examples] = blocksOf('docs/streams.md', '').map(block => block.replace(/ +#.*/g, ''))
   for (const example of examples) t.notMatch(redisCli(`DEL jobs\n${setup}${example}`), '(error)', example.split(' ')[0])
