@@ -92,12 +92,3 @@ export function logDenial(
     atMs: server.clock.nowMs(),
   })
 }
-
-/** The text of -NOPERM for a denial. */
-export function denialText({ reason }: Denial, row: TableRow): string {
-  if (reason === Denied.Key) return 'NOPERM this user has no permissions to access one of the keys used as arguments'
-  if (reason === Denied.Channel) {
-    return 'NOPERM this user has no permissions to access one of the channels used as arguments'
-  }
-  return `NOPERM this user has no permissions to run the '${row.name}' command`
-}
