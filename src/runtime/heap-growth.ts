@@ -9,7 +9,8 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { garbageLimit } from './garbage-limit.js'
 
-/** What may gather while the heap is small, and marking it takes little. */
+/** What may gather beside a small heap, new pages included, if the budget allows; and whatever the budget is. */
+const GARBAGE_BYTES = 48 * 1024 * 1024
 const GARBAGE_BYTES_MIN = 12 * 1024 * 1024
 /**
  * Of a larger heap may gather what it has beyond this, nearly as much again. V8 itself goes down to a tenth for a large
@@ -25,7 +26,7 @@ const LOOK_MS = 250
 export function growingPercent(heapBytes: number, garbageBytesMax = Infinity): number {
   const roomBytes = Math.max(
     GARBAGE_BYTES_MIN,
-    Math.min(heapBytes - SMALL_HEAP_BYTES, garbageBytesMax),
+    Math.min(Math.max(heapBytes - SMALL_HEAP_BYTES, GARBAGE_BYTES), garbageBytesMax),
     heapBytes * GARBAGE_SHARE_MIN,
   )
   return Math.round((100 * roomBytes) / Math.max(heapBytes, HEAP_BYTES_MIN))

@@ -1,0 +1,48 @@
+// Writes the table of pages, and stops compressing while that saves no space, as with encrypted or compressed payloads.
+// Readers need not know: lmdb tells the two forms apart by the first byte.
+
+import type { Database } from 'lmdb'
+import { LMDB_PAGE_BYTES, Table } from '../row.js'
+import type { Environment } from './environment.js'
+import { TABLE_NAMES } from './table-name.js'
+
+/** A value that begins with this byte or a higher one is taken for a compressed one. */
+const COMPRESSED_MARK = 250
+/** These sizes occupy whole LMDB pages, so only a whole page counts as saved. Others are always compressed. */
+const BYTES_MIN = LMDB_PAGE_BYTES
+const BYTES_MAX = 4 * LMDB_PAGE_BYTES
+const OVERFLOW_HEADER_BYTES = 16
+/** Failures in a row before pages are skipped, and how many are skipped between two further attempts. */
+const FAILURES_MIN = 8
+const SKIPPED_PAGES = 12
+
+export class PageWriter {
+  readonly #compressed: Database<Buffer, Buffer>
+  readonly #plain: Database<Buffer, Buffer>
+  #failures = 0
+  #skipsLeft = 0
+
+  constructor({ root, tables }: Environment) {
+    this.#compressed = tables[Table.Pages]
+    this.#plain = root.openDB(TABLE_NAMES[Table.Pages], { encoding: 'binary', keyEncoding: 'binary' })
+  }
+
+  /** Call inside a write transaction. */
+  put(key: Buffer, value: Buffer): void {
+    const maySkip = value.length >= BYTES_MIN && value.length < BYTES_MAX && value[0] < COMPRESSED_MARK
+    if (maySkip && this.#skipsLeft > 0) {
+      this.#skipsLeft--
+      this.#plain.putSync(key, value)
+      return
+    }
+    this.#compressed.putSync(key, value)
+    if (!maySkip) return
+    const storedBytes = this.#plain.getBinaryFast(key)?.length ?? 0
+    this.#failures = pagesFor(storedBytes) < pagesFor(value.length) ? 0 : this.#failures + 1
+    if (this.#failures >= FAILURES_MIN) this.#skipsLeft = SKIPPED_PAGES
+  }
+}
+
+function pagesFor(bytes: number): number {
+  return Math.ceil((bytes + OVERFLOW_HEADER_BYTES) / LMDB_PAGE_BYTES)
+}
