@@ -146,8 +146,7 @@ const U64_MAX = 0xffffffffffffffffn
 const INT64_MIN_MAGNITUDE = 0x8000000000000000n
 
 // The halves of the number last scanned: a pair of results without an object for each.
-let scannedHi = 0
-let scannedLo = 0
+const scanned = { hi: 0, lo: 0 }
 
 /**
  * The ID in `bytes[from, to)`: '<ms>' or '<ms>-<seq>'. Undefined when it is none.
@@ -156,23 +155,23 @@ let scannedLo = 0
 export function parseId(bytes: Uint8Array, from: number, to: number, missingSeq: 0 | 'max' = 0): StreamId | undefined {
   const dash = scanPlain(bytes, from, to)
   if (dash < 0) return parseOddId(bytes, from, to, missingSeq)
-  const msHi = scannedHi
-  const msLo = scannedLo
+  const msHi = scanned.hi
+  const msLo = scanned.lo
   if (dash === to) return withSeq(msHi, msLo, missingSeq)
   if (scanPlain(bytes, dash + 1, to) !== to) return parseOddId(bytes, from, to, missingSeq)
-  return { msHi, msLo, seqHi: scannedHi, seqLo: scannedLo }
+  return { msHi, msLo, seqHi: scanned.hi, seqLo: scanned.lo }
 }
 
 /** As parseId(), into halves[target, target + 4) instead of an object; false when it is no ID. */
 export function parseIdInto(bytes: Uint8Array, from: number, to: number, halves: Uint32Array, target: number): boolean {
   const dash = scanPlain(bytes, from, to)
-  const msHi = scannedHi
-  const msLo = scannedLo
+  const msHi = scanned.hi
+  const msLo = scanned.lo
   if (dash > 0 && dash < to && scanPlain(bytes, dash + 1, to) === to) {
     halves[target] = msHi
     halves[target + 1] = msLo
-    halves[target + 2] = scannedHi
-    halves[target + 3] = scannedLo
+    halves[target + 2] = scanned.hi
+    halves[target + 3] = scanned.lo
     return true
   }
   const id = parseId(bytes, from, to)
@@ -198,13 +197,13 @@ export function parseAutoSeqId(bytes: Uint8Array, from: number, to: number): Str
   const end = textEnd(bytes, from, to)
   if (end - from < 3 || bytes[end - 1] !== STAR || bytes[end - 2] !== MINUS) return undefined
   if (dashIn(bytes, from, end) !== end - 2 || !scanU64(bytes, from, end - 2)) return undefined
-  return withSeq(scannedHi, scannedLo, 0)
+  return withSeq(scanned.hi, scanned.lo, 0)
 }
 
 /** An unsigned 64-bit number in `bytes[from, to)` as Redis reads the half of an ID; undefined when it is none. */
 export function parseU64(bytes: Uint8Array, from: number, to: number): { hi: number; lo: number } | undefined {
   if (!scanU64(bytes, from, textEnd(bytes, from, to))) return undefined
-  return { hi: scannedHi, lo: scannedLo }
+  return { hi: scanned.hi, lo: scanned.lo }
 }
 
 function withSeq(msHi: number, msLo: number, seq: 0 | 'max'): StreamId {
@@ -223,8 +222,8 @@ function scanPlain(bytes: Uint8Array, from: number, to: number): number {
   }
   if (i === from || i - from > SAFE_DIGITS || (i < to && bytes[i] !== MINUS)) return -1
   if (bytes[from] === ZERO && i > from + 1) return -1
-  scannedHi = Math.floor(value / TWO_32) >>> 0
-  scannedLo = value >>> 0
+  scanned.hi = Math.floor(value / TWO_32) >>> 0
+  scanned.lo = value >>> 0
   return i
 }
 
@@ -233,11 +232,11 @@ function parseOddId(bytes: Uint8Array, from: number, to: number, missingSeq: 0 |
   const end = textEnd(bytes, from, to)
   const dash = dashIn(bytes, from, end)
   if (!scanU64(bytes, from, dash)) return undefined
-  const msHi = scannedHi
-  const msLo = scannedLo
+  const msHi = scanned.hi
+  const msLo = scanned.lo
   if (dash === end) return withSeq(msHi, msLo, missingSeq)
   if (!scanU64(bytes, dash + 1, end)) return undefined
-  return { msHi, msLo, seqHi: scannedHi, seqLo: scannedLo }
+  return { msHi, msLo, seqHi: scanned.hi, seqLo: scanned.lo }
 }
 
 /** Where the C string in bytes[from, to) ends. */
@@ -274,7 +273,7 @@ function scanU64(bytes: Uint8Array, from: number, to: number): boolean {
     if (canonical && big <= INT64_MIN_MAGNITUDE) return false
     big = BigInt.asUintN(64, -big)
   }
-  scannedHi = Number(big >> 32n)
-  scannedLo = Number(big & 0xffffffffn)
+  scanned.hi = Number(big >> 32n)
+  scanned.lo = Number(big & 0xffffffffn)
   return true
 }

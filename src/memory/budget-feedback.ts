@@ -37,6 +37,8 @@ export class BudgetFeedback {
   /** As BudgetConditions.scale. */
   scale = 1
   collections = 0
+  /** The share of its limit by which memory could grow at the last sample without any response. */
+  headroom = 0
   readonly #host: FeedbackHost
   #scaleMin = SCALE_MIN
   #shrinkAtMs = 0
@@ -63,7 +65,9 @@ export class BudgetFeedback {
   /** @param isFull the data uses its share; otherwise a low usage is no evidence that more would fit */
   sample(nowMs: number, isFull: boolean): void {
     const usage = this.#host.usage()
-    this.#adjustScale(nowMs, Math.max(usage, this.#host.heapUsage()), isFull)
+    const highest = Math.max(usage, this.#host.heapUsage())
+    this.headroom = GROW_BELOW - highest
+    this.#adjustScale(nowMs, highest, isFull)
     this.#lowUsage = Math.min(this.#lowUsage, usage)
     if (usage <= COLLECT_ABOVE) this.#retryMs = RETRY_MS_MIN
     else if (this.#mayCollect(nowMs, usage)) return this.#collect(nowMs)

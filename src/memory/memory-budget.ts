@@ -12,6 +12,8 @@ import { initialScale, planBudget } from './budget-plan.js'
 import type { BudgetPlan, BudgetSettings } from './budget-plan.js'
 
 const SAMPLE_MS = 10
+/** Far below the budget, the next sample waits as long as memory growing this fast needs to come near it. */
+const GROWTH_BYTES_PER_MS = 4 << 20
 const IDLE_POLL_MS = 100
 /** Unloaded in one step, beyond what was loaded since the step before. */
 const STEP_BYTES = 512 * 1024
@@ -96,6 +98,7 @@ export class MemoryBudget {
 
   /** Call when a setting has changed. */
   configure(): void {
+    this.#sampleAtMs = 0
     this.#restartFeedback()
     this.#applyPlan()
   }
@@ -150,7 +153,11 @@ export class MemoryBudget {
 
   #sample(nowMs: number): void {
     this.#sampleAtMs = nowMs + SAMPLE_MS
-    if (this.measuresProcess) this.#feedback.sample(nowMs, this.#dataBytes > this.plan.dataBytes / 3)
+    if (this.measuresProcess) {
+      this.#feedback.sample(nowMs, this.#dataBytes > this.plan.dataBytes / 3)
+      const roomBytes = this.#feedback.headroom * Math.min(this.plan.totalBytes, this.#heapLimitBytes)
+      this.#sampleAtMs = nowMs + Math.min(Math.max(roomBytes / GROWTH_BYTES_PER_MS, SAMPLE_MS), IDLE_POLL_MS)
+    }
     this.#applyPlan()
   }
 

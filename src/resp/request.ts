@@ -103,8 +103,8 @@ export class Request {
   /** An independent copy of this request, for commands that wait. */
   detach(): Request {
     const copy = new Request(this.argc)
-    copy.buffer = Buffer.from(this.buffer.subarray(this.from, this.to))
-    copy.to = this.to - this.from
+    copy.buffer = Buffer.allocUnsafe(this.to - this.from)
+    copy.to = this.buffer.copy(copy.buffer, 0, this.from, this.to)
     copy.argc = this.argc
     for (let i = 0; i < this.argc; i++) {
       copy.starts[i] = this.starts[i] - this.from

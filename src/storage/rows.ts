@@ -4,12 +4,15 @@
 import type { PageArena } from './cache/page-arena.js'
 import type { PageMisses, RowRef } from './cache/page-misses.js'
 import type { Row, StoreObject, Table } from './row.js'
+import type { WriteBuffers } from './checkpoint/write-buffers.js'
 
 export interface Rows {
   /** Nothing may be changed: touch() and its like are not to be called. */
   readonly readOnly?: boolean
   /** A checkpoint is still encoding its snapshot: not even a stored hint may change without touch(). */
   readonly snapshotPending?: boolean
+  /** Without it, every change goes straight to its record. */
+  readonly writeBuffers?: WriteBuffers
   /** A new id for an object or a tree; never given out twice in a data folder. */
   newId(): number
   /** Says that `row` is about to change. Cheap when the row is already dirty in this epoch. */
@@ -24,9 +27,10 @@ export interface Rows {
   /**
    * Reads a row as of the last committed checkpoint. Only right for rows that are not dirty in memory: the caller keeps
    * dirty rows resident. The bytes are the caller's own. Undefined when there is none.
+   * @param mode 'pooled' is cheaper, for a caller that keeps no view of the bytes: one would retain a whole slab
    * @throws CorruptionError when its checksum does not hold; PageMiss when `misses` is armed
    */
-  read(table: Table, key: Buffer): Buffer | undefined
+  read(table: Table, key: Buffer, mode?: 'pooled'): Buffer | undefined
   /** Asked at each read whether the command should come back when the row is in memory. */
   readonly misses: PageMisses
   /** Has rows read into memory off the main thread. Never rejects. */

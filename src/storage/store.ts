@@ -72,6 +72,7 @@ export class Store implements Rows {
   readonly #folder: DataFolder
   readonly #environment: Environment
   readonly #dirty = new DirtyRows()
+  readonly writeBuffers = this.#dirty.writeBuffers
   readonly #ids: ObjectIds
   readonly #coordinator: CheckpointCoordinator
   readonly #checkpoints: Checkpoints
@@ -245,12 +246,12 @@ export class Store implements Rows {
     return this.#dirty.withdraw(row)
   }
 
-  read(table: Table, key: Buffer): Buffer | undefined {
+  read(table: Table, key: Buffer, mode?: 'pooled'): Buffer | undefined {
     const { misses } = this
-    if (!misses.armed) return this.#environment.read(table, key)
+    if (!misses.armed) return this.#environment.read(table, key, mode)
     misses.check(table, key)
     const startUs = this.#options.clock.monotonicUs()
-    const value = this.#environment.read(table, key)
+    const value = this.#environment.read(table, key, mode)
     misses.timed(this.#options.clock.monotonicUs() - startUs)
     return value
   }

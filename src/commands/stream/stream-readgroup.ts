@@ -281,7 +281,7 @@ class ReadGroupWait implements Wait {
     ctx: CommandContext,
     hasPolicy: boolean,
   ) {
-    this.keys = [...new Set(options.keys)]
+    this.keys = options.keys.length === 1 ? options.keys : [...new Set(options.keys)]
     this.timeoutMs = options.blockMs
     this.#hasPolicy = hasPolicy
     this.#lookAhead(ctx)

@@ -42,27 +42,32 @@ export function callsOf(
 export function preloadDeclared(keyspace: Keyspace, session: ClientSession, row: TableRow, request: Request): void {
   const { misses } = keyspace.rows
   if (!misses.armed || session.multi?.aborted === true) return
+  if (row.name !== 'exec') return preloadKeys(keyspace, row, request, keyspace.database(session.databaseIndex))
   const calls = callsOf(keyspace, session, row, request, DECLARED_MAX)
   misses.gather(calls.length, i => preloadCall(keyspace, calls[i]))
 }
 
 function preloadCall(keyspace: Keyspace, { row, request, db }: Call): void {
   const { spec } = row
-  const { misses } = keyspace.rows
   // DEL, EXPIRE and the like mostly need only the key directory.
   if (spec.group === 'generic' || !readsValue(row, request)) return
   try {
     if (spec.preload !== undefined) return spec.preload(db, spec.parse(new Args(request, row.argsAt)), keyspace.nowMs)
-    const positions = keysOf(spec, request) ?? []
-    misses.gather(Math.min(positions.length, DECLARED_MAX), i => {
-      const value = db.held(request.text(positions[i]))?.value
-      value?.preload?.()
-      if (value?.type === 'stream' && row.runsCommands) preloadLikely(value as Stream)
-    })
+    preloadKeys(keyspace, row, request, db)
   } catch (error) {
     // The command reports it when it runs.
     if (!(error instanceof ReplyError)) throw error
   }
+}
+
+function preloadKeys({ rows }: Keyspace, row: TableRow, request: Request, db: Database): void {
+  const positions = keysOf(row.spec, request)
+  if (positions === undefined || positions.length === 0) return
+  rows.misses.gather(Math.min(positions.length, DECLARED_MAX), i => {
+    const value = db.held(request.text(positions[i]))?.value
+    value?.preload?.()
+    if (value?.type === 'stream' && row.runsCommands) preloadLikely(value as Stream)
+  })
 }
 
 function readsValue({ spec, name }: TableRow, request: Request): boolean {

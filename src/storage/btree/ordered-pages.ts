@@ -424,7 +424,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     if (body.nodes.length >= NODES_PER_BLOCK_MAX * MERGE_BELOW) return
     const { blocks } = this.list
     const { index } = body.block
-    for (const leftIndex of [index - 1, index]) {
+    for (let leftIndex = Math.max(index - 1, 0); leftIndex <= index; leftIndex++) {
       const left = blocks[leftIndex]?.body
       const right = blocks[leftIndex + 1]?.body
       if (left === undefined || right === undefined) continue
@@ -440,7 +440,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   /** Joins a small page with a neighbour in its block, when that costs neither a read nor another dirty page. */
   #mergePages(node: PageNode<K, P>): void {
     const { nodes } = this.homeOf(node)
-    for (const leftIndex of [node.index - 1, node.index]) {
+    for (let leftIndex = Math.max(node.index - 1, 0); leftIndex <= node.index; leftIndex++) {
       const left = nodes[leftIndex]
       const right = nodes[leftIndex + 1]
       if (left?.resident === undefined || right?.resident === undefined) continue

@@ -118,7 +118,12 @@ export abstract class PageTree<K, P extends Page<K>> {
 
   /** Brings the way to the last page into the processor's cache, as far as it is in memory. Returns any number. */
   prefetchLast(): number {
-    return this.list.blocks.at(-1)?.body?.nodes.at(-1)?.resident?.count ?? 0
+    return this.lastIfLoaded()?.resident?.count ?? 0
+  }
+
+  /** As last(), without a read. */
+  lastIfLoaded(): PageNode<K, P> | undefined {
+    return this.list.blocks.at(-1)?.body?.nodes.at(-1)
   }
 
   next(node: PageNode<K, P>): PageNode<K, P> | undefined {

@@ -32,9 +32,9 @@ const NONE: never[] = []
 export const YOUNG_PAGES_MAX = NODES_INLINE_MAX
 
 export class YoungTree<K, P extends Page<K>> implements TreeIdentity<K, P> {
-  readonly id: number
   /** Items in all pages. */
   count = 0
+  bodyBytes = 0
   #nodes: readonly PageNode<K, P>[] = NONE
   /** Without bodies; none while the descriptors are part of the root. */
   #blocks: readonly DescriptorBlock<K, P>[] = NONE
@@ -49,9 +49,21 @@ export class YoungTree<K, P extends Page<K>> implements TreeIdentity<K, P> {
     rows: Rows,
     public owner: StoreObject,
     readonly codec: PageCodec<K, P>,
+    readonly id: number = rows.newId(),
   ) {
     this.#rows = rows
-    this.id = rows.newId()
+  }
+
+  /** Undefined unless the stored tree has one page, and never had another. */
+  static ofSinglePage<K, P extends Page<K>>(rows: Rows, root: Root<K, P>): YoungTree<K, P> | undefined {
+    const nodes = root.blocks.at(0)?.body?.nodes
+    if (nodes?.length !== 1 || root.nextPageNo !== FIRST_NO + 1 || root.nextBlockNo !== FIRST_NO) return undefined
+    const tree = new YoungTree(rows, root.tree.owner, root.tree.codec, root.tree.id)
+    const node = new PageNode(tree, FIRST_NO, nodes[0].firstKey)
+    tree.count = node.count = nodes[0].count
+    tree.bodyBytes = node.bodyBytes = nodes[0].bodyBytes
+    tree.#nodes = [node]
+    return tree
   }
 
   /** No other page can be appended: so many are in memory that a whole tree is small beside them. */
@@ -68,12 +80,17 @@ export class YoungTree<K, P extends Page<K>> implements TreeIdentity<K, P> {
     return this.#nodes.at(-1)
   }
 
+  lastIfLoaded(): PageNode<K, P> | undefined {
+    return this.last()
+  }
+
   prefetchLast(): number {
     return this.last()?.resident?.count ?? 0
   }
 
   /** Loaded if need be. */
   page(node: PageNode<K, P>): P {
+    assert(node.resident !== undefined || !this.owner.unloaded, 'an unloaded value is not read')
     if (node.resident === undefined) return loadPage(node, this.#rows)
     node.usedTick = this.#rows.cache.tick
     return node.resident
@@ -133,6 +150,7 @@ export class YoungTree<K, P extends Page<K>> implements TreeIdentity<K, P> {
       block.bodyBytes += bodyBytes - node.bodyBytes
     }
     this.count += count - node.count
+    this.bodyBytes += bodyBytes - node.bodyBytes
     node.count = count
     node.bodyBytes = bodyBytes
     node.resized(this.#rows.cache)

@@ -19,6 +19,7 @@ import { Table } from '../row.js'
 import { PACK_BYTES, readPack, unshared } from './row-pack.js'
 import type { Pack } from './row-pack.js'
 import { MAP_FULL, storeFailureText } from '../system-error.js'
+import { PageWriter } from '../lmdb/page-writer.js'
 
 export interface WriterData {
   readonly folder: string
@@ -60,6 +61,7 @@ const NOTHING: Reclaimed = { rows: 0, ids: 0 }
 
 class Writer {
   readonly #environment: Environment
+  readonly #pages: PageWriter
   readonly #data: WriterData
   /** Of the rows of the run. */
   #bytesWritten = 0
@@ -72,6 +74,7 @@ class Writer {
   constructor(data: WriterData) {
     this.#data = data
     this.#environment = new Environment(data.folder, 'write')
+    this.#pages = new PageWriter(this.#environment)
     makeThreadMortal()
   }
 
@@ -170,7 +173,8 @@ class Writer {
         return
       }
       sealValue(value)
-      tables[table].putSync(key, value)
+      if (table === Table.Pages) this.#pages.put(key, value)
+      else tables[table].putSync(key, value)
     })
     if (pack.bytes.byteLength === PACK_BYTES) this.#data.packs.postMessage(pack.bytes)
     Atomics.add(this.#data.counters, 1, 1)

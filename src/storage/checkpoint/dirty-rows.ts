@@ -10,6 +10,7 @@ import { LongList } from '../../base/long-list.js'
 import { isDropped, LentImage, markClean, markDirty, NEVER_STORED } from '../row.js'
 import type { Row, RowImage } from '../row.js'
 import { SnapshotVerifier, verifiesCheckpoints } from './snapshot-verifier.js'
+import { WriteBuffers } from './write-buffers.js'
 
 /** Rows that are looked through for one that is withdrawn: what a command makes, it soon unmakes or keeps. */
 const WITHDRAWN_LOOK_MAX = 16
@@ -27,6 +28,7 @@ export class DirtyRows {
   epoch = 1
   /** Bytes of the rows touched in this epoch, roughly. */
   bytes = 0
+  readonly writeBuffers = new WriteBuffers()
   #list = new LongList<Row>()
   /** The cut whose rows are not all encoded yet. */
   #encoding: Cut | undefined
@@ -75,6 +77,7 @@ export class DirtyRows {
 
   /** Ends the epoch. The cut before must have been finished or given back. */
   cut(): Cut {
+    this.writeBuffers.closeAll()
     const cut = new Cut(this.epoch, this.#list, this.bytes)
     this.epoch++
     this.#list = new LongList()

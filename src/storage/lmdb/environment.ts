@@ -145,10 +145,10 @@ export class Environment {
   }
 
   /** As Rows.read(); of an older state with a transaction. @throws CorruptionError */
-  read(table: Table, key: Buffer, transaction?: ReadTransaction): Buffer | undefined {
-    if (!this.#guarded) return this.#readOnce(table, key, transaction)
+  read(table: Table, key: Buffer, mode?: ReadTransaction | 'pooled'): Buffer | undefined {
+    if (!this.#guarded) return this.#readOnce(table, key, mode)
     try {
-      const value = this.#readOnce(table, key, transaction)
+      const value = this.#readOnce(table, key, mode)
       if (value !== undefined || restorePages() === 0) return value
     } catch (error) {
       if (restorePages() === 0) throw error
@@ -156,7 +156,7 @@ export class Environment {
     // Some page was not read, maybe a while ago and for somebody else: the device is asked once more.
     this.refresh()
     try {
-      return this.#readOnce(table, key, transaction)
+      return this.#readOnce(table, key, mode)
     } catch (error) {
       if (restorePages() === 0) throw error
       this.refresh()
@@ -164,10 +164,11 @@ export class Environment {
     }
   }
 
-  #readOnce(table: Table, key: Buffer, transaction?: ReadTransaction): Buffer | undefined {
+  #readOnce(table: Table, key: Buffer, mode?: ReadTransaction | 'pooled'): Buffer | undefined {
     let value: Buffer | undefined
     try {
-      value = this.tables[table].getBinary(key, transaction && { transaction })
+      if (mode === 'pooled') value = pooledCopy(this.tables[table].getBinaryFast(key))
+      else value = this.tables[table].getBinary(key, mode && { transaction: mode })
     } catch (error) {
       throw unreadable(table, key, error)
     }
@@ -270,6 +271,14 @@ export class Environment {
     this.#guarded = false
     return this.root.close()
   }
+}
+
+/** Of lmdb's reusable buffer, whose `length` is that of the value while its real size is larger. */
+function pooledCopy(borrowed: Uint8Array | undefined): Buffer | undefined {
+  if (borrowed === undefined) return undefined
+  const copy = Buffer.allocUnsafe(borrowed.length)
+  copy.set(borrowed.subarray(0, copy.length))
+  return copy
 }
 
 function pagesOf(stats: TreeStats): number {

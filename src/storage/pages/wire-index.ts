@@ -11,6 +11,8 @@ import { EntryCursor } from './wire-entry.js'
 /** A slot: the four halves of the entry's ID, most significant first, then its offset. */
 const WORDS = 5
 const OFFSET = 4
+/** Fewer entries are parsed faster than the addon is called. */
+const NATIVE_SCAN_MIN = 4
 
 export class WireIndex extends IdSearch {
   #slots: Uint32Array
@@ -30,7 +32,7 @@ export class WireIndex extends IdSearch {
    */
   static scan(bytes: Buffer, from: number, to: number, count: number): WireIndex {
     const index = new WireIndex(count + (count >>> 3))
-    if (placeEntries(bytes, from, to, count, index.#slots) === 0) {
+    if (count >= NATIVE_SCAN_MIN && placeEntries(bytes, from, to, count, index.#slots) === 0) {
       index.#end = count
       return index
     }

@@ -3,7 +3,7 @@
 // Invariant, on which replies rest that hold slices of `bytes`: bytes in [0, used) of a buffer never change once they
 // were written. Appends go into the room behind; removal from the front moves `start`; every other change makes a new
 // buffer; removal from the end gives up the room behind.
-// A page that was only appended to and checkpointed lies in a block of the arena, which is used again. Whatever else is
+// A page that was only appended to, trimmed and checkpointed lies in a reusable block of the arena. Whatever else is
 // asked of it moves it to a buffer of its own first.
 // Used by: types/stream. Uses: wire-entry (bytes of an entry), wire-index (offsets and IDs, derived when needed).
 
@@ -16,7 +16,7 @@ import { lastingBytes } from './lasting-bytes.js'
 import { PAGE_KIND, type Page, type PageCodec } from './page.js'
 import { bodyBytesFilling, PageImage } from './page-row.js'
 import { streamIdKey } from './stream-id-key.js'
-import { ENTRY_HEADER_BYTES_MAX, putEntryHeader } from './wire-entry.js'
+import { ENTRY_HEADER_BYTES_MAX, EntryCursor, putEntryHeader } from './wire-entry.js'
 import { WireIndex } from './wire-index.js'
 
 /** Four pages of LMDB: large enough for LZ4 to find the repetition, small enough to copy when an entry is deleted. */
@@ -30,8 +30,9 @@ const NO_BYTES = Buffer.alloc(0)
 
 export class WirePage implements Page<StreamId> {
   #bytes: Buffer
-  /** Where #bytes are the arena's; then the block begins at `start`. */
+  /** Where #bytes are the arena's; then the block begins at #blockAt. */
   #slab: Slab | undefined = undefined
+  #blockAt = 0
   /** Offset of the first entry. */
   start = 0
   /** Offset behind the last entry. */
@@ -63,7 +64,7 @@ export class WirePage implements Page<StreamId> {
 
   /** The index is counted as a quarter of the capacity whether it is there or not: it comes and goes with reads. */
   get memoryBytes(): number {
-    const capacity = this.#slab === undefined ? this.#bytes.length : this.#limit - this.start
+    const capacity = this.#slab === undefined ? this.#bytes.length : this.#limit - this.#blockAt
     return capacity + (capacity >>> 2) + OBJECT_BYTES
   }
 
@@ -175,6 +176,7 @@ export class WirePage implements Page<StreamId> {
   removeRange(from: number, to: number): void {
     assert(from >= 0 && to <= this.count, 'the entries to remove are there')
     if (from >= to) return
+    if (from === 0 && to < this.count && this.#slab !== undefined) return this.#trimInArena(to)
     this.own()
     const removed = to - from
     if (from === 0) {
@@ -219,7 +221,7 @@ export class WirePage implements Page<StreamId> {
   own(): void {
     if (this.#slab === undefined) return
     assert(this.#limit !== RELEASED, 'a page that is read was not released')
-    this.#moveTo(lastingBytes(this.#limit - this.start))
+    this.#moveTo(lastingBytes(this.#limit - this.#blockAt))
   }
 
   /** Unless it is clean, its bytes stay as they are for a checkpoint that is being encoded. */
@@ -227,8 +229,17 @@ export class WirePage implements Page<StreamId> {
     const slab = this.#slab
     if (slab === undefined) return
     assert(this.#limit !== RELEASED, 'a page is released once')
-    slab.arena.free(slab, this.start, isClean)
+    slab.arena.free(slab, this.#blockAt, isClean)
     this.#limit = RELEASED
+  }
+
+  /** A page that is trimmed unread is about to go, and worth neither a buffer nor an index. */
+  #trimInArena(entries: number): void {
+    assert(this.#limit !== RELEASED, 'a page that is trimmed was not released')
+    const cursor = new EntryCursor(this.#bytes, this.start, this.used)
+    for (let i = 0; i < entries; i++) cursor.next()
+    this.start = cursor.at
+    this.count -= entries
   }
 
   /** Takes entries out of the middle. */
@@ -272,7 +283,7 @@ export class WirePage implements Page<StreamId> {
     if (at !== start) this.#index?.shift(at - start)
     this.#bytes = bytes
     this.#slab = slab
-    this.start = at
+    this.start = this.#blockAt = at
     this.used = at + used - start
     this.#limit = at + capacity
   }

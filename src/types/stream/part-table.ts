@@ -318,7 +318,7 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     const { rows, object } = this.home
     assert(!object.unloaded, 'an unloaded value is not read')
     const key = (this.kind === 'group' ? objectPartKey : numberedPartKey)(object, PART[this.kind], id)
-    const value = rows.read(Table.Parts, key)
+    const value = rows.read(Table.Parts, key, this.kind === 'producer' ? undefined : 'pooled')
     return value && this.decode(key, value)
   }
 

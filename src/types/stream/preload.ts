@@ -38,14 +38,14 @@ export function preloadDelivery(
   const { lastDeliveredId } = group
   if (compareIds(stream.lastId, lastDeliveredId) <= 0) return
   const start = nextId(lastDeliveredId)!
-  const runs = readBacklog(stream, start, preloadLimit(stream, count))
-  if (runs.length === 0) return
+  if (!stream.isCachedFrom(start) && readBacklog(stream, start, preloadLimit(stream, count)).length === 0) return
   // The group's read counters depend on these two.
   void stream.firstId
   if (compareIds(stream.maxDeletedId, start) >= 0) stream.countRange(start, stream.maxDeletedId)
-  const lastPendingId = noAck ? undefined : group.lastPendingId()
+  const lastPendingId = noAck || !group.hasPendingPages ? undefined : group.lastPendingId()
   if (lastPendingId === undefined) return
   if (compareIds(lastPendingId, start) < 0) return preloadOwned(consumer, start)
+  const runs = stream.runsFrom(start, preloadLimit(stream, count))
   const ids = runs.flatMap(run => Array.from(run.singly(), entry => entry.firstId))
   preloadPending(group, ids, consumer)
 }
@@ -97,6 +97,7 @@ function preloadOwned(consumer: Consumer | undefined, id: StreamId): void {
 
 /** Before ConsumerGroup.ackAll(). Entries that were delivered together cost one lookup. */
 export function preloadAcks(group: ConsumerGroup, ids: StreamIdList): void {
+  if (!group.hasPendingPages) return
   group.rows.misses.gather(ids.count, at => {
     const found = group.locatePending(ids.at(at))
     const owned = found?.row.owner?.owned().find(found.row.id)
@@ -136,7 +137,7 @@ export function preloadLikely(stream: Stream): void {
   misses.gather(groups.length, i => {
     const group = groups[i]
     preloadDelivery(stream, group, undefined, { count: GUESSED_ENTRIES, noAck: false })
-    const ends = group.pendingCount === 0 ? [] : [group.firstPendingId()!, group.lastPendingId()!]
+    const ends = group.hasPendingPages ? [group.firstPendingId()!, group.lastPendingId()!] : []
     if (group.consumerCount > GUESSED_PARTS_MAX) return
     const consumers = group.consumers()
     for (const id of ends) misses.gather(consumers.length, k => preloadOwned(consumers[k], id))

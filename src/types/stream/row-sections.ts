@@ -3,6 +3,16 @@
 
 import { CorruptionError } from '../../base/errors.js'
 
+const EMPTY = Buffer.alloc(0)
+
+/** A copy to keep without retaining the memory of its row. Undefined for an empty section. */
+export function copySection(section: Buffer | undefined): Buffer | undefined {
+  if (section === undefined || section.length === 0) return undefined
+  const copy = Buffer.alloc(section.length)
+  copy.set(section)
+  return copy
+}
+
 /** Joins `fixed` and `sections` into the value of a row. */
 export function joinSections(fixed: Buffer, sections: readonly Buffer[]): Buffer {
   let bytes = fixed.length
@@ -30,7 +40,7 @@ export function splitSections(value: Buffer, fixedBytes: number, count: number, 
     if (at + 4 > value.length) throw new CorruptionError(`${what} ends within section ${i}`)
     const end = at + 4 + value.readUInt32BE(at)
     if (end > value.length) throw new CorruptionError(`${what} is shorter than its section ${i}`)
-    sections.push(value.subarray(at + 4, end))
+    sections.push(end === at + 4 ? EMPTY : value.subarray(at + 4, end))
     at = end
   }
   if (at !== value.length) throw new CorruptionError(`${what} has ${value.length - at} bytes too many`)

@@ -26,7 +26,7 @@ import { compareIds, getId, putId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { getCount, putCount } from './count.js'
 import type { Count } from './count.js'
-import { joinSections, splitSections, versionOf } from './row-sections.js'
+import { copySection, joinSections, splitSections, versionOf } from './row-sections.js'
 
 export const HEAD_VERSION = 5
 export const HEAD = {
@@ -118,10 +118,10 @@ export function decodeHead(value: Buffer, what: string): StreamHead {
     entriesRoot,
     closedRoot: unlessEmpty(closedRoot),
     openNode: open.length === 0 ? undefined : decodeOpenNode(open, what),
-    idempotence: unlessEmpty(idempotence),
-    dropped: unlessEmpty(dropped),
+    idempotence: copySection(idempotence),
+    dropped: copySection(dropped),
     latestNodes: unlessEmpty(latestNodes),
-    ...(policy !== undefined && { policy }),
+    ...(policy !== undefined && { policy: copySection(policy) ?? NOTHING }),
   }
 }
 

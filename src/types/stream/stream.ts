@@ -57,7 +57,7 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
   /** @throws CorruptionError when the head is missing or damaged */
   static load(rows: Rows, objectId: number): Stream {
     const what = `head of stream ${objectId}`
-    const value = rows.read(Table.Heads, idKey(objectId))
+    const value = rows.read(Table.Heads, idKey(objectId), 'pooled')
     if (value === undefined) throw new CorruptionError(`${what} is missing`)
     const head = decodeHead(value, what)
     const stream = new Stream(rows, new StoreObject(objectId), head)
@@ -214,6 +214,11 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
 
   runsFrom(start: StreamId, max: number): EntryRun[] {
     return this.entries.runsFrom(start, max)
+  }
+
+  /** True only if the entries from `id` on need no read. */
+  isCachedFrom(id: StreamId): boolean {
+    return this.entries.tailFrom(id) !== undefined
   }
 
   hasFrom(id: StreamId): boolean {

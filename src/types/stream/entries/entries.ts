@@ -6,12 +6,13 @@
 // page can be clean or change in a later epoch.
 
 import { assert } from '../../../base/assert.js'
-import { compareIds, formatId, ID_MAX, nextId } from '../../../base/stream-id.js'
+import { compareIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { OrderedPages, TREE_BYTES } from '../../../storage/btree/ordered-pages.js'
 import type { PageNode } from '../../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
+import { decodeRoot } from '../../../storage/btree/tree-root.js'
 import type { Root } from '../../../storage/btree/tree-root.js'
 import { wholePages } from '../../../storage/btree/whole-pages.js'
 import { wireCodec } from '../../../storage/pages/wire-page.js'
@@ -51,10 +52,12 @@ export class Entries {
   /** @param root what encodeRoot() gave */
   constructor(head: HeadRow, root?: Buffer) {
     this.#head = head
-    this.#pages = root === undefined ? new YoungTree(head.rows, head.object, wireCodec) : this.#treeOf(root)
+    const stored = root && decodeRoot(root, wireCodec, head.object)
+    if (stored === undefined) this.#pages = new YoungTree(head.rows, head.object, wireCodec)
+    else this.#pages = YoungTree.ofSinglePage(head.rows, stored) ?? this.#treeOf(stored)
   }
 
-  #treeOf(root: Buffer | Root<StreamId, WirePage>): Tree {
+  #treeOf(root: Root<StreamId, WirePage>): Tree {
     const head = this.#head
     return new OrderedPages(head.rows, head.object, wireCodec, () => head.touch(), root)
   }
@@ -81,7 +84,8 @@ export class Entries {
   }
 
   get bodyBytes(): number {
-    return this.#tree.bodyBytes
+    const untold = this.#tail === undefined ? 0 : this.#tail.bodyBytes - this.#tailNode!.bodyBytes
+    return this.#pages.bodyBytes + untold
   }
 
   /** Of all pages and their tree. */
@@ -238,7 +242,17 @@ export class Entries {
     return new EntryFinder(this.#tree)
   }
 
+  /** The last page, if it is in memory and no other has an ID >= `id`. Readers that keep up need no tree search. */
+  tailFrom(id: StreamId): WirePage | undefined {
+    const pages = this.#pages
+    const node = this.#tailNode ?? pages.lastIfLoaded()
+    if (node?.resident === undefined) return undefined
+    return node.count === pages.count || compareIds(id, node.firstKey) >= 0 ? pages.page(node) : undefined
+  }
+
   first(): EntryRun | undefined {
+    const only = this.tailFrom(ID_MIN)
+    if (only !== undefined) return new EntryRun(only, 0, 1)
     const node = this.#tree.first()
     return node && new EntryRun(this.#tree.page(node), 0, 1)
   }
@@ -250,7 +264,8 @@ export class Entries {
 
   /** True when there is an entry with an ID >= `id`. */
   hasFrom(id: StreamId): boolean {
-    return this.#tree.seek(id) !== undefined
+    const tail = this.tailFrom(id)
+    return tail === undefined ? this.#tree.seek(id) !== undefined : tail.compareAt(tail.count - 1, id) >= 0
   }
 
   /** Number of entries below `id`. */
@@ -281,6 +296,14 @@ export class Entries {
 
   /** At most `max` entries from `start` on, as long runs as the pages allow. */
   runsFrom(start: StreamId, max: number): EntryRun[] {
+    const tail = this.tailFrom(start)
+    if (tail === undefined) return this.#runsInTree(start, max)
+    const index = tail.lowerBound(start)
+    const entries = Math.min(max, tail.count - index)
+    return entries > 0 ? [new EntryRun(tail, index, entries)] : []
+  }
+
+  #runsInTree(start: StreamId, max: number): EntryRun[] {
     const runs: EntryRun[] = []
     const position = this.#tree.seek(start, max)
     if (position === undefined) return runs

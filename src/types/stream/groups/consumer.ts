@@ -22,7 +22,7 @@ import type { Rows } from '../../../storage/rows.js'
 import { getCount, putCount } from '../count.js'
 import { ownedCodec } from '../pel/pel-record.js'
 import { numberedPartKey, PART, partNumberOf, partPrefix } from '../part-key.js'
-import { checkVersion, joinSections, splitSections } from '../row-sections.js'
+import { checkVersion, copySection, joinSections, splitSections } from '../row-sections.js'
 import { copyPages } from '../tree-copy.js'
 
 export const CONSUMER_VERSION = 1
@@ -35,12 +35,16 @@ export interface ConsumerHome {
   readonly rows: Rows
   /** The group's own object: it dies with the group. */
   readonly object: StoreObject
+  /** Moves buffered deliveries into the trees. */
+  flushDeliveries?(): void
 }
 
 /** What a consumer takes in memory beside its tree, as measured. */
 export const CONSUMER_BYTES = 340
 
 export class Consumer extends Row {
+  /** Its pending entries in the group's DeliveryBuffer. */
+  bufferedCount = 0
   #seenMs: number
   #activeMs: number | undefined
   #owned: OrderedPages<StreamId, RecordPage> | undefined
@@ -84,7 +88,7 @@ export class Consumer extends Row {
     const consumer = new Consumer(home, number, name.toString('latin1'), Number(getCount(value, CONSUMER.SEEN)))
     if (value[CONSUMER.HAS_ACTIVE] === 1) consumer.#activeMs = Number(getCount(value, CONSUMER.ACTIVE))
     consumer.#pendingStored = Number(getCount(value, CONSUMER.PENDING))
-    if (root.length > 0) consumer.#root = root
+    consumer.#root = copySection(root)
     return consumer
   }
 
@@ -121,7 +125,7 @@ export class Consumer extends Row {
   }
 
   get pendingCount(): number {
-    return this.#owned?.count ?? this.#pendingStored
+    return (this.#owned?.count ?? this.#pendingStored) + this.bufferedCount
   }
 
   /** Last attempt to interact, Unix ms. */
@@ -152,7 +156,14 @@ export class Consumer extends Row {
    */
   owned(): OrderedPages<StreamId, RecordPage> {
     assert(!isUnloaded(this), 'an unloaded consumer is not read')
+    if (this.bufferedCount > 0) this.home.flushDeliveries?.()
     return (this.#owned ??= this.#open())
+  }
+
+  /** Opens a stored tree, but creates none. @throws CorruptionError */
+  hasEmptyTree(): boolean {
+    if (this.#root !== undefined) this.owned()
+    return this.pendingCount === this.bufferedCount
   }
 
   /** The id of the tree of IDs; undefined while there is none. */

@@ -17,7 +17,7 @@ import { getId, putId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { getCount, putCount } from '../count.js'
 import type { Count } from '../count.js'
-import { joinSections, splitSections, versionOf } from '../row-sections.js'
+import { copySection, joinSections, splitSections, versionOf } from '../row-sections.js'
 
 export const GROUP_VERSION = 2
 const POLICY_VERSION = 3
@@ -57,7 +57,7 @@ export interface GroupRow {
 }
 
 export function encodeGroupRow(row: GroupRow): Buffer {
-  const fixed = Buffer.alloc(GROUP.SECTIONS)
+  const fixed = Buffer.allocUnsafe(GROUP.SECTIONS)
   fixed[GROUP.VERSION] = row.policy === undefined ? GROUP_VERSION : POLICY_VERSION
   fixed[GROUP.KNOWN] =
     (row.entriesRead === undefined ? 0 : ENTRIES_READ_KNOWN) | (row.position === undefined ? 0 : POSITION_KNOWN)
@@ -91,8 +91,8 @@ export function decodeGroupRow(value: Buffer, what: string): GroupRow {
     position: isNew ? position : entriesRead,
     released: isNew ? Number(getCount(value, GROUP.RELEASED)) : 0,
     nextRelease: isNew ? Number(getCount(value, GROUP.NEXT_RELEASE)) : 1,
-    pelRoot: root.length > 0 ? root : undefined,
+    pelRoot: copySection(root),
     name: name.toString('latin1'),
-    ...(policy !== undefined && { policy }),
+    ...(policy !== undefined && { policy: copySection(policy) ?? NOTHING }),
   }
 }

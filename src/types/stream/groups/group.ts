@@ -121,8 +121,14 @@ export class ConsumerGroup extends Row {
   }
 
   encodeRow(): Buffer {
+    const { consumers, nextConsumer, pending, released, nextRelease, pelRoot } = this.#contents.stored()
     return encodeGroupRow({
-      ...this.#contents.stored(),
+      consumers,
+      nextConsumer,
+      pending,
+      released,
+      nextRelease,
+      pelRoot,
       lastDeliveredId: this.#lastDeliveredId,
       entriesRead: this.#entriesRead,
       position: this.#position,
@@ -220,6 +226,11 @@ export class ConsumerGroup extends Row {
     return this.#held.pendingCount
   }
 
+  /** False when nothing about its pending entries can need a read. */
+  get hasPendingPages(): boolean {
+    return this.pendingCount > this.#contents.bufferedCount
+  }
+
   /** Pending entries that nobody owns. */
   get releasedCount(): number {
     return this.#held.releases.count
@@ -305,13 +316,15 @@ export class ConsumerGroup extends Row {
     for (const run of runs) entries += run.entries
     const holed = compareIds(stream.maxDeletedId, firstId) >= 0
     const entriesInHoles = holed ? Math.min(entries, stream.countRange(firstId, stream.maxDeletedId)) : 0
-    const pel = noAck ? undefined : this.#held.pel()
+    const buffers = !noAck && this.#held.mayBuffer(firstId, entries, consumer)
+    const pel = noAck || buffers ? undefined : this.#held.pel()
     this.touch()
     const delivery = { firstId, lastId, entries, entriesInHoles }
     this.#entriesRead = entriesReadAfter(stream, this.#entriesRead, delivery)
     this.#position = positionAfter(stream, this.#position, this.#lastDeliveredId, delivery)
     this.#lastDeliveredId = lastId
-    if (pel !== undefined) pel.deliver(runs, consumer, nowMs)
+    if (buffers) this.#contents.bufferDelivery(runs, consumer, nowMs)
+    else pel?.deliver(runs, consumer, nowMs)
     return runs
   }
 
@@ -433,7 +446,7 @@ export class ConsumerGroup extends Row {
 
   /** XACK of many; returns how many were pending. */
   ackAll(ids: StreamIdList): number {
-    return this.pendingCount > 0 ? this.#held.pel().removeAll(ids) : 0
+    return this.#held.acknowledge(ids)
   }
 
   /** Whether each of `ids`, which ascend, is pending. */
@@ -514,6 +527,7 @@ export class ConsumerGroup extends Row {
   }
 
   #leave(): void {
+    this.#contents.flushDeliveries()
     this.removePolicy()
     this.#dropped = true
     this.forget()

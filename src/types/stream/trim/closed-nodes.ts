@@ -83,6 +83,15 @@ export class ClosedNodes {
     yield this.#latest
   }
 
+  /** Visits pages() until `visit` returns false. A capped stream does so at each XADD, too often for a generator. */
+  everyPage(visit: (page: RecordPage) => boolean): boolean {
+    const tree = this.#tree
+    if (tree !== undefined)
+      for (let node = tree.first(); node !== undefined; node = tree.next(node))
+        if (!visit(tree.page(node))) return false
+    return visit(this.#latest)
+  }
+
   /** The page that ends with the last record; undefined when there is none. */
   lastPage(): RecordPage | undefined {
     return this.#latest.count > 0 ? this.#latest : this.#lastOfTree()

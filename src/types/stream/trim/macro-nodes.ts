@@ -193,18 +193,7 @@ export class MacroNodes {
   /** Which whole nodes `trim` removes from a stream of `length` entries. Reads counts only, changes nothing. */
   plan(trim: Trim, length: number): TrimPlan {
     const plan: TrimPlan = { closedNodes: 0, openNode: false, entries: 0 }
-    if (this.closed !== undefined) {
-      for (const page of this.closed.pages()) {
-        for (let i = 0; i < page.count; i++) {
-          const at = page.payloadAt(i)
-          const live = page.bytes.readUInt32BE(at + CLOSED_NODE.LIVE)
-          const below = trim.by === 'minid' && compareIdAt(page.bytes, at + CLOSED_NODE.LAST_ID, trim.id) < 0
-          if (!goesWhole(trim, length, plan.entries, live, below)) return plan
-          plan.entries += live
-          plan.closedNodes++
-        }
-      }
-    }
+    if (this.closed?.everyPage(page => extendPlan(plan, page, trim, length)) === false) return plan
     const open = this.open
     if (open === undefined) return plan
     const below = trim.by === 'minid' && compareIds(open.lastId, trim.id) < 0
@@ -312,6 +301,19 @@ function deletionBytes(live: number, deleted: number, entries: number): number {
     integerElementBytes(deleted + entries) -
     integerElementBytes(deleted)
   )
+}
+
+/** Adds the nodes of `page` that `trim` removes whole; true when that is all of them. */
+function extendPlan(plan: TrimPlan, page: RecordPage, trim: Trim, length: number): boolean {
+  for (let i = 0; i < page.count; i++) {
+    const at = page.payloadAt(i)
+    const live = page.bytes.readUInt32BE(at + CLOSED_NODE.LIVE)
+    const below = trim.by === 'minid' && compareIdAt(page.bytes, at + CLOSED_NODE.LAST_ID, trim.id) < 0
+    if (!goesWhole(trim, length, plan.entries, live, below)) return false
+    plan.entries += live
+    plan.closedNodes++
+  }
+  return true
 }
 
 /** Whether a trim that removed `removed` entries so far takes the next node, which has `live` entries, as a whole. */
