@@ -12,6 +12,8 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ['pfselftest', 'takes the reference seconds; differential/corrections runs it'],
   ['xclaimed', 'internal: unknown to clients'],
   ['xdelivered', 'internal: unknown to clients'],
+  ['xgroupstate', 'internal: unknown to clients'],
+  ['xredrive', 'no row of the reference has both its flags and its errors; test/delivery proves it'],
   ['xnodelimits', 'internal: unknown to clients'],
   ['stage', 'internal: unknown to clients'],
   ['staged', 'internal: unknown to clients'],
