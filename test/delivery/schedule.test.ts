@@ -1,4 +1,5 @@
 import t from 'tap'
+import { until } from '../replication/harness.js'
 import { unloadEverything } from '../support/unload.js'
 import { START_MS, TimerFixture } from './timer-fixture.js'
 
@@ -54,7 +55,7 @@ t.test('empty, binary and large values arrive unchanged', async t => {
 
 t.test('bad input changes nothing', async t => {
   const f = await TimerFixture.start(t)
-  const digest = await f.run('SET text 1; XSCHEDULE s AT 5 n 1; DEBUG DIGEST')
+  const digest = await f.run('SET text 1; XSCHEDULE s AT 5 n 1; XGROUP CREATE s g 0; DEBUG DIGEST')
   for (const [command, error] of Object.entries({
     'XSCHEDULE new IN -1 n 1': /IN must be an integer from 0/,
     'XSCHEDULE new AT 1.5 n 1': /AT must be an integer/,
@@ -76,6 +77,10 @@ t.test('bad input changes nothing', async t => {
     'XCFGSET s ACKWAIT 5': /group option/,
     'XCFGSET s MAXLEN 1 GROUP g ACKWAIT 5': /separate commands/,
     'XCFGSET s MAXLEN 1 OTHER 1': /option 'OTHER'/,
+    [`MIGRATE 127.0.0.1 ${f.server.tcpPort} s 1 100`]: /would lose scheduled/,
+    'XCFGRESTORE s GROUP g HELD 1 NEW 0 c r': /not pending/,
+    'XCFGRESTORE s GROUP g HELD 1 DEAD 5 c r': /due time/,
+    'XCFGRESTORE s GROUP g REDRIVEN 1 n': /wrong number/,
     'XCFGSET new MAXLEN 1': /no such key/,
   })) {
     await t.rejects(f.run(command), error, command)
@@ -119,10 +124,38 @@ t.test('nothing is added while writes are paused', async t => {
   await f.run('XSCHEDULE s IN 1 n a; CLIENT PAUSE 1000000 WRITE')
   f.pass(5)
   t.equal(await f.contents('s'), '')
-  t.equal(await f.info('timer_lag_ms'), 4)
   await f.run('CLIENT UNPAUSE')
+  t.equal(await f.info('timer_lag_ms'), 4)
   f.pass(0)
   t.equal(await f.contents('s'), 'a')
+})
+
+t.test('short of disk space, entries wait and retention goes on', async t => {
+  const f = await TimerFixture.start(t)
+  await f.run('XADD s 1 n old; XCFGSET s MAXAGE 5000; XSCHEDULE s IN 1 n a')
+  f.server.durability.growthRefusal = () => 'MISCONF no space'
+  f.pass(100)
+  t.equal(await f.contents('s'), '')
+  delete f.server.durability.growthRefusal
+  f.pass(1000)
+  t.equal(await f.contents('s'), 'a')
+})
+
+t.test('a replica applies outcomes, and runs timers only after its promotion', async t => {
+  const [primary, replica] = await Promise.all([0, 1].map(() => TimerFixture.start(t, { shutdownTimeout: 0 })))
+  const isEqual = async () => (await primary.run('DEBUG DIGEST')) === (await replica.run('DEBUG DIGEST').catch(String))
+  await primary.run('XSCHEDULE copied IN 10 n a; XSCHEDULE copied IN 20 n b; XCFGSET copied MAXLEN 1; SAVE')
+  await replica.run(`REPLICAOF 127.0.0.1 ${primary.server.tcpPort}`)
+  await until('the replica has the copy', isEqual)
+  await primary.run('XSCHEDULE shipped IN 20 n c')
+  primary.pass(10)
+  await until('the replica has the journal', isEqual)
+  replica.pass(1000)
+  t.same([await replica.contents('copied'), await replica.info('timer_lag_ms')], ['a', 0])
+  replica.server.timers.manual = false
+  await replica.run('REPLICAOF NO ONE; XREAD BLOCK 0 STREAMS shipped 0')
+  replica.pass(0)
+  t.same([await replica.contents('copied'), await replica.contents('shipped')], ['b', 'c'])
 })
 
 t.test('the driver wakes blocked readers by itself, and fetches cold streams off the main thread', async t => {

@@ -17,7 +17,7 @@ export class TimerFixture {
   server!: MillraceServer
   client!: Redis
 
-  private constructor(
+  constructor(
     readonly t: Test,
     readonly values: Partial<ConfigValues>,
     readonly options: Pick<ServerOptions, 'journalFiles'>,

@@ -11,7 +11,8 @@ export function deliveryFields({ keyspace, timers, clock }: Server): Record<stri
   const fields: Record<string, number> = {
     delivery_streams: index.streamCount,
     delivery_timers: index.timerCount,
-    delivery_timer_lag_ms: index.soonestMs > 0 ? Math.max(clock.nowMs() - index.soonestMs, 0) : 0,
+    delivery_timer_lag_ms:
+      timers?.mayRun === true && index.soonestMs > 0 ? Math.max(clock.nowMs() - index.soonestMs, 0) : 0,
     delivery_index_rebuilding: index.incomplete ? 1 : 0,
   }
   for (const name of NAMES) fields[`delivery_${name.replaceAll('-', '_')}`] = timers?.counters.get(name) ?? 0

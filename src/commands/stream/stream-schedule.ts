@@ -31,7 +31,8 @@ const BATCH_BYTES = 1 << 20
 const LIST_COUNT_DEFAULT = 100
 const LIST_COUNT_MAX = 10_000
 const LIST_BYTES = 4 << 20
-const RETRY_MS = 1000
+/** For work that waits for something that wakes no timer, such as disk space. */
+export const RETRY_MS = 1000
 const TOKEN_LENGTH_MAX = 31
 const COMMON = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const
 

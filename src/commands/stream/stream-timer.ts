@@ -5,7 +5,7 @@ import type { Stream } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { runGroupTimer } from './group-timer.js'
 import { runRetention } from './stream-retention.js'
-import { addDueEntries } from './stream-schedule.js'
+import { addDueEntries, RETRY_MS } from './stream-schedule.js'
 
 /** False when the timer's stream or group no longer exists. @throws PageMiss, ReplyError, CorruptionError */
 export function runTimer(ctx: CommandContext, key: string, timer: Timer): boolean {
@@ -15,7 +15,9 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): boolea
   if (timer.groupId !== 0) {
     const group = stream.group(timer.groupName)
     if (group?.object.id !== timer.groupId || group.policy === undefined) return false
-    group.policy.fire(timer.dueMs, ctx.nowMs, () => runGroupTimer(ctx, key, stream, group))
+    group.policy.fire(timer.dueMs, ctx.nowMs, () =>
+      ctx.server.durability.reserveExhausted === true ? ctx.nowMs + RETRY_MS : runGroupTimer(ctx, key, stream, group),
+    )
     return true
   }
   const { policy } = stream

@@ -45,7 +45,6 @@ interface ColdRun {
   readonly arrived: Set<string>
   readonly pins: Pins
   misses: number
-  fetching: boolean
 }
 
 export class TimerDriver implements PolicyTimers {
@@ -58,6 +57,8 @@ export class TimerDriver implements PolicyTimers {
   readonly #cold = new Map<string, ColdRun>()
   /** Undefined for a flushed slot. */
   readonly #databases = new Map<number, Database | undefined>()
+  /** Due timers that wait for no fetch. One that has moved meanwhile only runs early. */
+  #ready: Timer[] = []
   #keyspace: Keyspace | undefined
   #rebuild: Iterator<void> | undefined
   #started = false
@@ -90,10 +91,11 @@ export class TimerDriver implements PolicyTimers {
 
   /** Runs everything that is due, with blocking reads. For a controlled clock. */
   runDue(): void {
-    if (this.#mayRun) this.#run(Infinity, false)
+    this.#forgetRuns()
+    if (this.mayRun) this.#run(Infinity, false)
   }
 
-  get #mayRun(): boolean {
+  get mayRun(): boolean {
     return !this.#host.executor.runner.dead && this.#host.mayRun()
   }
 
@@ -103,7 +105,7 @@ export class TimerDriver implements PolicyTimers {
     if (keyspace === this.#keyspace) return keyspace
     this.#keyspace = keyspace
     this.#rebuild = undefined
-    this.#cold.clear()
+    this.#forgetRuns()
     this.#databases.clear()
     keyspace.timers.onSooner = () => this.#wakeAt(keyspace.timers.soonestMs)
     return keyspace
@@ -131,8 +133,10 @@ export class TimerDriver implements PolicyTimers {
     this.#timeout = this.#immediate = undefined
     this.#wakeMs = -Infinity
     let nextMs = timers.incomplete ? 0 : timers.soonestMs
-    if (this.manual || !this.#mayRun) nextMs = Infinity
-    else if (nextMs <= clock.nowMs() || this.#cold.size > 0) {
+    if (this.manual || !this.mayRun) {
+      this.#forgetRuns()
+      nextMs = Infinity
+    } else if (nextMs <= clock.nowMs() || this.#ready.length > 0) {
       nextMs = this.#host.congested() ? clock.nowMs() + CONGESTED_POLL_MS : this.#runSlice()
     }
     this.#wakeMs = Infinity
@@ -154,32 +158,36 @@ export class TimerDriver implements PolicyTimers {
     const { clock, executor } = this.#host
     const { runner } = executor
     const keyspace = this.#follow()
-    const isOver = (): boolean => runner.dead || clock.monotonicUs() >= untilUs
+    // A tick that is under way may have read the clock before the timer was due.
+    runner.clock.beginTick()
     do {
-      // A tick that is under way may have read the clock before the timer was due.
-      runner.clock.beginTick()
-      this.#host.enforceBudget()
-      if (keyspace.timers.incomplete) runner.background(() => this.#rebuildSome(keyspace))
-      const { timers, nextMs } = keyspace.timers.due(runner.clock.nowMs, BATCH + this.#cold.size)
-      const runnable = mayFetch && this.#cold.size > 0 ? this.#withoutFetching(timers) : timers
-      if (runnable.length === 0 && !keyspace.timers.incomplete) {
-        // The end of a fetch wakes the driver.
-        return nextMs > runner.clock.nowMs ? nextMs : Infinity
-      }
-      for (const timer of runnable) {
+      const timer = this.#ready.shift()
+      if (timer !== undefined) {
         runner.background(() => this.#fire(keyspace, timer, mayFetch))
-        if (isOver()) break
+        continue
       }
-    } while (!isOver())
+      const nextMs = this.#refill(keyspace)
+      if (this.#ready.length === 0 && !keyspace.timers.incomplete) return nextMs
+    } while (!runner.dead && clock.monotonicUs() < untilUs)
     return 0
   }
 
-  /** The timers that can run now. Also forgets the cold runs of timers that are gone. */
-  #withoutFetching(timers: readonly Timer[]): Timer[] {
-    const names = new Set(timers.map(timerName))
-    for (const [name, { fetching }] of this.#cold) if (!fetching && !names.has(name)) this.#endCold(name)
-    const isFull = this.#cold.size >= COLD_RUNS_MAX
-    return timers.filter(timer => !(this.#cold.get(timerName(timer))?.fetching ?? isFull))
+  /** Queues a batch of due timers. Returns when the one after them is due. */
+  #refill(keyspace: Keyspace): number {
+    const { runner } = this.#host.executor
+    this.#host.enforceBudget()
+    if (keyspace.timers.incomplete) runner.background(() => this.#rebuildSome(keyspace))
+    // The end of a fetch wakes the driver.
+    if (this.#cold.size + BATCH > COLD_RUNS_MAX) return Infinity
+    const { timers, nextMs } = keyspace.timers.due(runner.clock.nowMs, BATCH + this.#cold.size)
+    this.#ready = timers.filter(timer => !this.#cold.has(timerName(timer)))
+    return nextMs
+  }
+
+  /** Their timers are still in the index. */
+  #forgetRuns(): void {
+    this.#ready = []
+    for (const name of this.#cold.keys()) this.#endCold(name)
   }
 
   #rebuildSome(keyspace: Keyspace): void {
@@ -201,7 +209,7 @@ export class TimerDriver implements PolicyTimers {
         keyspace.timers.move(timer, timer.dueMs, Infinity)
       this.count('timer-runs', 1)
     } catch (error) {
-      if (error instanceof PageMiss) return this.#fetch(keyspace, name, error, found)
+      if (error instanceof PageMiss) return this.#fetch(keyspace, timer, error, found)
       if (error instanceof CorruptionError) this.#host.onCorruption(error)
       else if (!(error instanceof ReplyError || (misses.armed && isAllocationFailure(error)))) {
         context.abandonRecord()
@@ -226,17 +234,18 @@ export class TimerDriver implements PolicyTimers {
     keyspace.expiryHeld = false
   }
 
-  #fetch(keyspace: Keyspace, name: string, miss: PageMiss, found?: { db: Database; key: string }): void {
-    const cold = this.#cold.get(name) ?? { arrived: new Set(), pins: new Pins(), misses: 0, fetching: false }
+  #fetch(keyspace: Keyspace, timer: Timer, miss: PageMiss, found?: { db: Database; key: string }): void {
+    const name = timerName(timer)
+    const cold = this.#cold.get(name) ?? { arrived: new Set(), pins: new Pins(), misses: 0 }
     this.#cold.set(name, cold)
     // A miss without rows is a yield, after progress that the pins keep.
     if (miss.rows.length > 0) cold.misses++
-    cold.fetching = true
     cold.pins.release()
     if (found !== undefined) cold.pins.add(found.db, found.key, true)
     fetchMissed(keyspace, miss, () => {
+      if (this.#cold.get(name) !== cold) return
       for (const row of miss.rows) cold.arrived.add(nameOf(row))
-      cold.fetching = false
+      this.#ready.push(timer)
       this.#wakeAt(0)
     })
   }
