@@ -13,8 +13,10 @@ import { restoreTool } from '../../src/cli/admin/backup.js'
 import { checkTool } from '../../src/cli/admin/check.js'
 import { loadStreamTool } from '../../src/cli/admin/stream-load.js'
 import { FOLDER_VERSION } from '../../src/storage/data-folder.js'
+import { TimerFixture } from '../delivery/timer-fixture.js'
 import { startInProcess } from '../support/in-process.js'
 import { tempDir } from '../support/temp-dir.js'
+import { policiesOf, POLICY_DELAY_MS, POLICY_KEYS } from './policy-workload.js'
 import { run, stateOf, streamOf } from './workload.js'
 
 const QUIET = { out: () => undefined, err: () => undefined }
@@ -98,4 +100,23 @@ for (let version = 1; version <= FOLDER_VERSION; version++) {
       else t.same(await run(client, 'SELECT 256', 'LRANGE k 0 -1'), ['a'])
     })
   })
+
+  if (version < 3) continue
+  t.test(
+    `version ${version}: policies open from the store, the journal and a stream file, with their timers`,
+    async t => {
+      const f = new TimerFixture(t, {}, {})
+      f.dir = copyOf(t, 'policies')
+      f.clock.step(expected.nowMs - f.clock.nowMs())
+      await f.open()
+      await loadStreamTool([join(root, 'policy-file'), '--port', String(f.server.tcpPort), '--key', 'loaded'], QUIET)
+      const keys = [...POLICY_KEYS, 'loaded']
+      for (const key of keys) t.has(await policiesOf(f.client, key), expected[key] ?? expected.stored, key)
+      f.pass(POLICY_DELAY_MS)
+      for (const key of keys) {
+        const reply = String(await f.run(`XREADGROUP GROUP g c STREAMS ${key} >`))
+        t.same(reply.match(/k,\w+/g)?.sort(), ['k,a', 'k,b', 'k,scheduled'], key)
+      }
+    },
+  )
 }

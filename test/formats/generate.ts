@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { brotliCompressSync, constants } from 'node:zlib'
 import { Redis } from 'ioredis'
 import { startServer } from '../support/start-server.js'
+import { policiesOf, POLICY_KEYS, writePolicies } from './policy-workload.js'
 import { run, stateOf, streamOf, writeRound } from './workload.js'
 
 const main = process.env.MILLRACE_MAIN
@@ -56,6 +57,15 @@ await session('limits', async client => {
   expected.limits = await stateOf(client)
 })
 await session('databases', client => run(client, 'SET k 1', 'SET other 1', 'SELECT 256', 'RPUSH k a'), 300)
+
+await session('policies', async client => {
+  const [stored, journaled] = POLICY_KEYS
+  await writePolicies(client, stored)
+  await client.save()
+  execFileSync(main, ['dump-stream', join(root, 'policies'), stored, join(root, 'policy-file')])
+  await writePolicies(client, journaled)
+  for (const key of POLICY_KEYS) expected[key] = await policiesOf(client, key)
+})
 
 writeFileSync(join(root, 'expected.json'), JSON.stringify({ ...expected, nowMs: Date.now() }))
 const anonymous = [

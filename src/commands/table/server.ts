@@ -118,6 +118,8 @@ export interface MemoryParts {
 /** What the store tells INFO, SAVE, WAITAOF and friends. */
 /** The background work of stream policies. */
 export interface PolicyTimers {
+  /** False while timers are suspended. */
+  readonly mayRun: boolean
   /** For INFO delivery. */
   readonly counters: Map<string, number>
   count(name: string, delta: number): void
