@@ -26,6 +26,8 @@ const EXPIRING = 24
 const EXPIRING_LISTPACK = 25
 /** Redis keeps times of fields in 48 bits. */
 const EXPIRE_AT_MS_MAX = 2 ** 48 - 1
+/** Its commands take less: up to the year 4199. */
+export const SETTABLE_EXPIRY_MS_MAX = 2 ** 46 - 1
 
 /** A field and a value take this at least. */
 const PAIR_BYTES_MIN = 2
@@ -148,7 +150,7 @@ function* readFields(reader: RdbReader, code: number, set: SetField): Steps {
 
 /** Valkey writes -1 for none, and allows 63 bits. */
 function valkeyExpiry(atMs: number): number {
-  return atMs === -1 ? 0 : Math.min(atMs || 1, EXPIRE_AT_MS_MAX)
+  return atMs === -1 ? 0 : Math.min(atMs || 1, SETTABLE_EXPIRY_MS_MAX)
 }
 
 function readExpiringListpack(reader: RdbReader, code: number, set: SetField): void {

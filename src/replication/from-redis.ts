@@ -7,6 +7,7 @@ import { idAt } from '../commands/stream/stream-arguments.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandTable } from '../commands/table/table.js'
 import type { Database } from '../keyspace/keyspace.js'
+import { SETTABLE_EXPIRY_MS_MAX } from '../rdb/hash-rdb.js'
 import { quotedName } from '../rdb/rdb-loader.js'
 import type { Request } from '../resp/request.js'
 import { positionAfter } from '../types/stream/groups/read-progress.js'
@@ -22,6 +23,8 @@ const TRANSLATIONS = new Map<string, (request: Request, db: Database) => Command
   ['xtrim', addOrTrim],
   ['xclaim', claim],
   ['xidmprecord', idempotentId],
+  ['hpexpireat', request => capFieldExpiry(request, 2)],
+  ['hsetex', setFields],
   // It only updates the count cached in the value.
   ['pfcount', () => []],
   ['script|load', () => []],
@@ -83,4 +86,17 @@ function claim(request: Request, db: Database): Command[] | undefined {
 function idempotentId(request: Request, db: Database): Command[] | undefined {
   const id = idAt(request, 4)
   return id !== undefined && streamOf(request, db)?.has(id) === false ? [] : undefined
+}
+
+function setFields(request: Request): Command[] | undefined {
+  for (let i = 2; i + 1 < request.argc && !request.is(i, 'FIELDS'); i++) {
+    if (request.is(i, 'PXAT')) return capFieldExpiry(request, i + 1)
+  }
+  return undefined
+}
+
+/** Valkey accepts later times than Redis. */
+function capFieldExpiry(request: Request, at: number): Command[] | undefined {
+  if (!(Number(request.text(at)) > SETTABLE_EXPIRY_MS_MAX)) return undefined
+  return [[...argumentsOf(request, 0, at), SETTABLE_EXPIRY_MS_MAX, ...argumentsOf(request, at + 1)]]
 }

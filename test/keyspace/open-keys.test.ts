@@ -2,7 +2,7 @@ import t from 'tap'
 import { FakeClock } from '../../src/base/clock.js'
 import { digestOfAll } from '../../src/commands/server/debug-digest.js'
 import { Keyspace } from '../../src/keyspace/keyspace.js'
-import { rdbFileOf } from '../../src/rdb/rdb-file.js'
+import { dumpOf } from '../../src/rdb/dump-payload.js'
 import { StringValue } from '../../src/types/string/string-value.js'
 import { MemoryRows } from '../support/memory-rows.js'
 
@@ -86,7 +86,7 @@ t.test('startup, walks and lazy free leave no key open', async t => {
   )
   t.equal(digestOfAll(keyspace), digestOfAll(before.keyspace))
   t.ok(Array.from({ length: 3000 }, (_, i) => db.info(`k${i}`)).every(Boolean))
-  t.ok(rdbFileOf(keyspace, 1e9).includes('v2999'))
+  t.ok(Array.from(db.keys(), key => dumpOf(key.value, 1e9)).some(dump => dump.includes('v2999')))
   t.equal(db.scan(0n, 1e6).entries.length, 2998)
   t.ok(db.random(() => 0.5))
   t.equal(keyspace.openKeys, 0)

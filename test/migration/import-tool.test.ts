@@ -50,6 +50,8 @@ t.test('a single AOF with a preamble, scripts and a torn end', async t => {
     `SET long ${'x'.repeat(600_000)}`,
     "EVAL redis.call('INCR',KEYS[1]) 1 n",
     "EVAL redis.call('INCR','n');error('late') 0",
+    'HSETEX h PXAT 999999999999999 FIELDS 2 a 1 b 2',
+    'HPEXPIREAT h 999999999999999 FIELDS 1 a',
     'SET gone 1',
     'PEXPIREAT gone 5',
     'INCR gone',
@@ -62,7 +64,11 @@ t.test('a single AOF with a preamble, scripts and a torn end', async t => {
   )
   const dir = directoryWith({ 'appendonly.aof': Buffer.concat([preamble, commands.subarray(0, -3)]) })
   t.match((await runTool(importTool, dir, '--dir', dir, '--allow-truncated')).out, 'truncated end of the AOF: 47')
-  const expected = { 'MGET revived n gone': 'v 3 nil', 'STRLEN long': '600000' }
+  const expected = {
+    'MGET revived n gone': 'v 3 nil',
+    'HPEXPIRETIME h FIELDS 1 a': String(2 ** 46 - 1),
+    'STRLEN long': '600000',
+  }
   t.same(await replies(dir, Object.keys(expected)), expected)
 })
 

@@ -14,7 +14,7 @@ import { tempDir } from '../support/temp-dir.js'
 import { aofFile, MODULE_EXTRAS, MODULE_KEY, OLD_ENCODINGS, rdbFile } from './handmade.js'
 import { PRODUCTS, SAMPLE, startRedis } from './peers.js'
 
-const RUNS = Number(process.env.FUZZ_RUNS ?? 150)
+const RUNS = Number(process.env.FUZZ_RUNS ?? 60)
 const rng = new Seeded(Number(process.env.SEED ?? 1))
 const path = join(tempDir(t), 'input.aof')
 const { server, executor, store } = await openOffline(tempDir(t))

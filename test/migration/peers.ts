@@ -107,10 +107,10 @@ function withoutBlocking(commands: Command[]): Command[] {
 
 /** Every type and encoding. A server rejects the commands that it lacks. */
 export const SAMPLE = `
-  SET text hello; SET number -70000; SET empty ""; SET "\\xff\\x00" binary PXAT 99999999999999; SETRANGE sparse 300 x
+  SET text hello; SET number -70000; SET empty ""; SET "\\xff\\x00" binary PXAT 9999999999999; SETRANGE sparse 300 x
   RPUSH list a 1 -5000 9223372036854775807; SADD integers 1 -70000; SADD words a b; ZADD scores 1.1 a inf b -inf c
   HSET hash a 1 b two; HSET wide a ${'w'.repeat(70)} b 2; ZADD far 1e-7 ${'z'.repeat(70)}; SADD loose ${'s'.repeat(70)}
-  HPEXPIREAT hash 99999999999999 FIELDS 1 a; HPEXPIREAT wide 99999999999999 FIELDS 1 b
+  HPEXPIREAT hash 9999999999999 FIELDS 1 a; HPEXPIREAT wide 9999999999999 FIELDS 1 b
   XADD s 1-1 a 1; XADD s 1-2 a -70000; XADD s 2-0 b x c y; XADD s 3-0 a 3; XADD s 4-0 a 4; XDEL s 1-2
   XGROUP CREATE s g 0; XREADGROUP GROUP g alice COUNT 3 STREAMS s >; XCLAIM s g bob 0 2-0 RETRYCOUNT 7
   XGROUP CREATECONSUMER s g idle; XNACK s g FAIL IDS 1 3-0; XADD s IDMP p i * a 5; XGROUP CREATE none g $ MKSTREAM

@@ -28,7 +28,7 @@ const CHANGES: readonly [string, RegExp][] = [
   ['ZADD scores 1.2 a', /score at rank 1/],
   ['HSET hash b 2', /field "b"/],
   ['HPERSIST hash FIELDS 1 a', /expiry of field "a"/],
-  ['XDEL long 300; XSETID long 299-1 ENTRIESADDED 299 MAXDELETEDID 1; XADD long 300 f x', /entry.*300-0,f,x/],
+  ['DEL edge; XADD edge 5-18446744073709551615 a 1; XADD edge 18446744073709551615-0 a x', /an entry.*-0,a,x/],
   ['XSETID s 9', /last-generated-id/],
   ['XGROUP CREATE s h 0', /group "h" is missing/],
   ['XGROUP SETID s g 0', /last-delivered-id/],

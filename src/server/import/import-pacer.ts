@@ -7,7 +7,9 @@ import type { MemoryBudget } from '../../memory/memory-budget.js'
 import type { Store } from '../../storage/store.js'
 
 /** Small batches reuse the same memory, which is faster than touching more of it. */
-const BATCH_BYTES_MAX = 24 * 1024 * 1024
+const BATCH_BYTES = 24 * 1024 * 1024
+/** A checkpoint encodes one slice per turn of the event loop, and must get ahead of the input. */
+const ENCODING_TURNS = 6
 
 export class ImportPacer {
   readonly #store: Store
@@ -27,9 +29,11 @@ export class ImportPacer {
     this.#store.cache.advance()
     while (this.#budget.enforce());
     const { pinnedBytes, transactionBytes } = this.#budget.plan
-    const isFull = this.#batchBytes >= Math.min(pinnedBytes / 3, transactionBytes / 2, BATCH_BYTES_MAX)
-    if (isFull || this.#store.congested) await this.#startCheckpoint()
-    await nextTurn()
+    const limit = Math.min(pinnedBytes / 3, transactionBytes / 2)
+    // Wait for the running checkpoint only at the limit.
+    const due = this.#store.checkpointRunning ? limit : Math.min(limit / 2, BATCH_BYTES)
+    if (this.#batchBytes >= due || this.#store.congested) await this.#startCheckpoint()
+    for (let turns = this.#store.snapshotPending ? ENCODING_TURNS : 1; turns > 0; turns--) await nextTurn()
   }
 
   /** Makes everything durable. @throws UsageError */
