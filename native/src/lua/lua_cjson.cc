@@ -60,6 +60,8 @@ int DecodeInvalidNumbers(lua_State* L) {
   return ChoiceOption(L, 1, &Setting(L, 1)->decode_invalid_numbers, nullptr);
 }
 
+int MarkArrays(lua_State* L) { return ChoiceOption(L, 1, &Setting(L, 1)->mark_arrays, nullptr); }
+
 int New(lua_State* L) {
   PushCjson(L);
   return 1;
@@ -77,6 +79,7 @@ void PushCjson(lua_State* L) {
                                     {"encode_keep_buffer", KeepBuffer},
                                     {"encode_invalid_numbers", EncodeInvalidNumbers},
                                     {"decode_invalid_numbers", DecodeInvalidNumbers},
+                                    {"decode_array_with_array_mt", MarkArrays},
                                     {"new", New},
                                     {nullptr, nullptr}};
   lua_newtable(L);

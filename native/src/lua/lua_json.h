@@ -16,7 +16,11 @@ struct JsonConfig {
   int encode_invalid_numbers = 0;
   int decode_invalid_numbers = 1;
   int keep_buffer = 1;
+  int mark_arrays = 0;
 };
+
+// A table whose metatable has this field is encoded as an array, even if it is empty.
+constexpr char kArrayMark[] = "__is_cjson_array";
 
 // cjson.encode and cjson.decode; upvalue 1 is a userdata that holds the JsonConfig.
 int EncodeJson(lua_State* L);

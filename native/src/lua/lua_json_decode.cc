@@ -264,6 +264,13 @@ void Array(Input* in, int depth) {
   lua_State* L = in->L;
   Descend(in, depth);
   lua_newtable(L);
+  if (JsonConfigOf(L)->mark_arrays != 0) {
+    // Not shared, so that no script can change another's.
+    lua_createtable(L, 0, 1);
+    lua_pushboolean(L, 1);
+    lua_setfield(L, -2, kArrayMark);
+    lua_setmetatable(L, -2);
+  }
   Token token = Next(in);
   if (token == Token::kArrayEnd) return;
   for (int i = 1;; i++) {

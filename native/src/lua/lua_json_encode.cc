@@ -122,6 +122,11 @@ void PutNumber(Output* out, int index) {
 // Number of elements when the table on the top is an array; -1 when it is an object.
 int64_t ArrayLength(Output* out) {
   lua_State* L = out->L;
+  if (luaL_getmetafield(L, -1, kArrayMark) != 0) {
+    const bool marked = lua_toboolean(L, -1) != 0;
+    lua_pop(L, 1);
+    if (marked) return static_cast<int64_t>(lua_objlen(L, -1));
+  }
   int64_t highest = 0;
   int64_t items = 0;
   lua_pushnil(L);

@@ -1,9 +1,12 @@
 #include "lua/lua_library.h"
 
+#include <algorithm>
 #include <cmath>
 #include <cstdint>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
+#include <ctime>
 #include <random>
 
 #include "lua/lua_host.h"
@@ -130,6 +133,12 @@ void AddItem(lua_State* L, luaL_Buffer* out, char letter, char* spec, size_t len
   luaL_addlstring(out, item, static_cast<size_t>(written));
 }
 
+// A position in a string, with negative ones counted from its end. Out of range, the cast gives the minimum on x86.
+int64_t Position(lua_Number number, size_t length) {
+  const int64_t position = std::fabs(number) < 0x1p63 ? static_cast<int64_t>(number) : INT64_MIN;
+  return position < 0 ? position + static_cast<int64_t>(length) + 1 : position;
+}
+
 }  // namespace
 
 int Format(lua_State* L) {
@@ -187,6 +196,77 @@ int RandomSeed(lua_State* L) {
 }
 
 void SeedRandom(lua_State* L) { SetRandom(HostOf(L), std::random_device()()); }
+
+int Substring(lua_State* L) {
+  size_t length = 0;
+  const char* text = luaL_checklstring(L, 1, &length);
+  const int64_t first = std::max<int64_t>(Position(luaL_checknumber(L, 2), length), 1);
+  const int64_t last = std::min<int64_t>(Position(luaL_optnumber(L, 3, -1), length), length);
+  if (first > last) lua_pushliteral(L, "");
+  else lua_pushlstring(L, text + first - 1, static_cast<size_t>(last - first + 1));
+  return 1;
+}
+
+// Upvalue: LuaJIT's string.rep.
+int Repeat(lua_State* L) {
+  luaL_checkstring(L, 1);
+  luaL_checknumber(L, 2);
+  lua_settop(L, 2);
+  lua_pushvalue(L, lua_upvalueindex(1));
+  lua_insert(L, 1);
+  lua_call(L, 2, 1);
+  return 1;
+}
+
+int Logarithm(lua_State* L) {
+  lua_pushnumber(L, std::log(luaL_checknumber(L, 1)));
+  return 1;
+}
+
+int Maximum(lua_State* L) {
+  lua_Number best = luaL_checknumber(L, 1);
+  for (int i = 2, count = lua_gettop(L); i <= count; i++) best = std::max(best, luaL_checknumber(L, i));
+  lua_pushnumber(L, best);
+  return 1;
+}
+
+int Minimum(lua_State* L) {
+  lua_Number best = luaL_checknumber(L, 1);
+  for (int i = 2, count = lua_gettop(L); i <= count; i++) best = std::min(best, luaL_checknumber(L, i));
+  lua_pushnumber(L, best);
+  return 1;
+}
+
+int ToNumber(lua_State* L) {
+  const int base = luaL_optint(L, 2, 10);
+  const int type = lua_type(L, 1);
+  if (base == 10 && type != LUA_TSTRING) {
+    luaL_checkany(L, 1);
+    if (type == LUA_TNUMBER) lua_settop(L, 1);
+    else lua_pushnil(L);
+    return 1;
+  }
+  const char* text = luaL_checkstring(L, 1);
+  luaL_argcheck(L, 2 <= base && base <= 36, 2, "base out of range");
+  // Short decimal integers are the usual case, and strtod is slow.
+  int64_t whole = 0;
+  int digits = 0;
+  while (digits < 18 && text[digits] >= '0' && text[digits] <= '9') whole = whole * 10 + (text[digits++] - '0');
+  if (base == 10 && digits > 0 && text[digits] == '\0') {
+    lua_pushnumber(L, static_cast<lua_Number>(whole));
+    return 1;
+  }
+  char* end = nullptr;
+  const lua_Number number = base == 10 ? strtod(text, &end) : static_cast<lua_Number>(strtoul(text, &end, base));
+  if (end != text && end[strspn(end, " \t\n\v\f\r")] == '\0') lua_pushnumber(L, number);
+  else lua_pushnil(L);
+  return 1;
+}
+
+int Clock(lua_State* L) {
+  lua_pushnumber(L, static_cast<lua_Number>(std::clock()) / CLOCKS_PER_SEC);
+  return 1;
+}
 
 // LuaJIT's own gives nothing for the smallest number of digits.
 int ToHex(lua_State* L) {

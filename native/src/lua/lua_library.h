@@ -14,6 +14,20 @@ int RandomSeed(lua_State* L);
 // Begins the sequence somewhere.
 void SeedRandom(lua_State* L);
 
+// string.sub with positions beyond 32 bits.
+int Substring(lua_State* L);
+// string.rep without a separator, and math.log without a base.
+int Repeat(lua_State* L);
+int Logarithm(lua_State* L);
+// math.max and math.min, which ignore a NaN after the first argument.
+int Maximum(lua_State* L);
+int Minimum(lua_State* L);
+// tonumber with the rules of C: no binary literals, and text ends at a NUL.
+int ToNumber(lua_State* L);
+
+// os.clock
+int Clock(lua_State* L);
+
 // bit.tohex; upvalue: bit.tobit.
 int ToHex(lua_State* L);
 

@@ -1,6 +1,5 @@
 #include "lua/lua_redis_api.h"
 
-#include <charconv>
 #include <cmath>
 #include <cstdio>
 #include <cstring>
@@ -20,18 +19,6 @@ constexpr size_t kNoArgument = SIZE_MAX;
 int RaiseText(lua_State* L, const char* text) {
   PushError(L, text);
   return lua_error(L);
-}
-
-// Returns how many bytes of `text` it takes.
-size_t FormatNumber(lua_Number number, char (&text)[64]) {
-  const int64_t whole = std::fabs(number) < 1e15 ? static_cast<int64_t>(number) : 0;
-  if ((whole != 0 || !std::signbit(number)) && static_cast<lua_Number>(whole) == number) {
-    return static_cast<size_t>(std::to_chars(text, text + sizeof(text), whole).ptr - text);
-  }
-  // Of a NaN, LuaJIT keeps no sign; x86 makes it negative.
-  if (std::isnan(number)) return static_cast<size_t>(snprintf(text, sizeof(text), "-nan"));
-  const char* end = std::to_chars(text, text + sizeof(text), number, std::chars_format::general, 17).ptr;
-  return static_cast<size_t>(end - text);
 }
 
 // An argument without a number; returns its length, or kNoArgument when it is neither string nor number.
@@ -346,9 +333,9 @@ void SetConstants(lua_State* L, const Constant (&constants)[N]) {
 }
 
 void SetVersion(lua_State* L) {
-  lua_pushliteral(L, "7.0.15");
+  lua_pushliteral(L, "7.2.4");
   lua_setfield(L, -2, "REDIS_VERSION");
-  lua_pushinteger(L, 0x07000f);
+  lua_pushinteger(L, 0x070204);
   lua_setfield(L, -2, "REDIS_VERSION_NUM");
 }
 

@@ -1,5 +1,7 @@
 #include "lua/lua_resp.h"
 
+#include <algorithm>
+#include <charconv>
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
@@ -218,11 +220,12 @@ void WireLine(lua_State* L, LuaHost* host, const char* prefix, const char* text,
 
 void WireDouble(lua_State* L, LuaHost* host, lua_Number number) {
   char text[64];
-  int length = 0;
-  if (std::isinf(number)) length = snprintf(text, sizeof(text), "%s", number > 0 ? "inf" : "-inf");
-  else length = snprintf(text, sizeof(text), "%.17g", number);
-  if (host->client_protocol == 2) WireBulk(L, host, text, static_cast<size_t>(length));
-  else WireLine(L, host, ",", text, static_cast<size_t>(length));
+  size_t length = 0;
+  if (std::isnan(number)) length = static_cast<size_t>(snprintf(text, sizeof(text), "nan"));
+  else if (number == 0) length = static_cast<size_t>(snprintf(text, sizeof(text), "%g", number));
+  else length = FormatNumber(number, text);
+  if (host->client_protocol == 2) WireBulk(L, host, text, length);
+  else WireLine(L, host, ",", text, length);
 }
 
 // Pushes the table's own member and says whether it has that type; pops it otherwise.
@@ -380,5 +383,27 @@ bool PushReply(lua_State* L, const uint8_t* reply, size_t length) {
 }
 
 void WireResult(lua_State* L, LuaHost* host) { WireValue(L, host, lua_type(L, -1)); }
+
+size_t FormatNumber(lua_Number number, char (&text)[64]) {
+  char* const limit = text + sizeof(text) - 1;
+  const int64_t whole = std::fabs(number) <= 0x1p62 ? static_cast<int64_t>(number) : 0;
+  if (static_cast<lua_Number>(whole) == number) return std::to_chars(text, limit, whole).ptr - text;
+  // Of a NaN, LuaJIT keeps no sign; x86 makes it negative.
+  if (std::isnan(number)) return snprintf(text, sizeof(text), "-nan");
+  char* end = std::to_chars(text, limit, number, std::chars_format::scientific).ptr;
+  if (std::isinf(number)) return end - text;
+  *end = '\0';
+  char* const e = std::find(text, end, 'e');
+  const int exponent = std::atoi(e + 1);
+  const int last_digit_exponent = exponent - std::max(static_cast<int>(e - text) - (number < 0 ? 3 : 2), 0);
+  if (last_digit_exponent > 7 || (last_digit_exponent < -6 && std::abs(exponent) > 3)) {
+    end = std::to_chars(e + 2, limit, std::abs(exponent)).ptr;
+  } else if (last_digit_exponent < 0) {
+    end = std::to_chars(text, limit, number, std::chars_format::fixed).ptr;
+  } else {
+    end = std::fill_n(std::remove(text, e, '.'), last_digit_exponent, '0');
+  }
+  return end - text;
+}
 
 }  // namespace millrace

@@ -8,6 +8,7 @@
 #include "lua/lua_host.h"
 #include "lua/lua_interrupt.h"
 #include "lua/lua_library.h"
+#include "lua/lua_lists.h"
 #include "lua/lua_nesting.h"
 #include "lua/lua_redis_api.h"
 #include "lua/lua_source.h"
@@ -214,13 +215,13 @@ int SetEnvironment(lua_State* L) {
 }
 
 constexpr const char* kGlobals[] = {"_VERSION", "assert", "collectgarbage", "error",  "gcinfo", "ipairs", "rawequal",
-                                    "select",   "tonumber", "tostring",     "type",   "unpack"};
+                                    "select",   "tostring",     "type",   "unpack"};
 constexpr const char* kStrings[] = {"byte", "char", "dump",  "find", "gmatch",
-                                    "len",  "lower", "match", "rep",  "reverse", "sub",    "upper"};
+                                    "len",  "lower", "match", "rep",  "reverse", "upper"};
 constexpr const char* kTables[] = {"concat", "foreach", "foreachi", "getn", "maxn", "remove"};
 constexpr const char* kMath[] = {
     "abs",  "acos", "asin",   "atan",       "atan2", "ceil", "cos",  "cosh", "deg",   "exp",
-    "fmod", "huge", "floor",  "frexp",      "ldexp", "log",  "max",  "min",  "log10", "modf",
+    "fmod", "huge", "floor",  "frexp",      "ldexp", "log10", "modf",
     "pi",   "pow",  "rad",   "sin",  "sinh", "sqrt", "tan",   "tanh"};
 constexpr const char* kBits[] = {"arshift", "band", "bnot", "bor", "bswap",  "bxor",
                                  "lshift",  "rol",  "ror",  "rshift", "tobit"};
@@ -288,8 +289,11 @@ void AddStrings(lua_State* L, int all, int globals) {
   PushBounded(L, all, LUA_STRLIBNAME, "gsub");
   lua_setfield(L, -2, "gsub");
   SetFunction(L, "format", Format);
+  SetFunction(L, "sub", Substring);
+  Wrap(L, "rep", Repeat);
   lua_getfield(L, -1, "gmatch");
   lua_setfield(L, -2, "gfind");
+  AddListFunctions(L);
   // ("x"):rep() and the like must reach our table, and nobody may change it through getmetatable("").
   lua_pushliteral(L, "");
   lua_getmetatable(L, -1);
@@ -322,6 +326,9 @@ void AddMath(lua_State* L, int all, int globals) {
   PickLibrary(L, all, LUA_MATHLIBNAME, kMath);
   lua_getfield(L, -1, "fmod");
   lua_setfield(L, -2, "mod");
+  SetFunction(L, "log", Logarithm);
+  SetFunction(L, "max", Maximum);
+  SetFunction(L, "min", Minimum);
   SetFunction(L, "random", Random);
   SetFunction(L, "randomseed", RandomSeed);
   SeedRandom(L);
@@ -335,6 +342,7 @@ void AddBase(lua_State* L, int all) {
   lua_pushcclosure(L, Pairs, 2);
   lua_setfield(L, -2, "pairs");
   SetFunction(L, "next", Next);
+  SetFunction(L, "tonumber", ToNumber);
   SetFunction(L, "rawset", RawSet);
   SetFunction(L, "rawget", RawGet);
   SetFunction(L, "setmetatable", SetMetatable);
@@ -388,6 +396,15 @@ int CompileText(lua_State* L, const char* source, size_t length, const char* chu
     lua_remove(L, status == 0 ? -1 : -2);
     status = LUA_ERRSYNTAX;
   }
+  if (status == 0) {
+    const std::string rewritten = RewriteLists({mended, mended_length});
+    if (!rewritten.empty()) {
+      // If the rewrite exceeds one of the compiler's limits, the script runs without it.
+      status = luaL_loadbufferx(L, rewritten.data(), rewritten.size(), chunk_name, "t");
+      lua_remove(L, status == LUA_ERRSYNTAX ? -1 : -2);
+      if (status == LUA_ERRSYNTAX) status = 0;
+    }
+  }
   if (mended != source) lua_remove(L, -2);
   return status;
 }
@@ -419,6 +436,10 @@ void OpenSandbox(lua_State* L) {
   SetFunction(L, "wrap", WrapCoroutine);
   Protect(L);
   lua_setfield(L, globals, LUA_COLIBNAME);
+  lua_newtable(L);
+  SetFunction(L, "clock", Clock);
+  Protect(L);
+  lua_setfield(L, globals, LUA_OSLIBNAME);
   PushRedisApi(L);
   Protect(L);
   lua_setfield(L, globals, "redis");
