@@ -17,6 +17,7 @@
         "src/lua/lua_json_decode.cc",
         "src/lua/lua_json_encode.cc",
         "src/lua/lua_library.cc",
+        "src/lua/lua_lists.cc",
         "src/lua/lua_memory.cc",
         "src/lua/lua_nesting.cc",
         "src/lua/lua_order.cc",
