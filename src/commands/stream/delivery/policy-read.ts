@@ -24,6 +24,8 @@ const ENTRY_JOURNAL_BYTES = 320
 const PRELOAD_MAX = 1000
 const CLEANUPS_MAX = 1000
 
+type ReadTarget = KeyedGroup & { readonly id: StreamId }
+
 /** False when the policy has no say in this read, which then takes the ordinary path. */
 export function needsPlan(group: ConsumerGroup, options: ReadOptions, nowMs: number): boolean {
   const { delivery } = group
@@ -52,13 +54,22 @@ export function preloadHeld(stream: Stream, group: ConsumerGroup, options: ReadO
  * Before a read in which some group has a policy: applies the timeouts that the timer has not reached yet.
  * @returns the streams to serve. A last attempt is alone in the whole reply, and takes turns with the other streams.
  */
-export function prepareTargets<T extends KeyedGroup & { readonly id: StreamId }>(
+export function prepareTargets<T extends ReadTarget>(
   ctx: CommandContext,
   options: ReadOptions,
   targets: readonly T[],
 ): readonly T[] {
-  for (const target of targets) if (target.group.delivery !== undefined) expireDeliveries(ctx, target)
-  if (targets.length === 1 || options.noAck) return targets
+  for (const target of targets) {
+    if ((target.group.delivery?.timeoutsDueMs ?? Infinity) <= ctx.nowMs) expireDeliveries(ctx, target)
+  }
+  return targets.length === 1 || options.noAck ? targets : isolateLastAttempts(ctx, options, targets)
+}
+
+function isolateLastAttempts<T extends ReadTarget>(
+  ctx: CommandContext,
+  options: ReadOptions,
+  targets: readonly T[],
+): readonly T[] {
   const groups = new Set<ConsumerGroup>()
   const last = new Set<T>()
   let oldest: T | undefined

@@ -8,6 +8,7 @@ import { getId, putId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { ByteReader } from '../../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../../storage/pages/byte-writer.js'
+import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 
 /** Stored, and also the numbers of their trees. */
@@ -44,14 +45,14 @@ export function decodeHold(bytes: Buffer): Hold {
 }
 
 export class DeliveryIndex {
-  readonly #record: PolicyRecord
+  readonly #trees: readonly ItemTree[]
 
   constructor(record: PolicyRecord) {
-    this.#record = record
+    this.#trees = Array.from({ length: TREE.PAYLOADS + 1 }, (_, number) => record.tree(number))
   }
 
   get heldCount(): number {
-    return this.#record.tree(TREE.HOLDS).count
+    return this.#trees[TREE.HOLDS].count
   }
 
   /** Held entries that are not the first of their lane. */
@@ -60,41 +61,41 @@ export class DeliveryIndex {
   }
 
   get hasLanes(): boolean {
-    return this.#record.tree(TREE.LANE_KEYS).count > 0
+    return this.#trees[TREE.LANE_KEYS].count > 0
   }
 
   get hasPayloads(): boolean {
-    return this.#record.tree(TREE.PAYLOADS).count > 0
+    return this.#trees[TREE.PAYLOADS].count > 0
   }
 
   length(queue: Queue): number {
-    return this.#record.tree(queue).count
+    return this.#trees[queue].count
   }
 
   /** Infinity when the queue is empty. */
   firstDueMs(queue: Queue): number {
-    return this.#record.tree(queue).first()?.key.readUIntBE(0, TIME_BYTES) ?? Infinity
+    return this.#trees[queue].first()?.key.readUIntBE(0, TIME_BYTES) ?? Infinity
   }
 
   /** By due time, then by ID. Nothing may change during the iteration. */
   *due(queue: Queue, nowMs: number): Generator<StreamId, undefined> {
-    for (const { key } of this.#record.tree(queue).from()) {
+    for (const { key } of this.#trees[queue].from()) {
       if (key.readUIntBE(0, TIME_BYTES) > nowMs) return
       yield idAtEnd(key)
     }
   }
 
   holdOf(id: StreamId): Hold | undefined {
-    const value = this.#record.tree(TREE.HOLDS).get(keyOf(id))
+    const value = this.#trees[TREE.HOLDS].get(keyOf(id))
     return value && decodeHold(value)
   }
 
   isQueued(id: StreamId, hold: Hold): boolean {
-    return this.#record.tree(hold.queue).get(queueKey(id, hold)) !== undefined
+    return this.#trees[hold.queue].get(queueKey(id, hold)) !== undefined
   }
 
   laneOf(id: StreamId): Buffer | undefined {
-    return this.#record.tree(TREE.LANE_KEYS).get(keyOf(id))
+    return this.#trees[TREE.LANE_KEYS].get(keyOf(id))
   }
 
   isBusy(lane: Buffer): boolean {
@@ -102,11 +103,11 @@ export class DeliveryIndex {
   }
 
   payloadOf(id: StreamId): Buffer | undefined {
-    return this.hasPayloads ? this.#record.tree(TREE.PAYLOADS).get(keyOf(id)) : undefined
+    return this.hasPayloads ? this.#trees[TREE.PAYLOADS].get(keyOf(id)) : undefined
   }
 
   setPayload(id: StreamId, entry: Buffer): void {
-    this.#record.tree(TREE.PAYLOADS).set(keyOf(id), entry)
+    this.#trees[TREE.PAYLOADS].set(keyOf(id), entry)
   }
 
   /** Replaces an entry's hold and lane. */
@@ -128,7 +129,7 @@ export class DeliveryIndex {
 
   /** Forgets all that can be rebuilt from the PEL, which leaves the payloads. */
   clear(): void {
-    for (let tree = 0; tree < TREE.PAYLOADS; tree++) this.#record.tree(tree).clear()
+    for (let tree = 0; tree < TREE.PAYLOADS; tree++) this.#trees[tree].clear()
   }
 
   #join(lane: Buffer, key: Buffer): void {
@@ -148,7 +149,7 @@ export class DeliveryIndex {
   }
 
   #firstOf(lane: Buffer): Buffer | undefined {
-    const [item] = this.#record.tree(TREE.LANES).from(lane)
+    const [item] = this.#trees[TREE.LANES].from(lane)
     return item !== undefined && lane.compare(item.key, 0, lane.length) === 0 ? item.key : undefined
   }
 
@@ -162,8 +163,8 @@ export class DeliveryIndex {
   }
 
   #store(tree: number, key: Buffer, value: Buffer | undefined): void {
-    if (value === undefined) this.#record.tree(tree).delete(key)
-    else this.#record.tree(tree).set(key, value)
+    if (value === undefined) this.#trees[tree].delete(key)
+    else this.#trees[tree].set(key, value)
   }
 }
 
