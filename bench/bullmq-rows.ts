@@ -1,7 +1,6 @@
 // BullMQ's own scripts, driven by BullMQ: adding jobs, and moving them from wait to active to done. What a job costs
 // the server is its scripts; the client is slower than either server, so that only the CPU says something.
 
-import { Queue, Worker } from 'bullmq'
 import type { ConnectionOptions } from 'bullmq'
 import type { Latency, Row } from './load.js'
 import { target } from './wire-client.js'
@@ -16,6 +15,7 @@ const UNTIMED: Latency = { p50: 0, p95: 0, p99: 0, max: 0 }
 const at = (port: number): ConnectionOptions => ({ host: target.host, port, maxRetriesPerRequest: null })
 
 async function add(port: number, jobs: number, name: string): Promise<void> {
+  const { Queue } = await import('bullmq')
   const queue = new Queue(name, { connection: at(port) })
   for (let from = 0; from < jobs; from += JOBS_PER_CALL) {
     const count = Math.min(JOBS_PER_CALL, jobs - from)
@@ -25,6 +25,7 @@ async function add(port: number, jobs: number, name: string): Promise<void> {
 }
 
 async function work(port: number, jobs: number, name: string): Promise<void> {
+  const { Worker } = await import('bullmq')
   const worker = new Worker(name, async () => undefined, { connection: at(port), concurrency: CONCURRENCY })
   let done = 0
   await new Promise<void>(resolve => worker.on('completed', () => void (++done === jobs && resolve())))
@@ -44,7 +45,7 @@ export const bullmqRows: readonly Row[] = [
     unit: 'job',
     fsync: 'everysec',
     operations: 100_000,
-    warmUp: port => add(port, WARM_UP_JOBS, 'warm'),
+    warmUp: (port, share) => add(port, Math.ceil(share * WARM_UP_JOBS), 'warm'),
     measure: (port, n) => timedJobs(n, () => add(port, n, 'jobs')),
   },
   {
@@ -54,9 +55,9 @@ export const bullmqRows: readonly Row[] = [
     fsync: 'everysec',
     operations: 50_000,
     beforeTurn: (port, n) => add(port, n, 'jobs'),
-    async warmUp(port) {
-      await add(port, WARM_UP_JOBS, 'warm')
-      await work(port, WARM_UP_JOBS, 'warm')
+    async warmUp(port, share) {
+      await add(port, Math.ceil(share * WARM_UP_JOBS), 'warm')
+      await work(port, Math.ceil(share * WARM_UP_JOBS), 'warm')
     },
     measure: (port, n) => timedJobs(n, () => work(port, n, 'jobs')),
   },

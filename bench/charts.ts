@@ -7,10 +7,10 @@ import type { Result } from './sampling.js'
 const WIDTH = 960
 const BAR_HEIGHT = 26
 const MARGIN = 90
-const MILLRACE = '#1f7a8c'
-const PEER = '#c0392b'
+export const MILLRACE = '#1f7a8c'
+export const PEER = '#c0392b'
 
-function svg(width: number, height: number, option: echarts.EChartsOption): string {
+export function svg(width: number, height: number, option: echarts.EChartsOption): string {
   const chart = echarts.init(null, null, { renderer: 'svg', ssr: true, width, height })
   chart.setOption({ animation: false, backgroundColor: '#ffffff', ...option })
   const text = chart.renderToSVGString()

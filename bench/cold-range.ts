@@ -8,34 +8,12 @@ import { statSync } from 'node:fs'
 import net from 'node:net'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { randomBytes } from 'node:crypto'
+import { COLD_STREAMS, fillCold } from './cold-scan.js'
 import { Peer, type PeerName } from './peer.js'
-import { encode, target, WireClient } from './wire-client.js'
+import { encode, target } from './wire-client.js'
 
 const { values: options } = parseArgs({ options: { mib: { type: 'string', default: '1024' } } })
 const bytesWanted = Number(options.mib) * 1024 * 1024
-const STREAMS = 64
-const ENTRY_BYTES = 1000
-const BATCH = 500
-
-async function fillStreams(port: number): Promise<void> {
-  const client = await WireClient.connect(port)
-  const text = randomBytes((ENTRY_BYTES * BATCH) / 2).toString('hex')
-  const perStream = Math.ceil(bytesWanted / STREAMS / ENTRY_BYTES)
-  for (let stream = 0; stream < STREAMS; stream++) {
-    for (let done = 0; done < perStream; done += BATCH) {
-      const value = (i: number) => `${done + i}:${text.slice(i * ENTRY_BYTES, (i + 1) * ENTRY_BYTES - 8)}`
-      const adds = Array.from({ length: BATCH }, (_, i) => encode('XADD', `cold:${stream}`, '*', 'field', value(i)))
-      await client.send(Buffer.concat(adds), BATCH)
-    }
-  }
-  client.close()
-}
-
-/** Drops a file from the kernel's cache; nobody may have it mapped. */
-function forget(file: string): void {
-  execFileSync('dd', [`if=${file}`, 'iflag=nocache', 'count=0'], { stdio: 'ignore' })
-}
 
 /** Bytes a second, without the kernel's cache. */
 function deviceRate(file: string): number {
@@ -57,7 +35,7 @@ async function readAll(port: number): Promise<number> {
       if (tail.endsWith('\r\nall-read\r\n')) resolve()
     })
   })
-  const ranges = Array.from({ length: STREAMS }, (_, i) => encode('XRANGE', `cold:${i}`, '-', '+'))
+  const ranges = Array.from({ length: COLD_STREAMS }, (_, i) => encode('XRANGE', `cold:${i}`, '-', '+'))
   socket.write(Buffer.concat([...ranges, encode('ECHO', 'all-read')]))
   await over
   socket.destroy()
@@ -67,19 +45,17 @@ async function readAll(port: number): Promise<number> {
 const mibPerS = (rate: number): string => (rate / 1024 / 1024).toFixed(0)
 
 async function run(name: PeerName): Promise<void> {
-  const peer = new Peer(name, 'everysec')
-  try {
-    await peer.start()
-    await fillStreams(peer.port)
+  await new Peer(name, 'everysec').use(async peer => {
+    await fillCold(peer.port, bytesWanted)
     let device = ''
     let fileBytes = 0
     if (name === 'millrace') {
       await peer.end('SIGTERM')
       const file = join(peer.dir, 'store', 'data.mdb')
       fileBytes = statSync(file).size
-      forget(file)
+      peer.dropFileCache()
       device = mibPerS(deviceRate(file))
-      forget(file)
+      peer.dropFileCache()
       await peer.start()
     }
     const before = peer.cpuSeconds()
@@ -89,12 +65,10 @@ async function run(name: PeerName): Promise<void> {
     const cpuMs = ((peer.cpuSeconds() - before) * 1000) / (bytes / 1024 / 1024)
     const fileRate = fileBytes === 0 ? '' : mibPerS(fileBytes / seconds)
     console.log(`| ${[name, mibPerS(bytes / seconds), fileRate, device, cpuMs.toFixed(2)].join(' | ')} |`)
-  } finally {
-    await peer.remove()
-  }
+  })
 }
 
-console.log(`XRANGE over ${options.mib} MiB in ${STREAMS} streams, one client; page cache 64 MiB:\n`)
+console.log(`XRANGE over ${options.mib} MiB in ${COLD_STREAMS} streams, one client; page cache 64 MiB:\n`)
 const head = [
   'server',
   'replies, MiB/s',

@@ -1,5 +1,5 @@
 // Time to the first answer, and anonymous memory, after a clean stop with many expiring keys.
-// Usage: node --import tsx bench/directory.ts [keys]. Compares with the redis-server on the PATH.
+// Usage: npm run bench -- directory [keys]. Compares with the redis-server on the PATH.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
@@ -35,9 +35,7 @@ process.stdout.write(
   `| ${keys.toLocaleString('en')} expiring keys | ready, ms | CPU, s | RssAnon, MiB |\n|---|---|---|---|\n`,
 )
 for (const name of ['redis', 'millrace'] as const) {
-  const peer = new Peer(name, 'everysec', name === 'redis' ? ['--auto-aof-rewrite-percentage', '0'] : [])
-  try {
-    await peer.start()
+  await new Peer(name, 'everysec', name === 'redis' ? ['--auto-aof-rewrite-percentage', '0'] : []).use(async peer => {
     await populate(peer, keys)
     for (let start = 0; start < STARTS; start++) {
       await peer.end('SIGTERM')
@@ -48,7 +46,5 @@ for (const name of ['redis', 'millrace'] as const) {
       ]
       process.stdout.write(`| ${name} | ${figures.join(' | ')} |\n`)
     }
-  } finally {
-    await peer.remove()
-  }
+  })
 }

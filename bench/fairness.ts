@@ -4,22 +4,19 @@
 // the measuring one, and once at idle priority, as if from another host. Redis has all of the data in memory.
 
 import { execFileSync, spawn } from 'node:child_process'
-import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { build } from 'hdr-histogram-js'
 import type { Histogram } from 'hdr-histogram-js'
-import { COLD_STREAMS, SCAN_COUNT } from './cold-scan.js'
+import { ENTRY_BYTES, fillCold, SCAN_COUNT } from './cold-scan.js'
 import { Peer } from './peer.js'
 import type { PeerName } from './peer.js'
-import { encode, WireClient } from './wire-client.js'
+import { encode, sendAll, WireClient } from './wire-client.js'
 
 const HOT_CLIENTS = 4
 const HOT_PAUSE_MS = 1
 const COLD_BYTES = 512 * 1024 * 1024
-const ENTRY_BYTES = 1000
-const BATCH = 500
 const ROUNDS = 8
 const ROUND_MS = 500
 /** The scanners' process compiles for so long, on threads of its own. */
@@ -30,22 +27,6 @@ const SERVERS: readonly (readonly [PeerName, ...string[]])[] = [
   ['millrace', '--scan-share-percent', '100'],
 ]
 const SCAN_PROGRAM = fileURLToPath(new URL('cold-scan.ts', import.meta.url))
-
-async function fillCold(port: number): Promise<void> {
-  const client = await WireClient.connect(port)
-  const perStream = Math.ceil(COLD_BYTES / COLD_STREAMS / ENTRY_BYTES)
-  // Noise, which LZ4 does not pack: the file is as large as the data.
-  const text = randomBytes((ENTRY_BYTES * BATCH) / 2).toString('hex')
-  for (let stream = 0; stream < COLD_STREAMS; stream++) {
-    for (let done = 0; done < perStream; done += BATCH) {
-      const value = (i: number) => `${done + i}:${text.slice(i * ENTRY_BYTES, (i + 1) * ENTRY_BYTES - 8)}`
-      const adds = Array.from({ length: BATCH }, (_, i) => encode('XADD', `cold:${stream}`, '*', 'field', value(i)))
-      await client.send(Buffer.concat(adds), BATCH)
-    }
-  }
-  for (let i = 0; i < HOT_CLIENTS; i++) await client.send(encode('SET', `hot:${i}`, 'x'.repeat(100)), 1)
-  client.close()
-}
 
 async function rangesOf(port: number): Promise<number> {
   const client = await WireClient.connect(port)
@@ -104,13 +85,13 @@ async function beside({ port, name, flags }: Peer, scanners: number): Promise<vo
 console.log('| server | scanners | their priority | p99 alone, ms | beside them | factor | scanned MB/s |')
 console.log('|---|---|---|---|---|---|---|')
 for (const [name, ...flags] of SERVERS) {
-  const peer = new Peer(name, 'everysec', flags)
-  try {
-    await peer.start()
-    await fillCold(peer.port)
+  await new Peer(name, 'everysec', flags).use(async peer => {
+    await fillCold(peer.port, COLD_BYTES)
+    await sendAll(
+      peer.port,
+      Array.from({ length: HOT_CLIENTS }, (_, i) => encode('SET', `hot:${i}`, 'x'.repeat(100))),
+    )
     await peer.settle()
     for (const scanners of [1, 4]) await beside(peer, scanners)
-  } finally {
-    await peer.remove()
-  }
+  })
 }

@@ -36,6 +36,13 @@ export function median(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? sorted[middle] : (sorted[middle - 1] + sorted[middle]) / 2
 }
 
+/** Nearest-rank percentiles; NaN without values. */
+export function percentiles(valuesMs: readonly number[]): Record<'p50Ms' | 'p99Ms' | 'p999Ms' | 'maxMs', number> {
+  const sorted = Float64Array.from(valuesMs).sort()
+  const at = (share: number): number => sorted[Math.ceil(sorted.length * share) - 1] ?? NaN
+  return { p50Ms: at(0.5), p99Ms: at(0.99), p999Ms: at(0.999), maxMs: at(1) }
+}
+
 export function spreadOf(values: readonly number[]): number {
   const middle = median(values)
   return middle === 0 ? 0 : (Math.max(...values) - Math.min(...values)) / middle

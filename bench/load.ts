@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process'
 import { build } from 'hdr-histogram-js'
 import type { Histogram } from 'hdr-histogram-js'
 import type { Fsync } from './peer.js'
+import { loadGenerator } from './programs.js'
 import { target, WireClient } from './wire-client.js'
 
 export interface Measured {
@@ -83,7 +84,7 @@ export function benchmark(
   return new Promise<Measured>((resolve, reject) => {
     const last = command[command.length - 1]
     const isLong = last.length > WORD_BYTES_MAX
-    const child = spawn('redis-benchmark', [...args, ...(isLong ? ['-x', ...command.slice(0, -1)] : command)])
+    const child = spawn(loadGenerator(), [...args, ...(isLong ? ['-x', ...command.slice(0, -1)] : command)])
     if (isLong) child.stdin.end(last)
     let text = ''
     child.stdout.on('data', chunk => (text += chunk))
@@ -92,7 +93,9 @@ export function benchmark(
     child.on('close', () => {
       const line = text.trim().split('\n').at(-1) ?? ''
       const cells = (line.match(/"[^"]*"/g) ?? []).slice(-7).map(cell => Number(cell.slice(1, -1)))
-      const [rate, , , p50, p95, p99, max] = cells
+      const [reportedRate, , , p50, p95, p99, max] = cells
+      // Its clock counts milliseconds, so a very short run has no finite rate.
+      const rate = line.includes('"inf"') ? operations * 1000 : reportedRate
       if (!(rate > 0)) return reject(new Error(`redis-benchmark printed: ${text}`))
       resolve({ operations, seconds: operations / rate, latency: { p50, p95, p99, max } })
     })

@@ -25,9 +25,7 @@ const COMMANDS = new Map([
 
 /** For each command the cells of one server. */
 async function measure(name: PeerName): Promise<string[]> {
-  const peer = new Peer(name, 'everysec')
-  try {
-    await peer.start()
+  return new Peer(name, 'everysec').use(async peer => {
     const [client, other] = [await WireClient.connect(peer.port), await WireClient.connect(peer.port)]
     await fill(peer.port, 1, CONSUMERS)
     await client.send(encode('XGROUP', 'CREATE', 'stream', 'group', 0), 1)
@@ -49,9 +47,7 @@ async function measure(name: PeerName): Promise<string[]> {
     client.close()
     other.close()
     return cells
-  } finally {
-    await peer.remove()
-  }
+  })
 }
 
 const [redis, millrace] = [await measure('redis'), await measure('millrace')]

@@ -36,9 +36,9 @@ function materialize(name: string, layout: Layout): Row {
     unit: 'EVALSHA',
     fsync: 'everysec',
     operations: 200_000,
-    async warmUp(port) {
+    async warmUp(port, share) {
       await begin(port, 'warm:')
-      await measure(port, WARM_UP_COMMANDS / 4)
+      await measure(port, Math.ceil((share * WARM_UP_COMMANDS) / 4))
       await begin(port, '')
     },
     measure,

@@ -11,6 +11,7 @@ import { build as buildHistogram } from 'hdr-histogram-js'
 import type { Histogram } from 'hdr-histogram-js'
 import { LoopDelay } from '../src/metrics/loop-delay.js'
 import { Peer, type PeerName } from './peer.js'
+import { loadGenerator } from './programs.js'
 import { encode, WireClient } from './wire-client.js'
 
 const PEERS: readonly PeerName[] = ['redis', 'millrace']
@@ -52,7 +53,7 @@ async function probe(port: number, over: () => boolean): Promise<Histogram> {
 async function writeLoad(port: number, ms: number): Promise<number> {
   const words = ['-p', String(port), '-c', clients, '-P', '16', '-n', '1000000000', '-r', streams, '-q']
   const command = ['XADD', 'stream:__rand_int__', '*', 'field', 'x'.repeat(100)]
-  const load = spawn('redis-benchmark', [...words, ...command], { stdio: 'ignore' })
+  const load = spawn(loadGenerator(), [...words, ...command], { stdio: 'ignore' })
   await sleep(ms)
   load.kill('SIGKILL')
   await once(load, 'exit')
@@ -63,9 +64,7 @@ async function writeLoad(port: number, ms: number): Promise<number> {
 }
 
 async function underWrites(name: PeerName): Promise<void> {
-  const peer = new Peer(name, 'everysec')
-  try {
-    await peer.start()
+  await new Peer(name, 'everysec').use(async peer => {
     const admin = await WireClient.connect(peer.port)
     let over = false
     await writeLoad(peer.port, 2000)
@@ -110,9 +109,7 @@ async function underWrites(name: PeerName): Promise<void> {
     const longest = Array.from(events, ([, event, ms]) => `${event} ${ms}`).join(', ')
     console.log(`${name}: longest of the events of ${EVENTS_FROM_MS} ms and more, in ms: ${longest || 'none'}`)
     admin.close()
-  } finally {
-    await peer.remove()
-  }
+  })
 }
 
 const HEAD = [...PERCENTILES.map(percent => `p${percent} ms`), 'max ms']

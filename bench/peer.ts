@@ -7,20 +7,24 @@ import { once } from 'node:events'
 import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync } from 'node:fs'
 import net from 'node:net'
 import { availableParallelism, tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { millraceCommand, referenceProgram } from './programs.js'
 
-export type PeerName = 'redis' | 'millrace' | 'floor' | `${string}:${number}`
+export type PeerName = 'redis' | 'valkey' | 'kvrocks' | 'millrace' | 'floor' | `${string}:${number}`
 export type Fsync = 'always' | 'everysec' | 'no'
 
-/** The built server; MILLRACE_MAIN names another build. */
-const MAIN = process.env.MILLRACE_MAIN ?? join(dirname(fileURLToPath(import.meta.url)), '../dist/millrace.js')
 const FLOOR_SOURCE = fileURLToPath(new URL('floor.cc', import.meta.url))
 const CLOCK_TICKS_PER_S = 100 // USER_HZ of Linux, the unit of /proc/<pid>/stat
 /** Asking more often takes a core from the server that starts. */
 const START_LOOK_MS = 5
 const PAGE_CACHE = '64mb'
+/** Under everysec, Redis postpones a write by up to two seconds. */
+const LOG_FLUSH_MS = 2500
+const EXIT_NOTICE_MS = 500
+const LOG_TAIL_CHARS = 2000
+const MEMORY_SAMPLE_MS = 50
 
 /** A peer without work left from what it was asked before uses no more than this share of a core. */
 const IDLE_SHARE = 0.05
@@ -31,15 +35,20 @@ export class Peer {
   readonly dir: string
   readonly #foreign: { readonly host: string; readonly port: number } | undefined
   #child: ChildProcess | undefined
+  #log = ''
+  #peakBytes = 0
   port = 0
+
+  /** @param program runs with its default settings and the append-only log; for Millrace, the Node.js executable */
   constructor(
     readonly name: PeerName,
     readonly fsync: Fsync,
     readonly flags: readonly string[] = [],
+    readonly program?: string,
   ) {
     const place = /^(.+):(\d+)$/.exec(name)
     if (place !== null) this.#foreign = { host: place[1], port: Number(place[2]) }
-    this.dir = mkdtempSync(join(tmpdir(), 'bench-'))
+    this.dir = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'bench-'))
   }
 
   get foreign(): boolean {
@@ -59,12 +68,33 @@ export class Peer {
       return performance.now() - began
     }
     this.port = await freePort()
-    this.#child = spawn(...this.#commandLine(), { stdio: 'ignore' })
+    this.#child = spawn(...this.#commandLine(), { stdio: ['ignore', 'pipe', 'pipe'] })
+    await once(this.#child, 'spawn')
+    for (const output of [this.#child.stdout!, this.#child.stderr!]) {
+      output.on('data', chunk => (this.#log = (this.#log + chunk).slice(-LOG_TAIL_CHARS)))
+    }
     while (!(await answer(this.host, this.port, 'PING'))?.startsWith('+PONG')) {
-      if (this.#child.exitCode !== null) throw new Error(`${this.name} exited with ${this.#child.exitCode}`)
+      const status = this.#child.exitCode ?? this.#child.signalCode
+      if (status !== null) throw new Error(`${this.name} exited with ${status} at startup`)
       await sleep(START_LOOK_MS)
     }
     return performance.now() - began
+  }
+
+  /** Starts the server, runs `work`, and removes the server and its data. A failure includes the log of a crash. */
+  async use<T>(work: (peer: Peer) => Promise<T>): Promise<T> {
+    try {
+      await this.start()
+      return await work(this)
+    } catch (cause) {
+      // A client can notice a crash before this process does.
+      await sleep(EXIT_NOTICE_MS)
+      const status = this.#child?.exitCode ?? this.#child?.signalCode ?? null
+      if (status === null) throw cause
+      throw new Error(`${(cause as Error).message}\nThe server exited with ${status}:\n${this.#log}`, { cause })
+    } finally {
+      await this.remove()
+    }
   }
 
   #commandLine(): [program: string, args: string[]] {
@@ -75,10 +105,13 @@ export class Peer {
       return [program, [port, this.dir, this.fsync]]
     }
     const place = ['--port', port, '--bind', '127.0.0.1', '--dir', this.dir]
+    if (this.name === 'kvrocks') return [this.program ?? 'kvrocks', [...place, ...this.flags]]
     const common = [...place, '--maxclients', '12000', '--appendfsync', this.fsync, ...this.flags]
-    return this.name === 'redis'
-      ? ['redis-server', [...common, '--save', '', '--appendonly', 'yes', '--daemonize', 'no']]
-      : [MAIN, [...common, '--page-cache-bytes', PAGE_CACHE]]
+    if (this.name !== 'millrace') {
+      return [this.program ?? referenceProgram(), [...common, '--save', '', '--appendonly', 'yes', '--daemonize', 'no']]
+    }
+    if (this.program === undefined) common.push('--page-cache-bytes', PAGE_CACHE)
+    return [this.program ?? process.execPath, [...millraceCommand(), ...common]]
   }
 
   /** What is measured fills the server, so a foreign one must be empty, and is emptied again at the end. */
@@ -114,16 +147,37 @@ export class Peer {
   /** Anonymous resident memory in bytes; 0 for a foreign peer. */
   rssAnonBytes(): number {
     if (this.foreign) return 0
-    const status = readFileSync(`/proc/${this.pid}/status`, 'latin1')
-    return Number(/^RssAnon:\s+(\d+) kB/m.exec(status)![1]) * 1024
+    return procField(this.pid, 'status', 'RssAnon') * 1024
+  }
+
+  /** Runs `work`, and returns its result and the highest rssAnonBytes() of this and earlier calls. */
+  async withPeakMemory<T>(work: () => Promise<T>): Promise<[result: T, peakBytes: number]> {
+    const sample = (): number => (this.#peakBytes = Math.max(this.#peakBytes, this.rssAnonBytes()))
+    const timer = setInterval(sample, MEMORY_SAMPLE_MS)
+    return [await work().finally(() => clearInterval(timer)), sample()]
+  }
+
+  /** Since the last start, including child processes. */
+  writtenBytes(): number {
+    return [this.pid, ...childrenOf(this.pid)].reduce((sum, pid) => sum + procField(pid, 'io', 'write_bytes'), 0)
   }
 
   diskBytes(): number {
     // A checkpoint may end a journal segment between the listing and the look at it: gone is 0 bytes.
-    const blocksOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.blocks ?? 0
+    return this.#files().reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) * 512, 0)
+  }
+
+  /** Evicts the data files from the kernel's cache. The server must have exited, since mapped pages stay. */
+  dropFileCache(): void {
+    for (const path of this.#files()) {
+      execFileSync('dd', [`of=${path}`, 'oflag=nocache', 'conv=notrunc,fdatasync', 'count=0', 'status=none'])
+    }
+  }
+
+  #files(): string[] {
     return readdirSync(this.dir, { recursive: true, withFileTypes: true })
       .filter(entry => entry.isFile())
-      .reduce((sum, entry) => sum + blocksOf(join(entry.parentPath ?? entry.path, entry.name)) * 512, 0)
+      .map(entry => join(entry.parentPath ?? entry.path, entry.name))
   }
 
   /** To its process and that one's children; nothing for a foreign peer, or one that is not running. */
@@ -138,6 +192,12 @@ export class Peer {
     const gone = once(child, 'exit')
     this.signal(signal)
     await gone
+  }
+
+  /** kill -9, once acknowledged writes have reached the log. */
+  async crash(): Promise<void> {
+    await sleep(LOG_FLUSH_MS)
+    await this.end('SIGKILL')
   }
 
   async remove(): Promise<void> {
@@ -156,10 +216,13 @@ export class Peer {
 
 /** Processor time of a process' threads and of its children, such as the one that rewrites Redis' log; seconds. */
 export function cpuSecondsOf(pid: number): number {
-  let seconds = endedChildrenSeconds(pid)
+  let seconds = 0
   for (const thread of readdirSync(`/proc/${pid}/task`)) {
     seconds += unlessGone(() => parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1')) / 1e9, 0)
   }
+  // The process total is coarser, but includes threads that have exited.
+  const { own, endedChildren } = statSeconds(pid)
+  seconds = Math.max(seconds, own) + endedChildren
   for (const child of childrenOf(pid)) seconds += unlessGone(() => cpuSecondsOf(child), 0)
   return seconds
 }
@@ -167,7 +230,7 @@ export function cpuSecondsOf(pid: number): number {
 /** Of this process and its children that have ended, such as redis-benchmark; the servers have not. */
 export function ownCpuSeconds(): number {
   const { user, system } = process.cpuUsage()
-  return (user + system) / 1e6 + endedChildrenSeconds(process.pid)
+  return (user + system) / 1e6 + statSeconds(process.pid).endedChildren
 }
 
 /** For how long, since the machine was started, a core of it was ready to run and its host ran something else. */
@@ -176,10 +239,17 @@ export function stolenSeconds(): number {
   return ticks / CLOCK_TICKS_PER_S / availableParallelism()
 }
 
-function endedChildrenSeconds(pid: number): number {
+function statSeconds(pid: number): { own: number; endedChildren: number } {
   const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  return (Number(fields[13]) + Number(fields[14])) / CLOCK_TICKS_PER_S
+  const userAndSystem = (at: number): number => (Number(fields[at]) + Number(fields[at + 1])) / CLOCK_TICKS_PER_S
+  return { own: userAndSystem(11), endedChildren: userAndSystem(13) }
+}
+
+/** 0 once the process has exited. */
+function procField(pid: number, file: string, name: string): number {
+  const text = unlessGone(() => readFileSync(`/proc/${pid}/${file}`, 'latin1'), '')
+  return Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(text)?.[1] ?? 0)
 }
 
 function childrenOf(pid: number): number[] {
@@ -217,6 +287,6 @@ function answer(host: string, port: number, command: string): Promise<string | u
       socket.destroy()
       resolve(text)
     })
-    socket.on('error', () => resolve(undefined))
+    for (const event of ['error', 'close']) socket.on(event, () => resolve(undefined))
   })
 }

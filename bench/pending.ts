@@ -5,6 +5,7 @@
 import { writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { parseArgs } from 'node:util'
+import { median } from './figures.js'
 import type { Row } from './load.js'
 import { Peer } from './peer.js'
 import type { PeerName } from './peer.js'
@@ -72,8 +73,6 @@ try {
 } finally {
   for (const { peer } of servers) await peer.remove()
 }
-
-const median = (some: number[]): number => some.sort((a, b) => a - b)[some.length >> 1]
 
 const rows = [...new Set([...samples.keys()].map(key => key.split(' ')[0]))].filter(row => row !== MEMORY)
 const figure = (row: string, peer: string, size: number): number =>

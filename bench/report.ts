@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { cpus, release, totalmem } from 'node:os'
 import { compare, joined } from './figures.js'
 import type { PeerName } from './peer.js'
+import { referenceProgram } from './programs.js'
 import type { Result } from './sampling.js'
 
 function compact(n: number): string {
@@ -22,7 +23,7 @@ export function table(head: readonly string[], lines: readonly (readonly string[
 
 /** Machine and versions, in one line. */
 export function setting(): string {
-  const redis = execFileSync('redis-server', ['--version'], { encoding: 'utf8' }).trim()
+  const redis = execFileSync(referenceProgram(), ['--version'], { encoding: 'utf8' }).trim()
   const memory = Math.round(totalmem() / 2 ** 30)
   return `${machine()}, ${memory} GiB, Linux ${release()}, Node.js ${process.version}; ${redis}.`
 }

@@ -1,7 +1,8 @@
 // Start-up time and anonymous memory with N entries in 1,000 streams, after kill -9 and after a clean stop; and with
 // many keys.
 
-import { Peer, type PeerName } from './peer.js'
+import { PAIR } from './alternate.js'
+import { Peer } from './peer.js'
 import { fill, V16 } from './rows.js'
 import { encode, sendAll, WireClient } from './wire-client.js'
 
@@ -23,12 +24,6 @@ export interface Restart {
 
 const STREAMS = 1000
 const KEYS_AT_ONCE = 10_000
-/** Redis' best case, a log that begins with a snapshot, and the log as it was written. */
-const SERVERS: readonly { name: string; peer: PeerName; flags?: readonly string[] }[] = [
-  { name: 'redis', peer: 'redis' },
-  { name: 'redis, log not rewritten', peer: 'redis', flags: ['--auto-aof-rewrite-percentage', '0'] },
-  { name: 'millrace', peer: 'millrace' },
-]
 
 async function askLengths(port: number, length: number): Promise<{ firstStreamMs: number; allStreamsMs: number }> {
   const beganMs = performance.now()
@@ -43,29 +38,27 @@ async function askLengths(port: number, length: number): Promise<{ firstStreamMs
   return { firstStreamMs: ms[0], allStreamsMs: ms[STREAMS - 1] }
 }
 
+/** Redis keeps its automatic AOF rewrite, so it loads a snapshot and the commands that followed it. */
+export async function restartFigures(peer: Peer, entries: number): Promise<Omit<Restart, 'peer'>> {
+  const length = Math.ceil(entries / STREAMS)
+  await fill(peer.port, STREAMS, length)
+  const rssAnonLoadedBytes = peer.rssAnonBytes()
+  await peer.crash()
+  const killedMs = await peer.start()
+  const killedCpuS = peer.cpuSeconds()
+  const asked = await askLengths(peer.port, length)
+  const rssAnonRestartedBytes = peer.rssAnonBytes()
+  await peer.end('SIGTERM')
+  const cleanMs = await peer.start()
+  const times = { killedMs, cleanMs, killedCpuS, cleanCpuS: peer.cpuSeconds(), ...asked }
+  return { entries, rssAnonLoadedBytes, rssAnonRestartedBytes, diskBytes: peer.diskBytes(), ...times }
+}
+
 export async function measureRestart(entries: number, progress: (text: string) => void): Promise<Restart[]> {
   const results: Restart[] = []
-  for (const { name, peer: kind, flags } of SERVERS) {
+  for (const name of PAIR) {
     progress(`restart with ${entries} entries: ${name}`)
-    const peer = new Peer(kind, 'everysec', flags)
-    try {
-      await peer.start()
-      await fill(peer.port, STREAMS, Math.ceil(entries / STREAMS))
-      const rssAnonLoadedBytes = peer.rssAnonBytes()
-      await peer.end('SIGKILL')
-      const killedMs = await peer.start()
-      const killedCpuS = peer.cpuSeconds()
-      const asked = await askLengths(peer.port, Math.ceil(entries / STREAMS))
-      const rssAnonRestartedBytes = peer.rssAnonBytes()
-      await peer.end('SIGTERM')
-      const cleanMs = await peer.start()
-      const cleanCpuS = peer.cpuSeconds()
-      const diskBytes = peer.diskBytes()
-      const times = { killedMs, cleanMs, killedCpuS, cleanCpuS, ...asked }
-      results.push({ peer: name, entries, rssAnonLoadedBytes, rssAnonRestartedBytes, diskBytes, ...times })
-    } finally {
-      await peer.remove()
-    }
+    results.push({ peer: name, ...(await new Peer(name, 'everysec').use(peer => restartFigures(peer, entries))) })
   }
   return results
 }
@@ -74,9 +67,7 @@ export async function measureRestart(entries: number, progress: (text: string) =
 export async function measureDirectoryStart(keys: number): Promise<string> {
   const lines = [`| start with ${keys.toLocaleString('en')} strings | ms |`, '|---|---|']
   for (const name of ['redis', 'millrace'] as const) {
-    const peer = new Peer(name, 'everysec')
-    try {
-      await peer.start()
+    await new Peer(name, 'everysec').use(async peer => {
       for (let from = 0; from < keys; from += KEYS_AT_ONCE) {
         const length = Math.min(KEYS_AT_ONCE, keys - from)
         await sendAll(
@@ -90,9 +81,7 @@ export async function measureDirectoryStart(keys: number): Promise<string> {
         ms.push(Math.round(await peer.start()))
       }
       lines.push(`| ${name} | ${ms.join(', ')} |`)
-    } finally {
-      await peer.remove()
-    }
+    })
   }
   return lines.join('\n')
 }

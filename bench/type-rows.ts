@@ -53,9 +53,9 @@ function onCollection(
     fsync: 'everysec',
     operations,
     prepare: port => fill(port, size, 'key'),
-    async warmUp(port) {
+    async warmUp(port, share) {
       await fill(port, 1_000, 'warm')
-      await warmUpWith(port, 1, 50, 16, command('warm'), 1_000)
+      await warmUpWith(port, share, 50, 16, command('warm'), 1_000)
     },
     measure: (port, n) => run(port, n, 'key'),
   }

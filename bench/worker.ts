@@ -6,11 +6,11 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { median } from './figures.js'
-import { Peer, type PeerName } from './peer.js'
+import { alternate, PAIR } from './alternate.js'
+import { percentiles } from './figures.js'
+import type { Peer } from './peer.js'
 import type { WorkerSample } from './worker-process.js'
 
-const PEERS: readonly PeerName[] = ['redis', 'millrace']
 const WORKERS = [1, 4, 16]
 const PROCESS = fileURLToPath(new URL('worker-process.ts', import.meta.url))
 
@@ -44,29 +44,17 @@ async function run(peer: Peer, workers: number, jobs: number, rate: number): Pro
   const [{ perS, latenciesMs }] = heard as [WorkerSample]
   const cpuUs = ((peer.cpuSeconds() - cpuBefore) * 1e6) / (2 * jobs)
   await exited
-  latenciesMs.sort((a, b) => a - b)
-  const at = (share: number): number => latenciesMs[Math.min(Math.floor(jobs * share), jobs - 1)]
-  return { perS, p50Ms: at(0.5), p99Ms: at(0.99), cpuUs }
+  return { perS, cpuUs, ...percentiles(latenciesMs) }
 }
 
 console.log('| workers | server | jobs/s | ratio | p50 ms | p99 ms | server CPU µs per job |')
 console.log('|---|---|---|---|---|---|---|')
 for (const workers of WORKERS) {
-  const samples = new Map<PeerName, Sample[]>(PEERS.map(name => [name, []]))
-  for (let round = 0; round < Number(options.rounds); round++) {
-    for (const name of round % 2 === 0 ? PEERS : [...PEERS].reverse()) {
-      const peer = new Peer(name, 'everysec')
-      try {
-        await peer.start()
-        await run(peer, workers, WARM_UP, WARM_UP_RATE)
-        samples.get(name)!.push(await run(peer, workers, jobs, Number(options.rate)))
-      } finally {
-        await peer.remove()
-      }
-    }
-  }
-  const of = (name: PeerName, key: keyof Sample): number => median(samples.get(name)!.map(sample => sample[key]))
-  for (const name of PEERS) {
+  const of = await alternate(Number(options.rounds), async peer => {
+    await run(peer, workers, WARM_UP, WARM_UP_RATE)
+    return run(peer, workers, jobs, Number(options.rate))
+  })
+  for (const name of PAIR) {
     const ratio = (of(name, 'perS') / of('redis', 'perS')).toFixed(2)
     const cells = [of(name, 'perS').toFixed(0), ratio, of(name, 'p50Ms').toFixed(1), of(name, 'p99Ms').toFixed(1)]
     console.log(`| ${workers} | ${name} | ${cells.join(' | ')} | ${of(name, 'cpuUs').toFixed(0)} |`)

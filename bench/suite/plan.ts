@@ -1,0 +1,101 @@
+// The steps of a run, and the sizes at which they fit its time budget.
+
+import type { QueueMode } from '../queue-process.js'
+import type { Section } from './results.js'
+import type { Server } from './setup.js'
+import type { WorkloadName } from './workloads.js'
+
+export interface Step {
+  readonly section: Section
+  readonly name: string
+  readonly server: Server
+  /** 1 is the full size. */
+  readonly scale: number
+  /** The estimated time under load at full size, on two cores. */
+  readonly loadSeconds: number
+}
+
+export interface PlanOptions {
+  readonly only?: readonly string[]
+  readonly minutes: number
+  readonly scale?: number
+}
+
+const WORKLOAD_SECONDS: Record<WorkloadName, number> = { queue: 20, drain: 25, inboxes: 25, jobs: 25, capped: 15 }
+const KVROCKS_SECONDS: Partial<Record<string, number>> = { inboxes: 100, jobs: 60 }
+const QUEUE_SECONDS: Record<QueueMode, number> = { batched: 12, each: 20, work: 50, single: 60 }
+const LIBRARY_SECONDS = {
+  'mailbox-materialize': 20,
+  'mailbox-materialize-streams': 20,
+  ...Object.fromEntries(Object.entries(QUEUE_SECONDS).map(([mode, seconds]) => [`queue-${mode}`, seconds])),
+  'bullmq-add': 12,
+  'bullmq-move': 25,
+}
+const COMMAND_SECONDS = {
+  'xadd-p16': 10,
+  'xadd-p1': 12,
+  'xreadgroup-100-xack': 6,
+  'xreadgroup-1000-xack': 6,
+  'script-noop': 6,
+  'script-watermark': 15,
+  'script-text': 12,
+  'zadd-1000': 8,
+  'zadd-1000000': 15,
+  'zrangebyscore-1000': 10,
+  'zrangebyscore-1000000': 15,
+}
+/** Starting and stopping processes, whatever the size. */
+const OVERHEAD_SECONDS = 2
+/** The workloads shrink only if they would take more than this share of the budget. */
+const WORKLOAD_SHARE = 0.6
+
+function allSteps(servers: readonly Server[]): Step[] {
+  const [millrace] = servers
+  const peers = servers.filter(({ kind }) => kind !== 'millrace')
+  const inMemory = peers.filter(({ kind }) => kind !== 'kvrocks')
+  const reference = inMemory.slice(0, 1)
+  const cross = (section: Section, cases: Record<string, number>, on: readonly Server[]): Step[] =>
+    Object.entries(cases).flatMap(([name, seconds]) =>
+      on.map(server => {
+        const loadSeconds = (server.kind === 'kvrocks' ? KVROCKS_SECONDS[name] : undefined) ?? seconds
+        return { section, name, server, scale: 1, loadSeconds }
+      }),
+    )
+  return [
+    ...cross('workloads', WORKLOAD_SECONDS, servers),
+    ...cross('latency', { latency: 36 }, [millrace, ...peers]),
+    ...cross('restart', { restart: 35 }, [millrace, ...inMemory]),
+    ...cross('mailbox', { buckets: 28, stream: 28 }, [millrace, ...reference]),
+    ...cross('libraries', LIBRARY_SECONDS, reference),
+    ...cross('commands', COMMAND_SECONDS, reference),
+  ]
+}
+
+export function estimateSeconds(steps: readonly Step[]): number {
+  return steps.reduce((sum, step) => sum + OVERHEAD_SECONDS + step.scale * step.loadSeconds, 0)
+}
+
+/** All steps get the same scale, so that servers do equal work. */
+function fit(steps: readonly Step[], seconds: number): Step[] {
+  const overhead = steps.length * OVERHEAD_SECONDS
+  const percent = Math.floor((100 * (seconds - overhead)) / (estimateSeconds(steps) - overhead))
+  return steps.map(step => ({ ...step, scale: Math.min(Math.max(percent, 1), 100) / 100 }))
+}
+
+export function plan(servers: readonly Server[], { only, minutes, scale }: PlanOptions): Step[] {
+  const all = allSteps(servers)
+  const names = new Set(all.flatMap(({ section, name }) => [section, name]))
+  const unknown = only?.find(name => !names.has(name))
+  if (unknown !== undefined)
+    throw new Error(`--only ${unknown}: with these servers, choose from ${[...names].join(', ')}`)
+  const steps = all.filter(({ section, name }) => only === undefined || only.includes(section) || only.includes(name))
+  if (scale !== undefined) return steps.map(step => ({ ...step, scale }))
+  const budget = minutes * 60
+  const others = steps.filter(({ section }) => section !== 'workloads')
+  const workloadBudget = Math.max(budget * WORKLOAD_SHARE, budget - estimateSeconds(others))
+  const workloads = fit(
+    steps.filter(({ section }) => section === 'workloads'),
+    workloadBudget,
+  )
+  return [...workloads, ...fit(others, budget - estimateSeconds(workloads))]
+}

@@ -1,0 +1,87 @@
+// The process of one step. Takes a StepRequest as its argument and sends its parent the Outcome.
+
+import { alternate } from '../alternate.js'
+import { compare, joined } from '../figures.js'
+import type { Layout } from '../mailbox-load.js'
+import { Peer } from '../peer.js'
+import type { QueueMode } from '../queue-process.js'
+import type { Step } from './plan.js'
+import type { Figures, Outcome, Section } from './results.js'
+import type { WorkloadName } from './workloads.js'
+
+export interface StepRequest extends Step {
+  readonly phaseSeconds: number
+}
+
+const CURVE_SECONDS = 6
+const RESTART_ENTRIES = 10_000_000
+const MAILBOX_RATES = [5000, 10_000]
+const MAILBOX_SECONDS = 10
+const QUEUE_MESSAGES = 20_000
+const QUEUE_PREFIX = 'queue-'
+const ROW_ROUNDS = 5
+
+const { section, name, server, scale, phaseSeconds } = JSON.parse(process.argv[2]) as StepRequest
+/** Warm-ups shrink last, or short runs would mostly measure JIT compilation. */
+const warmUp = Math.min(1, 2 * scale)
+
+function onServer<T>(work: (peer: Peer) => Promise<T>): Promise<T> {
+  return new Peer(server.kind, 'everysec', [], server.program).use(work)
+}
+
+async function compareRow(): Promise<Figures[]> {
+  const [{ rows }, { measure }] = await Promise.all([import('../rows.js'), import('../sampling.js')])
+  const effort = { turns: 2, manyTurns: 2, share: scale, redisWarmUp: warmUp / 10, warmUp }
+  const [result] = await measure([rows.find(row => row.name === name)!], 'redis', ROW_ROUNDS, effort)
+  // Totals include the checkpoints and rewrites that medians would hide.
+  const { millrace, peer } = compare({ peer: [joined(result.peer)], millrace: [joined(result.millrace)] })
+  return [{ perS: millrace.perSecond, cpuUs: millrace.cpuUs, peerPerS: peer.perSecond, peerCpuUs: peer.cpuUs }]
+}
+
+async function compareQueueLibrary(): Promise<Figures[]> {
+  const { measureQueueLibrary } = await import('../queue-library.js')
+  const mode = name.slice(QUEUE_PREFIX.length) as QueueMode
+  const count = Math.ceil(QUEUE_MESSAGES * scale)
+  const of = await alternate(scale < 1 ? 1 : 3, peer => measureQueueLibrary(peer, mode, count, warmUp))
+  const ours = { perS: of('millrace', 'perS'), cpuUs: of('millrace', 'serverUs') }
+  return [{ ...ours, peerPerS: of('redis', 'perS'), peerCpuUs: of('redis', 'serverUs') }]
+}
+
+const SECTIONS: Record<Section, () => Promise<Figures[]>> = {
+  async workloads() {
+    const { measureWorkload } = await import('./workloads.js')
+    return [await onServer(peer => measureWorkload(name as WorkloadName, { peer, scale, phaseSeconds }))]
+  },
+  async latency() {
+    const { measureLatencyCurve } = await import('./workloads.js')
+    return onServer(peer => measureLatencyCurve(peer, CURVE_SECONDS * scale))
+  },
+  async restart() {
+    const { restartFigures } = await import('../restart.js')
+    return [await onServer(peer => restartFigures(peer, Math.ceil(RESTART_ENTRIES * scale)))]
+  },
+  async mailbox() {
+    const { measureMailbox } = await import('../mailbox-rate.js')
+    const points: Figures[] = []
+    for (const rate of MAILBOX_RATES) {
+      points.push(await onServer(peer => measureMailbox(peer, name as Layout, rate, MAILBOX_SECONDS * scale)))
+    }
+    return points
+  },
+  libraries: name.startsWith(QUEUE_PREFIX) ? compareQueueLibrary : compareRow,
+  commands: compareRow,
+}
+
+function finish(outcome: Outcome): void {
+  process.send!(outcome, () => process.exit())
+}
+
+function fail(error: Error & { stderr?: string }): void {
+  // A failed child process has its command line as the message, and the reason in its output.
+  const reason = /^\w*Error: (.+)/m.exec(error.stderr ?? '')?.[1] ?? error.message.split(/[\r\n]/, 1)[0]
+  if (reason !== error.message) console.error(error.message.trim())
+  finish({ points: [], error: reason })
+}
+
+process.on('uncaughtException', fail)
+SECTIONS[section]().then(points => finish({ points }), fail)

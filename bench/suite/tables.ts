@@ -1,0 +1,146 @@
+// The results of a run as Markdown.
+
+import { table } from '../report.js'
+import { measured } from './results.js'
+import type { Figures, Run, Section, StepResult } from './results.js'
+
+type Column = readonly [heading: string, cell: (point: Figures, step: StepResult) => string]
+
+export const MIB = 2 ** 20
+const THREE_DIGITS = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 })
+
+export function formatNumber(value: number, unit = 1): string {
+  return Number.isFinite(value) ? THREE_DIGITS.format(value / unit) : '-'
+}
+
+/** Rounds down, so that only a whole is 100 %. */
+export function formatShare(share: number): string {
+  return `${Math.floor(share * 1000 + 1e-6) / 10} %`
+}
+
+const ratio = (value: number): string => (Number.isFinite(value) ? value.toFixed(2) : '-')
+const figure = (heading: string, name: string, unit = 1): Column => [heading, point => formatNumber(point[name], unit)]
+const share = (heading: string, name: string): Column => [heading, point => formatShare(point[name])]
+const caseName = (heading: string): Column => [heading, (_, step) => step.name]
+const SERVER: Column = ['Server', (_, step) => step.server]
+const SERVER_AND_SHARE: Column = [
+  'Server',
+  ({ done }, { server }) => (done < 1 ? `${server} (${formatShare(done)} done)` : server),
+]
+const LATENCY = [figure('p50, ms', 'p50Ms'), figure('p99, ms', 'p99Ms')]
+
+function tabulate(steps: readonly StepResult[], columns: readonly Column[]): string {
+  const rows = steps.flatMap(step => step.points.map(point => columns.map(([, cell]) => cell(point, step))))
+  return table(
+    columns.map(([heading]) => heading),
+    rows,
+  )
+}
+
+function workloads(steps: readonly StepResult[]): string[] {
+  const cpuRatio = ({ cpuUs }: Figures, { name, kind }: StepResult): string => {
+    if (kind !== 'millrace') return ''
+    const peers = steps.filter(step => step.name === name && step.kind !== 'millrace')
+    return peers.length === 0 ? '-' : `**${ratio(Math.min(...peers.map(({ points }) => points[0].cpuUs)) / cpuUs)}**`
+  }
+  const names = [...new Set(steps.map(({ name }) => name))]
+  const blocks = [
+    "*CPU ratio* is the best peer's CPU time divided by Millrace's: below 1, Millrace loses.",
+    tabulate(
+      names.flatMap(name => steps.filter(step => step.name === name)),
+      [
+        caseName('Workload'),
+        SERVER_AND_SHARE,
+        figure('Operations/s', 'perS'),
+        figure('CPU, µs', 'cpuUs'),
+        ['CPU ratio', cpuRatio],
+        ...LATENCY,
+        figure('Memory, MiB', 'peakBytes', MIB),
+        figure('Written, MiB', 'writtenBytes', MIB),
+        figure('On disk, MiB', 'diskBytes', MIB),
+      ],
+    ),
+  ]
+  const drains = steps.filter(({ name }) => name === 'drain')
+  if (drains.length === 0) return blocks
+  return [
+    ...blocks,
+    'Before *drain*, the backlog is filled and the server restarts after `kill -9` with a cold file cache. Bytes written count from that restart.',
+    tabulate(drains, [
+      SERVER_AND_SHARE,
+      figure('Fill, entries/s', 'fillPerS'),
+      figure('Restart, s', 'restartMs', 1000),
+    ]),
+  ]
+}
+
+function latency(steps: readonly StepResult[]): string[] {
+  const rates = [figure('Offered/s', 'rate'), figure('Delivered/s', 'perS')]
+  const cpu = [figure('CPU, µs', 'cpuUs'), share('Client CPU', 'clientCpuShare')]
+  return [tabulate(steps, [SERVER_AND_SHARE, ...rates, ...LATENCY, ...cpu])]
+}
+
+function restart(steps: readonly StepResult[]): string[] {
+  return [
+    `${formatNumber(steps[0].points[0].entries)} entries in 1,000 streams, with a warm file cache. Peers have AOF rewrite on.`,
+    tabulate(steps, [
+      SERVER,
+      figure('First reply after `kill -9`, s', 'killedMs', 1000),
+      ['All streams answered, s', point => formatNumber(point.killedMs + point.allStreamsMs, 1000)],
+      figure('After a clean stop, s', 'cleanMs', 1000),
+      figure('Memory after restart, MiB', 'rssAnonRestartedBytes', MIB),
+    ]),
+  ]
+}
+
+function mailbox(steps: readonly StepResult[]): string[] {
+  const rates = [figure('Offered/s', 'rate'), share('Delivered', 'done')]
+  return [
+    'A dash means that too few messages were delivered to reach the percentile.',
+    tabulate(steps, [caseName('Layout'), SERVER, ...rates, ...LATENCY, share('Server CPU', 'cpuShare')]),
+  ]
+}
+
+function comparisons(steps: readonly StepResult[]): string[] {
+  return [
+    'Below a ratio of 1, Millrace loses.',
+    tabulate(steps, [
+      caseName('Case'),
+      ['Peer', (_, step) => step.server],
+      figure('Millrace, /s', 'perS'),
+      figure('Peer, /s', 'peerPerS'),
+      ['Throughput ratio', point => `**${ratio(point.perS / point.peerPerS)}**`],
+      figure('Millrace CPU, µs', 'cpuUs'),
+      figure('Peer CPU, µs', 'peerCpuUs'),
+      ['CPU ratio', point => ratio(point.peerCpuUs / point.cpuUs)],
+    ]),
+  ]
+}
+
+const SECTIONS: readonly [Section, title: string, blocks: (steps: readonly StepResult[]) => string[]][] = [
+  ['workloads', 'Five workloads', workloads],
+  ['latency', 'Latency against offered load', latency],
+  ['restart', 'Restart', restart],
+  ['mailbox', 'Mailbox', mailbox],
+  ['libraries', 'Libraries', comparisons],
+  ['commands', 'Single commands', comparisons],
+]
+
+/** @param plots for each section that has a plot, the link to it */
+export function resultsMarkdown(run: Run, plots: Partial<Record<Section, string>> = {}): string {
+  const blocks = [`One run of commit ${run.revision} on ${run.date}: ${run.machine}, ${run.storage}.`]
+  for (const [section, title, blocksOf] of SECTIONS) {
+    const all = run.steps.filter(step => step.section === section)
+    if (all.length === 0) continue
+    blocks.push(`### ${title}`)
+    if (all[0].scale !== 1) blocks.push(`Run at **${formatNumber(100 * all[0].scale)} %** of the full size.`)
+    if (plots[section] !== undefined) blocks.push(`![${title}](${plots[section]})`)
+    const steps = measured(run, section)
+    if (steps.length > 0) blocks.push(blocksOf(steps).join('\n\n'))
+    const failures = all.flatMap(({ name, server, error }) =>
+      error === undefined ? [] : `- No result for *${name}* with ${server}: \`${error.replaceAll('`', "'")}\``,
+    )
+    if (failures.length > 0) blocks.push(failures.join('\n'))
+  }
+  return `${blocks.join('\n\n')}\n`
+}

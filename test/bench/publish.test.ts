@@ -1,0 +1,50 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { publish } from '../../bench/suite/publish.js'
+import { readRun } from '../../bench/suite/results.js'
+import type { Figures, Run, ServerKind, StepResult } from '../../bench/suite/results.js'
+import { tempDir } from '../support/temp-dir.js'
+
+function step(kind: ServerKind, point: Figures, rest: Partial<StepResult> = {}): StepResult {
+  return { section: 'workloads', name: 'jobs', server: kind, kind, scale: 1, seconds: 1, points: [point], ...rest }
+}
+
+const run: Run = {
+  version: 1,
+  date: '2026-01-01',
+  revision: 'abc',
+  build: '0',
+  machine: 'two cores',
+  storage: 'ext4',
+  steps: [
+    step('millrace', { perS: 12_345, cpuUs: 40, done: 0.99999 }),
+    step('redis', { cpuUs: 30 }),
+    step('valkey', { cpuUs: 20 }),
+    step('kvrocks', {}, { points: [], error: 'spawn /srv/bin/kvrocks: $&' }),
+    step('millrace', { rate: 1000, done: 0.5, p50Ms: 7, p99Ms: Infinity, cpuShare: 1 }, { section: 'mailbox' }),
+    step('redis', { perS: 300, peerPerS: 100, cpuUs: 2, peerCpuUs: 8 }, { section: 'commands', scale: 0.25 }),
+  ],
+}
+
+t.test('publishing replaces the results section, and shows losses, failures and reduced sizes', async t => {
+  const dir = tempDir(t)
+  const page = join(dir, 'page.md')
+  writeFileSync(page, '# Title\n\n## Results\n\n### Outdated\n\n## Method\n\nKept.\n')
+  publish(run, page)
+  const text = readFileSync(page, 'utf8')
+  t.match(text, /^# Title\n\n## Results\n\nOne run of commit abc[^]*\n\n## Method\n\nKept.\n$/)
+  t.notMatch(text, /Outdated|NaN|undefined/)
+  t.match(text, '| jobs | millrace (99.9 % done) | 12,300 | 40 | **0.50** |')
+  t.match(text, 'No result for *jobs* with kvrocks: `spawn kvrocks: $&`')
+  t.match(text, '| 1,000 | 50 % | 7 | - | 100 % |')
+  t.match(text, '| 300 | 100 | **3.00** | 2 | 8 | 4.00 |')
+  t.match(text, '**25 %** of the full size')
+  t.match(text, '](page/workloads.svg)')
+  t.same(readdirSync(join(dir, 'page')), ['commands.svg', 'run.json', 'workloads.svg'])
+
+  publish(readRun(join(dir, 'page/run.json')), page)
+  t.equal(readFileSync(page, 'utf8'), text, 'the published JSON gives the same page')
+  publish({ ...run, steps: [] }, page)
+  t.same(readdirSync(join(dir, 'page')), ['run.json'], 'outdated plots are removed')
+})
