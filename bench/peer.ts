@@ -214,15 +214,22 @@ export class Peer {
   }
 }
 
+/**
+ * Live threads are counted in nanoseconds, but exited ones only in the process total, which is rounded down to ticks.
+ * Keeping the largest difference seen for each process keeps that rounding out of short measurements.
+ */
+const exitedThreadSeconds = new Map<string, number>()
+
 /** Processor time of a process' threads and of its children, such as the one that rewrites Redis' log; seconds. */
 export function cpuSecondsOf(pid: number): number {
+  const { id, own, endedChildren } = statSeconds(pid)
   let seconds = 0
   for (const thread of readdirSync(`/proc/${pid}/task`)) {
     seconds += unlessGone(() => parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1')) / 1e9, 0)
   }
-  // The process total is coarser, but includes threads that have exited.
-  const { own, endedChildren } = statSeconds(pid)
-  seconds = Math.max(seconds, own) + endedChildren
+  const exitedThreads = Math.max(exitedThreadSeconds.get(id) ?? 0, own - seconds)
+  exitedThreadSeconds.set(id, exitedThreads)
+  seconds += exitedThreads + endedChildren
   for (const child of childrenOf(pid)) seconds += unlessGone(() => cpuSecondsOf(child), 0)
   return seconds
 }
@@ -239,11 +246,11 @@ export function stolenSeconds(): number {
   return ticks / CLOCK_TICKS_PER_S / availableParallelism()
 }
 
-function statSeconds(pid: number): { own: number; endedChildren: number } {
+function statSeconds(pid: number): { id: string; own: number; endedChildren: number } {
   const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const userAndSystem = (at: number): number => (Number(fields[at]) + Number(fields[at + 1])) / CLOCK_TICKS_PER_S
-  return { own: userAndSystem(11), endedChildren: userAndSystem(13) }
+  return { id: `${pid} started ${fields[19]}`, own: userAndSystem(11), endedChildren: userAndSystem(13) }
 }
 
 /** 0 once the process has exited. */
