@@ -268,7 +268,8 @@ function unlessGone<T>(look: () => T, otherwise: T): T {
   try {
     return look()
   } catch (error) {
-    if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return otherwise
+    // The files of a zombie belong to root.
+    if (['ENOENT', 'ESRCH', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) return otherwise
     throw error
   }
 }

@@ -10,7 +10,7 @@ const WIDTH = 960
 const COLORS: Record<ServerKind, string> = { millrace: MILLRACE, redis: PEER, valkey: '#e69f00', kvrocks: '#7f7f7f' }
 const PALE_MILLRACE = '#8cc5d0'
 const TITLE_STYLE = { fontSize: 13 }
-const LEGEND = { top: 8, left: 'center' }
+const LEGEND = { top: 8, left: 'center', itemGap: 32 }
 
 const distinct = (names: string[]): string[] => [...new Set(names)]
 
@@ -97,7 +97,7 @@ function ratiosPlot(steps: readonly StepResult[]): string {
   const text = `Millrace relative to ${distinct(steps.map(({ server }) => server)).join(', ')}; higher is better`
   return svg(WIDTH, 80 + 36 * steps.length, {
     title: { text, left: 10, top: 8, textStyle: TITLE_STYLE },
-    legend: { top: 8, right: 30 },
+    legend: { ...LEGEND, left: WIDTH - 360 },
     grid: { left: 200, right: 40, top: 45, bottom: 35 },
     xAxis: {
       type: 'value',

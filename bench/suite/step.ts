@@ -20,6 +20,8 @@ const MAILBOX_SECONDS = 10
 const QUEUE_MESSAGES = 20_000
 const QUEUE_PREFIX = 'queue-'
 const ROW_ROUNDS = 5
+/** At these fractions of a row's size, each turn is still a whole number of read batches. */
+const ROW_SIZE_STEPS = 50
 
 const { section, name, server, scale, phaseSeconds } = JSON.parse(process.argv[2]) as StepRequest
 /** Warm-ups shrink last, or short runs would mostly measure JIT compilation. */
@@ -31,8 +33,10 @@ function onServer<T>(work: (peer: Peer) => Promise<T>): Promise<T> {
 
 async function compareRow(): Promise<Figures[]> {
   const [{ rows }, { measure }] = await Promise.all([import('../rows.js'), import('../sampling.js')])
-  const effort = { turns: 2, manyTurns: 2, share: scale, redisWarmUp: warmUp / 10, warmUp }
-  const [result] = await measure([rows.find(row => row.name === name)!], 'redis', ROW_ROUNDS, effort)
+  const effort = { turns: 2, manyTurns: 2, share: 1, redisWarmUp: warmUp / 10, warmUp }
+  const row = rows.find(row => row.name === name)!
+  const operations = (row.operations / ROW_SIZE_STEPS) * Math.ceil(scale * ROW_SIZE_STEPS)
+  const [result] = await measure([{ ...row, operations }], 'redis', ROW_ROUNDS, effort)
   // Totals include the checkpoints and rewrites that medians would hide.
   const { millrace, peer } = compare({ peer: [joined(result.peer)], millrace: [joined(result.millrace)] })
   return [{ perS: millrace.perSecond, cpuUs: millrace.cpuUs, peerPerS: peer.perSecond, peerCpuUs: peer.cpuUs }]
