@@ -109,7 +109,9 @@ export class CommandTable {
     return this.#byFullName.get(fullName.toLowerCase())
   }
 
-  /** The specification of a full name ('xgroup|create') as clients know it, in any case; internal rows are not found. */
+  /**
+   * The specification of a full name ('xgroup|create') as clients know it, in any case; internal rows are not found.
+   */
   find(fullName: string): CommandSpec<never> | undefined {
     const row = this.row(fullName.replace(/^[^|]*/, name => this.renames?.originalOf(name.toLowerCase()) ?? name))
     if (row === undefined || (row.flags & Flag.Internal) !== 0) return undefined

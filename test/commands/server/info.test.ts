@@ -9,7 +9,9 @@ const sections = (text: string) => [...text.matchAll(/^# (\w+)/gm)].map(found =>
 t.test('sections are chosen by name, in the order of INFO', async t => {
   const server = new FakeServer()
   const usual =
-    'Server Clients Memory Persistence Storage Stats Replication CPU Modules Errorstats Cluster Keyspace'.split(' ')
+    'Server Clients Memory Persistence Storage Delivery Stats Replication CPU Modules Errorstats Cluster Keyspace'.split(
+      ' ',
+    )
   t.same(sections(bodyOf(server.ask('INFO'))), usual)
   t.same(sections(bodyOf(server.ask('INFO', 'default'))), usual)
   t.same(sections(bodyOf(server.ask('INFO', 'keyspace', 'SERVER', 'nosuch'))), ['Server', 'Keyspace'])
