@@ -1,5 +1,6 @@
 // node --import tsx bench/replication.ts [--mb N] [--budget MIB] [--commands N]: time and memory of a full sync of one
 // large stream and of catching up from the backlog, and what one replica adds to the primary's CPU time.
+// Use an idle machine: sends are batched by time, so a slowed primary makes more of them per command.
 
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'

@@ -1,5 +1,5 @@
-// What a replica must know besides the data to apply the next record. A primary repeats its write settings after its own
-// snapshot points, but a replica's lie elsewhere, so a replica stores them in each checkpoint.
+// What a replica must know besides the data to apply the next record. A primary repeats its write settings after its
+// own snapshot points, but a replica's lie elsewhere, so a replica stores them in each checkpoint.
 
 import { CorruptionError } from '../base/errors.js'
 import { journaledLimits, NODE_LIMITS_COMMAND } from '../commands/stream/node-limits.js'

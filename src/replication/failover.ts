@@ -54,8 +54,9 @@ export class Failover {
     if (timeoutMs === undefined) return
     this.#deadline = executor.deadlines.add(timeoutMs, () => {
       if (this.state !== 'waiting-for-sync') return
-      if (force) this.#handOver(target!)
-      else this.end('no replica caught up in time')
+      if (!force) return this.end('no replica caught up in time')
+      log.warning('FAILOVER FORCE: time out exceeded, failing over. Writes that the replica lacks are lost.')
+      this.#handOver(target!)
     })
   }
 

@@ -1,5 +1,5 @@
-// A place in a journal, as PSYNC names it. One server writes each epoch, so two journals whose last records have the same
-// epoch and sequence number hold the same data.
+// A place in a journal, as PSYNC names it. One server writes each epoch, so two journals whose last records have the
+// same epoch and sequence number hold the same data.
 
 import { epochOf } from '../storage/wal/history.js'
 import type { Epoch } from '../storage/wal/history.js'

@@ -19,7 +19,7 @@ import type { Offsets, Sender, SenderParts } from './sender.js'
 import { Spool } from './spool.js'
 
 /** After a send, further changes gather for this long unless a client waits for them. */
-const BATCH_MS = 2
+const BATCH_MS = 5
 const PING = requestOf(['ping']).buffer
 const GETACK = requestOf(['REPLCONF', 'GETACK', '*']).buffer
 
@@ -30,7 +30,7 @@ export class Replicas {
   stream: CommandStream | undefined
   readonly #parts: LinkParts
   #batchTimer: NodeJS.Timeout | undefined
-  #batching = false
+  #sentUs = -Infinity
   #requested: 'written' | 'synced' | undefined
   /** Where the next command stream begins, so that offsets only grow. */
   #streamEnd = 0
@@ -116,8 +116,8 @@ export class Replicas {
         if (sender instanceof JournalSender) sender.requestAcknowledgement(this.#requested === 'synced')
       }
       this.#requested = undefined
-    } else if (this.#batching) return
-    this.#flush()
+      this.#flush()
+    } else if (this.#batchTimer === undefined) this.#flushWhenDue()
   }
 
   snapshotPoint(): void {
@@ -214,9 +214,17 @@ export class Replicas {
   #flush(): void {
     this.stream?.flush()
     if (this.stream?.failure !== undefined) this.#endStream()
-    this.#batching = false
-    for (const sender of this.senders) if (sender.flush()) this.#batching = true
-    if (this.#batching) this.#batchTimer = this.#batchTimer?.refresh() ?? setTimeout(() => this.#flush(), BATCH_MS)
+    for (const sender of this.senders) if (sender.flush()) this.#sentUs = this.#parts.clock.monotonicUs()
+  }
+
+  /** Sparse writes leave at once and cost no timer. */
+  #flushWhenDue(): void {
+    const waitMs = BATCH_MS - (this.#parts.clock.monotonicUs() - this.#sentUs) / 1000
+    if (waitMs < 1) return this.#flush()
+    this.#batchTimer = setTimeout(() => {
+      this.#batchTimer = undefined
+      this.#flush()
+    }, Math.round(waitMs))
   }
 
   /** What is kept in any case, and what a connected replica may hold. The backlog shrinks as the disk fills. */

@@ -1,5 +1,6 @@
 // The replication backlog: journal segments that a checkpoint contains, kept in journal/backlog/ for replicas. It is
-// enabled while that directory exists. Recovery never reads it, so a lost or torn file only costs a replica a full sync.
+// enabled while that directory exists. Recovery never reads it, so a lost or torn file only costs a replica a full
+// sync.
 
 import { existsSync, renameSync, rmSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
