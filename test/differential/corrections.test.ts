@@ -3,6 +3,8 @@
 
 import t from 'tap'
 import type { Test } from 'tap'
+import { commandTable } from '../../src/commands/all-commands.js'
+import { FakeContext } from '../support/fake-context.js'
 import { RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -25,7 +27,6 @@ const EXPECTED = `
   ${CALL} XREADGROUP GROUP g c BLOCK 0 STREAMS x > => x 5-0 f v
   ${CALL} XREAD BLOCK 0 STREAMS x $ => $-1
   XDEL x 5-0 => :1
-  XSETID x 4-0 => -ERR The ID specified in XSETID is smaller than current max_deleted_entry_id
   XREAD STREAMS x y 0 => -ERR Unbalanced 'xread' list of streams
   BITCOUNT none a b => -ERR value is not an integer
   BITPOS none 1 0 1 x => -ERR syntax error
@@ -69,6 +70,7 @@ const EXPECTED = `
 const MILLRACE_ONLY = `
   GEORADIUS g 13 38 900 km STORE g STORE other => -NOPERM
   AUTH default x => +OK
+  XSETID x 4-0 => +OK
   PFSELFTEST => +OK
   SET token a => +OK
   DELIFEQ token b => :0
@@ -122,4 +124,11 @@ t.test('Millrace gives them too, and replays them to the same data', async t => 
   t.teardown(() => client.close())
   await client.text('BLPOP', 'none', 1.1)
   t.equal(await client.text('CLIENT', 'KILL', 'MAXAGE', 1, 'SKIPME', 'no'), ':1\r\n', 'an old connection is closed')
+})
+
+t.test('writes that are refused today still replay from an older journal', async t => {
+  const ctx = new FakeContext(commandTable().commands)
+  ctx.replaying = true
+  ctx.ask('RPUSH', 'l', 'a', 'b', 'a')
+  t.equal(ctx.ask('LREM', 'l', '-9223372036854775808', 'a'), ':2\r\n')
 })

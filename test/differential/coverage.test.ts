@@ -12,7 +12,7 @@ const COMMANDS = 60_000
 
 t.test('each row of the table is generated or listed', async t => {
   const table = commandTable()
-  const generator = new Generator(new Seeded(1), true)
+  const generator = new Generator(new Seeded(1))
   const counts = new Map<string, number>()
   for (let i = 0; i < COMMANDS; i++) {
     const row = table.lookup(requestOf(generator.next()))

@@ -78,10 +78,10 @@ export class Generator {
   }
 
   #from(kinds: readonly Kind[]): Command {
-    if (this.forRedis8) return this.#draw([...kinds, ...redis8Kinds])
     for (;;) {
-      const command = this.#draw(kinds)
-      if (!isCorrected(command)) return command
+      const command = this.#draw(this.forRedis8 ? [...kinds, ...redis8Kinds] : kinds)
+      // XSETID follows Redis 7.0 (docs/compatibility.md).
+      if (this.forRedis8 ? !/^XSETID$/i.test(String(command[0])) : !isCorrected(command)) return command
     }
   }
 
@@ -202,7 +202,6 @@ export class Generator {
 
 /** Requests that Redis may answer differently since 7.0, beyond their wording. */
 const CORRECTED = [
-  /^XSETID /i,
   /^BITCOUNT \S* (?!(0|-?[1-9]\d{0,8}) (0|-?[1-9]\d{0,8})( BIT| BYTE)?$)/i,
   /^BITPOS (?!\S* [01](( 0| -?[1-9]\d{0,8}){0,2}|( 0| -?[1-9]\d{0,8}){2} (BIT|BYTE))$)/i,
   /^(LPOS|LREM) .*-9223372036854775808/is,

@@ -12,8 +12,8 @@ t.test('seconds become whole milliseconds, rounded up', async t => {
   t.ok(Object.is(timeout('-0.0001'), 0))
 })
 
-t.test('what is negative, or becomes so in 64 bits, is refused', async t => {
-  for (const text of ['-1', '-inf', 'inf', '1e300'])
-    t.throws(() => timeout(text), { message: 'ERR timeout is negative' })
+t.test('what is negative, or does not fit 64 bits, is refused', async t => {
+  for (const text of ['inf', '1e300']) t.throws(() => timeout(text), { message: 'ERR timeout is out of range' })
+  for (const text of ['-1', '-inf']) t.throws(() => timeout(text), { message: 'ERR timeout is negative' })
   t.throws(() => timeout('x'), { message: 'ERR timeout is not a float or out of range' })
 })
