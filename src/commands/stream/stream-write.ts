@@ -337,9 +337,7 @@ export const xsetid = defineCommand<SetIdOptions>({
   run(ctx, { key, id, entriesAdded, maxDeletedId }) {
     const stream = streamToWrite(ctx, key)
     if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
-    // An older journal may hold such an ID.
-    if (!ctx.replaying && compareIds(id, stream.maxDeletedId) < 0)
-      throw new ReplyError(streamErrors.setIdBelowTombstone)
+    // Unlike Redis 8, an ID below the greatest deleted one is accepted: the mailbox library of 0.1.0 depends on it.
     if (stream.length > 0) {
       const above = nextId(id)
       if (above !== undefined && stream.countRange(above, ID_MAX) > 0) throw new ReplyError(streamErrors.setIdBelowTop)
