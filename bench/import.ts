@@ -117,10 +117,9 @@ async function measure(name: string, pid: number, work: () => Promise<unknown>):
     Object.assign(peak, { cpuS: Math.max(peak.cpuS, cpuS), bytes: Math.max(peak.bytes, bytes) })
   }, 20)
   await work().finally(() => clearInterval(timer))
+  const cpuS = peak.cpuS - before.cpuS
   const seconds = (performance.now() - startedMs) / 1000
-  console.log(
-    `${name}: ${seconds.toFixed(2)} s, ${(peak.cpuS - before.cpuS).toFixed(2)} s CPU, peak ${Math.round(peak.bytes / MIB)} MiB`,
-  )
+  console.log(`${name}: ${seconds.toFixed(2)} s, ${cpuS.toFixed(2)} s CPU, peak ${Math.round(peak.bytes / MIB)} MiB`)
 }
 
 function tool(...args: string[]): Promise<void> {

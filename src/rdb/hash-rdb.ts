@@ -1,6 +1,6 @@
 // Hashes in Redis' dumps: a listpack of fields and values in turn (type 16) while small in Redis' eyes, else field by
 // field (4). With expiries, as Redis 7.4 has them: the first of them, then field by field, each behind its distance to
-// the first (24); read is the listpack with the times between, too (25). Valkey 9 puts each expiry after its value (22).
+// the first (24); read is the listpack with the times between, too (25). Valkey 9 (22) has times after values.
 // Zipmaps (9) and ziplists (13) are read as well, and so are the forms of Redis 7.4's release candidates, which lack
 // the first expiry (22, 23).
 

@@ -1,11 +1,12 @@
 // Converts the packed encodings of Redis 6.2 and earlier to listpacks. Numbers are little-endian unless noted.
 //
-// Ziplist: total bytes (4), offset of the last entry (4), entries (2; 65535 = unknown), the entries, FF. An entry is the
-// size of the previous one (1 byte, or FE and 4), then
+// Ziplist: total bytes (4), offset of the last entry (4), entries (2; 65535 = unknown), the entries, FF. An entry is
+// the size of the previous one (1 byte, or FE and 4), then
 //   00llllll, 01llllll + 1, 80 + 4   a string with that big-endian length
 //   FE, C0, F0, D0, E0               an integer of 1, 2, 3, 4 or 8 bytes
 //   F1 to FD                         0 to 12
-// Zipmap: pairs (1; from 254 = unknown), the pairs, FF. A pair is length, field, length, padding size (1), value, padding.
+// Zipmap: pairs (1; from 254 = unknown), the pairs, FF. A pair is length, field, length, padding size (1), value,
+// padding.
 
 import { ListpackWriter } from './listpack.js'
 import { PayloadError } from './payload-error.js'

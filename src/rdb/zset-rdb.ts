@@ -47,7 +47,9 @@ export const zsetCodec: ValueCodec = {
       if (score === undefined || Number.isNaN(score)) throw new PayloadError('sorted set with a wrong score')
       if (zset.scoreOf(member) !== undefined) throw new PayloadError('sorted set with a member twice')
       reader.spend(member.length + MEMBER_BYTES)
-      zset.set(member, score, undefined, packing.zset)
+      // Older releases kept minus zero in their packed encodings, which a listpack here cannot.
+      const keepsSign = code !== ZSET && code !== ZSET_2 && Object.is(score, -0)
+      zset.set(member, score, undefined, keepsSign ? { ...packing.zset, entriesMax: 0 } : packing.zset)
     }
     try {
       if (code === LISTPACK) readListpack(reader.string(), add)

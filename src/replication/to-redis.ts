@@ -4,6 +4,7 @@
 import { wholeMs } from '../commands/shared/expire-time.js'
 import { outcomeAsCommands } from '../commands/stream/stream-outcomes.js'
 import { isPolicyEffect } from '../commands/stream/stream-policy.js'
+import { UPSTREAM_COMMAND } from '../commands/table/replication.js'
 import type { Database } from '../keyspace/keyspace.js'
 import { dumpOf, versionOf } from '../rdb/dump-payload.js'
 import { decodeLibraries, encodeLibraries } from '../rdb/libraries-payload.js'
@@ -26,6 +27,7 @@ const onlyWith =
 
 const TRANSLATIONS = new Map<string, Translation>([
   ['XNODELIMITS', () => []],
+  [UPSTREAM_COMMAND, () => []],
   ['XADD', addOrTrim],
   ['XTRIM', addOrTrim],
   ['XDELIVERED', delivery],

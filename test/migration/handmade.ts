@@ -25,12 +25,14 @@ export function aofFile(...commands: string[]): Buffer {
   return Buffer.concat(commands.map(command => encodeCommand(command.split(' '))))
 }
 
+const INTEGERS = ['\xfd', '\xfe\x80', '\xc0\0\x01', '\xf0\0\0\x80', '\xd0\0\0\0\x01', '\xe0\0\0\0\0\0\0\0\x80']
+
 export const OLD_ENCODINGS = [
   `\x01${text('list')}\x02${text('a')}\xc0\xfb`,
-  `\x0a${text('ziplist')}${ziplist(text('a'), '\xfd', '\xfe\x80', '\xc0\0\x01', '\xf0\0\0\x80', '\xd0\0\0\0\x01', '\xe0\0\0\0\0\0\0\0\x80', '\x40\x01b')}`,
+  `\x0a${text('ziplist')}${ziplist(text('a'), ...INTEGERS, '\x40\x01b')}`,
   `\x0e${text('quicklist')}\x02${ziplist(text('a'))}${ziplist(text('b'))}`,
   `\x03${text('zset')}\x03${text('a')}${text('1.5')}${text('b')}\xfe${text('c')}\xff`,
-  `\x0c${text('zipzset')}${ziplist(text('a'), '\xf2', text('b'), text('2.5'))}`,
+  `\x0c${text('zipzset')}${ziplist(text('z'), text('-0'), text('a'), '\xf2', text('b'), text('2.5'))}`,
   `\x09${text('zipmap')}${text('\x02\x01a\x01\x02b..\x01c\x01\0d\xff')}`,
   `\x0d${text('ziphash')}${ziplist(text('a'), '\xf1')}`,
   `\x16${text('candidate')}\x01\x81\0\0\x10\0\0\0\0\0${text('f')}${text('v')}`,

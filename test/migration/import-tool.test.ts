@@ -33,7 +33,7 @@ t.test("old encodings import into Redis' own directory, as a start there suggest
     'LRANGE ziplist 0 -1': 'a 12 -128 256 -8388608 16777216 -9223372036854775808 b',
     'LRANGE quicklist 0 -1': 'a b',
     'ZRANGE zset 0 -1 WITHSCORES': 'c -inf a 1.5 b inf',
-    'ZRANGE zipzset 0 -1 WITHSCORES': 'a 1 b 2.5',
+    'ZRANGE zipzset 0 -1 WITHSCORES': 'z -0 a 1 b 2.5',
     'HGETALL zipmap': 'a b c d',
     'HGETALL ziphash': 'a 0',
     'HPEXPIRETIME candidate FIELDS 1 f': String(2 ** 44),

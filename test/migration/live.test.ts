@@ -18,6 +18,19 @@ const SEED = Number(process.env.SEED ?? 1)
 const FIELD_EXPIRY = /\bH(P?EXPIRE|[GS]ETEX)/
 /** Timers would go on changing the data during a comparison. */
 const TIMERS = /MAXAGE|XSCHEDULE \S+ (IN 2500|AT \d\d)/
+/** A server without XNACK cannot hold a released entry that was deleted. */
+const ACK_RELEASED_AND_DELETED = `
+  for db = 0, 15 do
+    redis.call('SELECT', db)
+    for _, key in ipairs(redis.call('SCAN', 0, 'COUNT', 100000, 'TYPE', 'stream')[2]) do
+      for _, group in ipairs(redis.call('XINFO', 'GROUPS', key)) do
+        for _, row in ipairs(redis.call('XPENDING', key, group[2], '-', '+', 100000)) do
+          local id = row[1]
+          if row[2] == '' and #redis.call('XRANGE', key, id, id) == 0 then redis.call('XACK', key, group[2], id) end
+        end
+      end
+    end
+  end`
 
 interface Member {
   start(flags?: string[]): Promise<Peer>
@@ -68,6 +81,8 @@ for (const [n, product] of PRODUCTS.entries()) {
       const [source, target] = inbound ? members.reverse() : members
       const excluded = inbound ? [...NOT_PROPAGATED] : [TIMERS]
       if (product === REDIS7) excluded.push(FIELD_EXPIRY)
+      const lacksRelease = !inbound && product !== REDIS8
+      if (lacksRelease) excluded.push(/XCFGSET \S+ GROUP/)
       let primary = await source.start()
       await primary.client.lines(SAMPLE.filter(line => !excluded.some(pattern => pattern.test(line))))
       const proxy = await Proxy.start(t, primary.port)
@@ -92,6 +107,7 @@ for (const [n, product] of PRODUCTS.entries()) {
           proxy.cut(primary.port)
         }
         await randomCommands(primary, rng, excluded)
+        if (lacksRelease) t.equal(await primary.client.text('EVAL', ACK_RELEASED_AND_DELETED, 0), '$-1\r\n')
         await primary.client.text('SET', 'round', `${round}.`)
         await until(
           'the replica has caught up',

@@ -69,8 +69,9 @@ t.test(`old encodings (SEED=${rng.seed})`, async t => {
 
 for (const product of PRODUCTS) {
   t.test(`files of ${product.name}`, { skip: product.skip }, async t => {
+    const compression = product === PRODUCTS[0] ? 'yes' : 'no'
     // A checksum would refuse nearly everything by itself.
-    const flags = `--appendonly yes --appendfsync always --rdbchecksum no --rdbcompression ${product === PRODUCTS[0] ? 'yes' : 'no'}`
+    const flags = `--appendonly yes --appendfsync always --rdbchecksum no --rdbcompression ${compression}`
     const { client, dir } = await startRedis(t, product, flags.split(' '))
     await client.lines([...SAMPLE, 'SAVE'])
     for (const name of ['dump.rdb', 'appendonlydir/appendonly.aof.1.incr.aof']) {

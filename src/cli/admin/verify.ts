@@ -50,12 +50,10 @@ export const verifyTool: ToolRun = async (argv, output) => {
     )
     await verification.run(targets[0].db ?? targets[1].db, targets[1].db ?? targets[0].db)
     const { keys, counts, listed } = verification
+    const notes = counts.notes > 0 ? `, ${counts.notes} notes` : ''
     if (options.json === true)
       output.out(`${JSON.stringify({ equal: counts.differences === 0, keys, ...counts, listed })}\n`)
-    else
-      output.out(
-        `Compared ${keys} keys: ${counts.differences || 'no'} differences${counts.notes > 0 ? `, ${counts.notes} notes` : ''}\n`,
-      )
+    else output.out(`Compared ${keys} keys: ${counts.differences || 'no'} differences${notes}\n`)
     return counts.differences === 0 ? 0 : 2
   } finally {
     for (const client of clients) client.disconnect()
