@@ -65,7 +65,8 @@ function workloads(steps: readonly StepResult[]): string[] {
   if (drains.length === 0) return blocks
   return [
     ...blocks,
-    'Before *drain*, the backlog is filled and the server restarts after `kill -9` with a cold file cache. Bytes written count from that restart.',
+    'Before *drain*, the backlog is filled and the server restarts after `kill -9` with a cold file cache. ' +
+      'Bytes written count from that restart.',
     tabulate(drains, [
       SERVER_AND_SHARE,
       figure('Fill, entries/s', 'fillPerS'),
@@ -82,7 +83,8 @@ function latency(steps: readonly StepResult[]): string[] {
 
 function restart(steps: readonly StepResult[]): string[] {
   return [
-    `${formatNumber(steps[0].points[0].entries)} entries in 1,000 streams, with a warm file cache. Peers have AOF rewrite on.`,
+    `${formatNumber(steps[0].points[0].entries)} entries in 1,000 streams, with a warm file cache. ` +
+      'Peers have AOF rewrite on.',
     tabulate(steps, [
       SERVER,
       figure('First reply after `kill -9`, s', 'killedMs', 1000),
