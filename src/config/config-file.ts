@@ -15,6 +15,8 @@ export interface Directive {
   readonly words: readonly string[]
   /** 'line 3 of /etc/millrace.conf', for messages. */
   readonly where: string
+  /** From startServer: a number that is used in place of parsing `words`. */
+  readonly value?: number
 }
 
 /** The file that a directive stands in, or 'command line' or 'standard input'. */

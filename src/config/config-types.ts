@@ -13,6 +13,8 @@ export interface OptionType<V> {
   readonly description: string
   /** Takes several words, split at spaces when they come as one; others take exactly one. */
   readonly words: boolean
+  /** The largest value of an integer or a size. */
+  readonly max?: number
   /**
    * @param previous the value before; kinds made of several parts (client-output-buffer-limit) keep what is not named
    * @throws OptionError
@@ -59,6 +61,7 @@ export function integer(min: number, max: number): OptionType<number> {
   return {
     description: `integer from ${printWhole(min)} to ${printWhole(max)}`,
     words: false,
+    max,
     parse([text]) {
       const value = parseDecimal(text)
       if (value === undefined) throw new OptionError("argument couldn't be parsed into an integer")
@@ -103,6 +106,7 @@ export function memory(min = 0, max = Number(INT64_MAX)): OptionType<number> {
   return {
     description: 'bytes, or a number with kb, mb, gb (k, m, g count in thousands)',
     words: false,
+    max,
     parse([text]) {
       const value = parseMemory(text)
       if (value === undefined) throw new OptionError('argument must be a memory value')
@@ -117,6 +121,7 @@ export function memoryOrPercent(): OptionType<number> {
   return {
     description: 'bytes as above, or a percentage of maxmemory such as 5%',
     words: false,
+    max: Number(UINT64_MAX),
     parse([text]) {
       if (/^\d+%$/.test(text)) {
         const percent = Number(text.slice(0, -1))

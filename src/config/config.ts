@@ -305,7 +305,7 @@ export class Config {
         const split = option.type.words && words.length === 1 ? splitText(words[0]) : words
         if (!option.type.words && words.length !== 1) throw new OptionError('wrong number of arguments')
         const supported = split.map(word => option.supportedPart?.(word) ?? word)
-        const value = parseOption(option, supported, this.#all.get(name))
+        const value = directive.value ?? parseOption(option, supported, this.#all.get(name))
         if (option.inert?.(value) ?? !this.#fields.has(name)) this.ignored.add(given)
         else if (supported.some((word, i) => word !== split[i])) this.ignored.add(`${given} (in part)`)
         const adds = option.accumulates && seen.has(name) && split.length > 0

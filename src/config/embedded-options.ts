@@ -6,9 +6,20 @@ import type { Directive } from './config-file.js'
 import { INERT_PARTS } from './config-inert.js'
 import { OPTIONS } from './config-options.js'
 import type { Option } from './config-options.js'
+import { INT32_MAX } from './config-types.js'
 
 /** Directives without a single value. They take the rest of one line, or an array of such lines. */
 const REPEATABLE = ['include', 'user', 'rename-command']
+/** A typed value of these may be any positive number, although their text has a minimum. */
+const WITHOUT_MINIMUM = [
+  'checkpoint-interval',
+  'page-cache-bytes',
+  'checkpoint-dirty-bytes',
+  'journal-max-bytes',
+  'string-row-max-bytes',
+  'proto-max-bulk-len',
+  'client-query-buffer-limit',
+]
 
 const normalize = (name: string): string => name.replace(/[-_]/g, '').toLowerCase()
 const toLatin1 = (text: string): string => Buffer.from(text).toString('latin1')
@@ -27,10 +38,27 @@ export function directivesOf(options: object): Directive[] {
     if (name === undefined) throw new UsageError(`Unknown ${where}; docs/configuration.md lists all directives`)
     if (value === undefined) return []
     if (option === undefined) return [value].flat().flatMap(line => directivesOfLine(name, line, where))
-    const text = textOf(option, value)
+    const limit = limitOf(name, option, value)
+    if (limit !== undefined && WITHOUT_MINIMUM.includes(name)) {
+      return [{ name, words: [String(limit)], where, value: limit }]
+    }
+    const text = textOf(option, limit ?? value)
     if (text === undefined) throw new UsageError(`${where}: invalid value; ${name} takes ${option.type.description}`)
     return [{ name, words: [toLatin1(text)], where }]
   })
+}
+
+/** Programs compute their limits (`totalmem() / 3`) or lift them (`Infinity`). Undefined for any other value. */
+function limitOf(name: string, { type: { max = 0 } }: Option, value: unknown): number | undefined {
+  if (typeof value !== 'number' || max < INT32_MAX || name === 'databases') return undefined
+  if (name === 'checkpoint-interval' && value >= 0) return Math.min(value, max)
+  return value > 0 ? Math.min(Math.ceil(value), max) : undefined
+}
+
+/** The same for one class of client-output-buffer-limit. */
+function wholeLimits(limits: object): object {
+  const whole = (value: unknown): unknown => (typeof value === 'number' ? Math.min(Math.ceil(value), 1e14) : value)
+  return Object.fromEntries(Object.entries(limits).map(([key, value]) => [key, whole(value)]))
 }
 
 function directivesOfLine(name: string, line: unknown, where: string): Directive[] {
@@ -44,9 +72,11 @@ function directivesOfLine(name: string, line: unknown, where: string): Directive
 /** The value as it would be written on the command line; undefined if its type does not fit the directive. */
 function textOf({ type, default: initial }: Option, value: unknown): string | undefined {
   if (typeof value === 'string') return value
+  if (value === null && initial === 0) return '0'
   if (value === null || Number.isNaN(value)) return undefined
   // `requirepass: false` must not become the password "no".
   if (typeof value === 'boolean') return /\bno\b/.test(type.description) ? (value ? 'yes' : 'no') : undefined
+  if (typeof initial === 'boolean' && (value === 0 || value === 1)) return type.format(value === 1)
   if (typeof value === 'number' || typeof value === 'bigint') {
     return typeof initial === 'number' && value !== -Infinity ? type.format(Number(value)) : String(value)
   }
@@ -58,5 +88,7 @@ function textOf({ type, default: initial }: Option, value: unknown): string | un
   }
   if (typeof initial !== 'object' || initial === null || Array.isArray(initial)) return undefined
   const fits = Object.entries(value).every(([key, part]) => Object.hasOwn(initial, key) && Boolean(part))
-  return fits ? type.format({ ...initial, ...value }) : undefined
+  if (!fits) return undefined
+  const parts = Object.entries(value).map(([key, part]: [string, object]) => [key, wholeLimits(part)] as const)
+  return type.format({ ...initial, ...Object.fromEntries(parts) })
 }

@@ -6,7 +6,7 @@
 
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, closeSync, lstatSync, unlinkSync } from 'node:fs'
+import { chmodSync, lstatSync, unlinkSync } from 'node:fs'
 import { createServer, type AddressInfo, type ListenOptions, type Server } from 'node:net'
 import { UsageError } from '../base/errors.js'
 import type { ClientHandler, ParserLimits, Transport } from '../exec/clients/transport.js'
@@ -14,6 +14,7 @@ import { Reactor, type TurnListener } from '../native/reactor.js'
 import { acceptNow, socketAddress, tuneSocket } from '../native/socket-now.js'
 import { sendPieces, shutDown } from '../native/socket-send.js'
 import { isLoopback, isMissingAddress, parseBindAddress } from './bind-address.js'
+import { closeSocket } from './close-socket.js'
 import { Connection, type AcceptedSocket, type ConnectionHost, type NetCounters } from './connection.js'
 import { DescriptorReserve } from './descriptor-reserve.js'
 import type { TlsClient, TlsTerminator } from './tls/tls-terminator.js'
@@ -284,7 +285,7 @@ export class Listener implements ConnectionHost {
     const done = (client: TlsClient): void => this.#open({ ...accepted, fd: client.fd }, client)
     if (hasRoom && tls.accept(accepted.fd, accepted.address, this.#reserve, done)) return
     this.counters.rejectedConnections++
-    closeSync(accepted.fd)
+    closeSocket(accepted.fd)
   }
 
   #open(accepted: AcceptedSocket, tls?: TlsClient): void {
@@ -305,7 +306,7 @@ export class Listener implements ConnectionHost {
     this.counters.rejectedConnections++
     sendPieces(fd, [Buffer.from(text)])
     shutDown(fd)
-    closeSync(fd)
+    closeSocket(fd)
   }
 }
 

@@ -122,7 +122,10 @@ function refuseForeign(path: string, isCompanion?: (name: string) => boolean): v
   }
   const foreign = readdirSync(path).find(name => !NOBODYS.has(name) && !isCompanion?.(name))
   if (foreign !== undefined) {
-    throw new UsageError(`The folder ${path} is not empty and not a Millrace data folder (it holds "${foreign}").`)
+    throw new UsageError(
+      `The folder ${path} is not empty and not a Millrace data folder (it holds "${foreign}"). ` +
+        'Choose a new or empty one with --dir.',
+    )
   }
 }
 

@@ -36,6 +36,22 @@ t.test('options mean what they mean on the command line', async t => {
   t.has(parse({ include, port: 2 }).values, { port: 2, hz: 20 })
 })
 
+t.test('a typed limit may be computed, infinite or small', async t => {
+  const small = { pageCacheBytes: 65_536, journalMaxBytes: 4096, protoMaxBulkLen: 1024, checkpointInterval: 0.25 }
+  t.has(parse(small).values, small)
+  t.has(parse({ maxmemory: null, checkpointInterval: 0 }).values, { maxmemory: 0, checkpointInterval: 0 })
+  t.has(parse({ maxmemory: 1e9 / 3, timeout: 0.5, protectedMode: 0 }).values, {
+    maxmemory: 333_333_334,
+    timeout: 1,
+    protectedMode: false,
+  })
+  for (const name of ['maxclients', 'checkpointInterval', 'journalMaxBytes', 'busyReplyThreshold'] as const) {
+    for (const value of [Infinity, Number.MAX_SAFE_INTEGER]) t.ok(parse({ [name]: value }).values[name] > 2e9, name)
+  }
+  const pubsub = { hardBytes: Infinity, softBytes: 1e6 / 3, softSeconds: 1 }
+  t.equal(parse({ clientOutputBufferLimit: { pubsub } }).values.clientOutputBufferLimit.pubsub.softBytes, 333_334)
+})
+
 t.test('the server applies them', async t => {
   const requirePass = '--voilà "密码"'
   const options = { requirePass, appendfsync: 'Always', maxmemory: '1gb', user: 'ann on >é +@all' }
@@ -56,7 +72,10 @@ t.test('an unknown or invalid option is a UsageError, and creates nothing', asyn
     password: ['secret', undefined],
     constructor: [1],
     requirepass: [null, false, {}, ['a'], Symbol('a')],
-    maxmemory: ['lots', -1, 0.5, NaN, -Infinity],
+    maxmemory: ['lots', -1, '0.5', NaN, -Infinity],
+    port: [1.5, 70_000, Infinity],
+    databases: [0, Infinity],
+    pageCacheBytes: ['4096', -1],
     appendfsync: ['sometimes', true],
     bind: [{}, [null]],
     clientOutputBufferLimit: [{ normal: null }, { normal: {} }, { other: {} }],

@@ -20,7 +20,10 @@ t.test('a folder with files of others is refused and nothing is written into it'
   writeFileSync(join(path, 'letter.txt'), 'dear')
   t.throws(
     () => new DataFolder(path),
-    new UsageError(`The folder ${path} is not empty and not a Millrace data folder (it holds "letter.txt").`),
+    new UsageError(
+      `The folder ${path} is not empty and not a Millrace data folder (it holds "letter.txt"). ` +
+        'Choose a new or empty one with --dir.',
+    ),
   )
   t.same(readdirSync(path), ['letter.txt'])
 })

@@ -2,13 +2,13 @@
 // socket pair. It is then an ordinary connection, with the same limits, and is heard even during a busy script.
 
 import { once } from 'node:events'
-import { closeSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads'
 import type { MessagePort, Worker } from 'node:worker_threads'
 import type { Log } from '../../base/log.js'
 import type { Exchange } from '../../native/peer-exchange.js'
 import { socketPair } from '../../native/unix-socket.js'
 import { startWorker } from '../../runtime/worker-thread.js'
+import { closeSocket } from '../close-socket.js'
 import type { DescriptorReserve } from '../descriptor-reserve.js'
 import type { ExchangeRequest, FromWorker, TlsSettings, ToWorker } from './messages.js'
 
@@ -69,7 +69,7 @@ export class TlsTerminator {
   accept(networkFd: number, address: string, reserve: DescriptorReserve, done: Handshake['done']): boolean {
     const pair = socketPair()
     if (pair === undefined || reserve.includes(pair[1])) {
-      for (const fd of pair ?? []) closeSync(fd)
+      for (const fd of pair ?? []) closeSocket(fd)
       return false
     }
     this.#ensureThread()
@@ -108,7 +108,7 @@ export class TlsTerminator {
   }
 
   cancelHandshakes(): void {
-    for (const { fd } of this.#handshakes.values()) closeSync(fd)
+    for (const { fd } of this.#handshakes.values()) closeSocket(fd)
     this.#handshakes.clear()
   }
 
@@ -132,7 +132,7 @@ export class TlsTerminator {
     if (message.kind === 'secure') {
       done({ fd, userNames: message.userNames, release: () => this.#post({ kind: 'release', id }) })
     } else {
-      closeSync(fd)
+      closeSocket(fd)
       this.#log.verbose(`TLS handshake with ${address} failed: ${message.reason}`)
     }
   }

@@ -1,9 +1,9 @@
 // The TLS thread: runs handshakes and relays decrypted traffic for the sockets that the main thread hands over.
 
-import { closeSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
+import { closeSocket } from '../close-socket.js'
 import { Handshakes } from './handshakes.js'
 import type { FromWorker, NewClient, ToWorker } from './messages.js'
 import { relay } from './relay.js'
@@ -33,7 +33,7 @@ function accept({ id, networkFd, plaintextFd }: NewClient): void {
     },
     failed(reason) {
       clients.delete(id)
-      closeSync(plaintextFd)
+      closeSocket(plaintextFd)
       post({ kind: 'failed', id, reason })
     },
   })

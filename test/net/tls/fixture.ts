@@ -15,7 +15,7 @@ import type { Teardown } from '../../support/temp-dir.js'
 export const NEEDS_OPENSSL = { skip: spawnSync('openssl', ['version']).status !== 0 && 'openssl is not installed' }
 
 /** NAME.crt and NAME.key for ca; server and alice, signed by it; and stranger, a self-signed "alice". */
-function makeCertificates(dir: string): void {
+export function makeCertificates(dir: string): void {
   const make = (name: string, commonName: string, more = ''): void => {
     const key = `-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout ${name}.key`
     const names = `-subj /CN=${commonName} -addext subjectAltName=IP:127.0.0.1,URI:urn:${commonName}`
