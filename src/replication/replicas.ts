@@ -68,7 +68,9 @@ export class Replicas {
   get goodCount(): number {
     const { minReplicasMaxLag } = this.#parts.config.values
     let count = 0
-    for (const sender of this.senders) if (sender.state === 'online' && sender.lagSeconds <= minReplicasMaxLag) count++
+    for (const sender of this.senders) {
+      if (sender.acknowledges && sender.state === 'online' && sender.lagSeconds <= minReplicasMaxLag) count++
+    }
     return count
   }
 
@@ -111,7 +113,7 @@ export class Replicas {
     // A transaction that only published has no journal record to end it.
     this.stream?.endRecord()
     if (this.#requested !== undefined) {
-      this.stream?.write(GETACK)
+      if (this.#hasRedisReplica) this.stream?.write(GETACK)
       for (const sender of this.senders) {
         if (sender instanceof JournalSender) sender.requestAcknowledgement(this.#requested === 'synced')
       }
@@ -134,7 +136,7 @@ export class Replicas {
     }
     if (isReplica) this.#lastUsedUs.journal = clock.monotonicUs()
     const pingIsDue = ++this.#ticks % config.values.replPingReplicaPeriod === 0 && executor.pause.mode === undefined
-    if (pingIsDue && this.senders.some(one => one.kind === 'commands' && one.acknowledges)) this.stream?.write(PING)
+    if (pingIsDue && this.#hasRedisReplica) this.stream?.write(PING)
     this.#flush()
     this.#trimStream()
     if (dataset.store.archive.enabled && this.#hasExpired('journal')) dataset.store.archive.disable()
@@ -261,6 +263,10 @@ export class Replicas {
     this.#streamEnd = stream.offset
     this.#resumableOffset = -1
     stream.spool.close()
+  }
+
+  get #hasRedisReplica(): boolean {
+    return this.senders.some(({ kind, acknowledges }) => kind === 'commands' && acknowledges)
   }
 
   #slowest(kind: keyof Offsets): number {

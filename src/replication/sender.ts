@@ -28,7 +28,7 @@ export abstract class Sender {
   state: 'wait_bgsave' | 'send_bulk' | 'online' = 'wait_bgsave'
   acknowledgedOffset = -1
   syncedOffset = -1
-  /** False for SYNC clients. */
+  /** False for SYNC clients, which get no keep-alives either. */
   acknowledges = true
   readonly host: string
   readonly port: number
@@ -127,7 +127,7 @@ export abstract class Sender {
     const isExpected = this.state === 'online' && this.acknowledges
     const silence = isExpected ? this.lagSeconds : this.transferred ? 0 : secondsSince(clock, this.#progressUs)
     if (silence > config.values.replTimeout) this.close(new Error('timeout'))
-    else if (this.state === 'wait_bgsave' && session.outputIsEmpty) this.send('\n')
+    else if (this.state === 'wait_bgsave' && this.acknowledges && session.outputIsEmpty) this.send('\n')
   }
 
   close(error?: Error): void {
