@@ -17,6 +17,8 @@ const ZIPLIST = 12
 const LISTPACK = 17
 
 const SCORE_BYTES = 8
+/** The default of zset-max-listpack-entries. */
+const PACKED_MEMBERS_MAX = 128
 /** Lengths of a text score that stand for a value. */
 const SPECIAL_SCORES: Readonly<Record<number, number>> = { 253: NaN, 254: Infinity, 255: -Infinity }
 /** What a member takes beside its bytes, about. */
@@ -30,7 +32,10 @@ export const zsetCodec: ValueCodec = {
 
   write(writer, value) {
     const zset = value as ZsetValue
-    if (zset.encoding === 'listpack') return writeListpack(writer, zset)
+    // Redis packs a small set while loading it, and loses minus zero unless it is packed already.
+    const isSmall = writer.key !== undefined && zset.count <= PACKED_MEMBERS_MAX
+    const hasMinusZero = isSmall && zset.some((_, score) => Object.is(score, -0))
+    if (zset.encoding === 'listpack' || hasMinusZero) return writeListpack(writer, zset)
     const score = Buffer.alloc(SCORE_BYTES)
     writer.type(ZSET_2)
     writer.length(zset.count)
