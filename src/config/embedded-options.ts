@@ -36,7 +36,7 @@ export function directivesOf(options: object): Directive[] {
     const where = `option ${key}`
     const [name, option] = known.get(normalize(key)) ?? []
     if (name === undefined) throw new UsageError(`Unknown ${where}; docs/configuration.md lists all directives`)
-    if (value === undefined) return []
+    if (value === undefined || (value === null && name.endsWith('file'))) return []
     if (option === undefined) return [value].flat().flatMap(line => directivesOfLine(name, line, where))
     const limit = limitOf(name, option, value)
     if (limit !== undefined && WITHOUT_MINIMUM.includes(name)) {

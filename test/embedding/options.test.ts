@@ -40,6 +40,7 @@ t.test('a typed limit may be computed, infinite or small', async t => {
   const small = { pageCacheBytes: 65_536, journalMaxBytes: 4096, protoMaxBulkLen: 1024, checkpointInterval: 0.25 }
   t.has(parse(small).values, small)
   t.has(parse({ maxmemory: null, checkpointInterval: 0 }).values, { maxmemory: 0, checkpointInterval: 0 })
+  t.has(parse({ logfile: null }).values, { logfile: '' })
   t.has(parse({ maxmemory: 1e9 / 3, timeout: 0.5, protectedMode: 0 }).values, {
     maxmemory: 333_333_334,
     timeout: 1,
