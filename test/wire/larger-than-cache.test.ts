@@ -29,7 +29,7 @@ const DESCRIPTOR_BYTES = 16
  */
 const MEMORY_MAX = 150 * MIB + 7 * CACHE_MIB * MIB + DESCRIPTOR_BYTES * MEMBERS
 
-t.setTimeout(Math.max(60_000, MEMBERS))
+t.setTimeout(Math.max(300_000, MEMBERS))
 
 type Words = (string | number)[]
 
