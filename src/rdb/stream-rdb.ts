@@ -59,7 +59,7 @@ export const streamCodec: ValueCodec = {
 
   write(writer, value) {
     const stream = value as Stream
-    const version = streamVersion(stream, writer.dialect)
+    const version = streamVersion(stream, writer.dialect, writer.key === undefined)
     writer.type(CODE_BY_VERSION[version])
     writer.needsVersion(version)
     writeNodes(writer, stream)
@@ -73,7 +73,7 @@ export const streamCodec: ValueCodec = {
     else if (stream.usesIdempotence) writer.onLoss?.('the idempotence state of streams')
     if (writer.onLoss === undefined || stream.policy === undefined) return
     writer.onLoss(POLICIES)
-    if (stream.policy.schedule.count > 0) writer.onLoss('scheduled entries')
+    for (const kind of entriesLeftOut(stream)) writer.onLoss(kind)
   },
 
   *read(reader, code, rows) {
@@ -88,12 +88,18 @@ export const streamCodec: ValueCodec = {
   },
 }
 
-/** The oldest RDB version that holds as much of the stream as the dialect allows. */
-export function streamVersion(stream: Stream, dialect: Dialect): number {
+/**
+ * The oldest RDB version that holds as much of the stream as the dialect allows.
+ * @param isDump its reader is unknown, so entries that a policy holds must not raise the version
+ */
+export function streamVersion(stream: Stream, dialect: Dialect, isDump = false): number {
   let released = 0
+  const count = (group: ConsumerGroup): void => {
+    released += group.releasedCount - (isDump ? (group.delivery?.index.heldCount ?? 0) : 0)
+  }
   if (dialect.releasedEntries) {
-    if (stream.rows.readOnly === true) stream.inspectGroups(group => (released += group.releasedCount))
-    else for (const group of stream.groups()) released += group.releasedCount
+    if (stream.rows.readOnly === true) stream.inspectGroups(count)
+    else for (const group of stream.groups()) count(group)
   }
   if (released > 0) return RDB_VERSION.RELEASED
   if (dialect.idempotence && stream.usesIdempotence) return RDB_VERSION.IDEMPOTENCE
@@ -182,4 +188,12 @@ function readConsumer(reader: RdbReader, code: number, group: ConsumerGroup): st
   if (!created) throw new PayloadError('group with two consumers of one name')
   if (activeMs >= 0) consumer.setActive(timeOf(activeMs))
   return name
+}
+
+/** The kinds of entries that the stream has only in its policies, which the RDB format cannot carry. */
+export function entriesLeftOut(stream: Stream): string[] {
+  if (stream.policy === undefined) return []
+  const kinds = stream.policy.schedule.count > 0 ? ['scheduled entries'] : []
+  if (stream.groups().some(group => group.delivery?.index.hasPayloads === true)) kinds.push('redriven entries')
+  return kinds
 }
