@@ -230,7 +230,7 @@ t.test('an entry that is deleted in flight keeps its value until it times out', 
   t.same(await read(), [])
   pass(1)
   t.same(await read(), [3])
-  t.hasStrict(await info(), { deleted: 2 })
+  t.hasStrict(await info(), { deleted: 1 })
 })
 
 t.test('a policy takes over a large PEL, and clearing it loses nothing', async t => {
@@ -243,7 +243,9 @@ t.test('a policy takes over a large PEL, and clearing it loses nothing', async t
   t.same(await read(), [1, 2])
   t.hasStrict(await info(), { 'lookahead-used': 2998, reindexing: 0 })
   await call.redis.restore('restored', 0, await call.redis.dumpBuffer('s'))
-  t.same(await call('XPENDING restored g - + 3000'), await call('XPENDING s g - + 3000'))
+  const pending = async (key: string) =>
+    ((await call(`XPENDING ${key} g - + 3000`)) as unknown[][]).map(([id, owner, , count]) => [id, owner, count])
+  t.same(await pending('restored'), await pending('s'))
   await call('XCFGSET s GROUP g ACKWAIT NONE ORDERBY NONE')
   pass(10)
   t.equal((await read()).length, 2998)

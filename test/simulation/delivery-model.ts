@@ -236,6 +236,7 @@ export class DeliveryModel {
       if (isWithin || (isNeeded && !any)) return true
       this.#count('trimmed')
       if (isNeeded) this.#count('dropped-unfinished')
+      for (const group of this.#groups) group.drop(entry)
       return false
     })
   }

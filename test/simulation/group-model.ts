@@ -63,6 +63,12 @@ export class GroupModel {
     this.pending = this.pending.filter(other => other !== one)
   }
 
+  /** Retention has removed the entry. */
+  drop(entry: Entry): void {
+    const stays = (one: Pending): boolean => one.redriven || (one.state === 'flight' && one.value !== undefined)
+    this.pending = this.pending.filter(one => one.entry !== entry || stays(one))
+  }
+
   count(counter: keyof GroupModel['counters']): void {
     this.counters[counter]++
     this.note(counter)

@@ -5,6 +5,7 @@ import type { Request } from '../../resp/request.js'
 import { Queue } from '../../types/stream/delivery/delivery-index.js'
 import { LOOK_AHEAD_DEFAULT } from '../../types/stream/delivery/group-policy.js'
 import type { GroupPolicy } from '../../types/stream/delivery/group-policy.js'
+import { requireKeyAccess } from '../acl/implied-access.js'
 import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import type { KeySpec } from '../table/spec.js'
@@ -93,6 +94,8 @@ export const DEAD_LETTER_KEY: KeySpec = {
 
 /** Replies too. */
 export function setGroupConfig(ctx: CommandContext, key: string, { group, changes }: GroupConfig): void {
+  // Whoever chooses the target can read the stream's entries there.
+  if (changes.deadLetter !== undefined) requireKeyAccess(ctx, 'XCFGSET', key, 'R')
   const target = { key, ...groupToWrite(ctx, key, group) }
   const merged = { ...target.group.delivery?.policy, ...changes }
   if (changes.deadLetter === key) throw new ReplyError('ERR DEADLETTER must name another stream')

@@ -85,8 +85,11 @@ export function failExhausted(ctx: CommandContext, target: KeyedGroup, rows: rea
   })
 }
 
-/** After entries have left the PEL: readers may be waiting for room, or for an ORDERBY value. */
+/** After entries have left the PEL: readers may be waiting for room, an ORDERBY value or a redriven entry's ID. */
 export function wakeLimitedReaders(ctx: CommandContext, key: string, group: ConsumerGroup): void {
-  const policy = group.delivery?.policy
-  if (policy !== undefined && (policy.maxPending ?? policy.orderBy) !== undefined) ctx.wake(key)
+  const { delivery } = group
+  if (delivery === undefined) return
+  const { policy, record } = delivery
+  const isLimited = (policy.maxPending ?? policy.orderBy) !== undefined
+  if (isLimited || (record.counter('redriven') > 0 && group.hasNew())) ctx.wake(key)
 }

@@ -130,11 +130,16 @@ export class ReadPlan {
           if (lane !== undefined && !this.#options.noAck) taken.add(lane.toString('latin1'))
           this.#room--
         }
-      }
+      } else if (this.#isShadowed(entry)) return
       this.advance++
       this.#spend(entry)
       if (this.#closed || this.#room === 0) return
     }
+  }
+
+  /** A recreated stream may reuse the ID of a redriven entry. The new entry waits until that one has ended. */
+  #isShadowed({ firstId, bytes, from, to }: EntryRun): boolean {
+    return this.#delivery.index.payloadOf(firstId)?.equals(bytes.subarray(from, to)) === false
   }
 
   *#unread(): Generator<EntryRun> {

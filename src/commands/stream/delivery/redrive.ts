@@ -2,15 +2,13 @@
 // entry, so the stream does not change, no other group sees them, and it does not matter what has been trimmed.
 
 import { ReplyError } from '../../../base/errors.js'
-import { formatId, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
+import { formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { requestOf } from '../../../resp/request.js'
 import { HOLD_NEW } from '../../../types/stream/delivery/delivery-index.js'
 import { sliceOfEntry } from '../../../types/stream/delivery/entry-fields.js'
 import type { EntryRun } from '../../../types/stream/entries/entry-run.js'
-import type { Stream } from '../../../types/stream/stream-api.js'
-import { logDenial } from '../../acl/acl-log.js'
-import { describeDenial } from '../../shared/denial-text.js'
+import type { Stream, WireSlice } from '../../../types/stream/stream-api.js'
+import { requireKeyAccess } from '../../acl/implied-access.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
@@ -21,6 +19,7 @@ import type { KeyedGroup } from './policy-outcome.js'
 
 /** One call stops after so many bytes of letters. */
 const BYTES_MAX = 16 << 20
+const STEP_BYTES = 256 << 10
 const BAD_COUNT = 'ERR COUNT must be a positive integer'
 
 interface RedriveOptions {
@@ -29,10 +28,13 @@ interface RedriveOptions {
   readonly count: number
 }
 
-interface Letter {
-  readonly letterId: StreamId
+interface Original {
   readonly id: StreamId
   readonly entry: Buffer
+}
+
+interface Letter extends Original {
+  readonly letterId: StreamId
 }
 
 function parseRedrive(a: Args): RedriveOptions {
@@ -42,45 +44,72 @@ function parseRedrive(a: Args): RedriveOptions {
   return options
 }
 
-/** The request does not name the dead-letter stream, so the usual check has not covered it. */
-function requireAccess(ctx: CommandContext, key: string, group: string): void {
-  const { server, session } = ctx
-  if (session.account.unrestricted) return
-  const request = requestOf(['XREDRIVE', key, group])
-  const row = server.table.lookup(request)!
-  const denial = session.account.check(row, request)
-  if (denial === undefined) return
-  const context = session.isScript === true ? 'lua' : 'toplevel'
-  logDenial(server, session, context, { denial, row, request, username: session.account.name })
-  throw new ReplyError(`NOPERM ${describeDenial(denial, row, session.account.name)}`)
+/** A search of the dead-letter stream, which the command keeps while it yields to other clients. */
+class LetterSearch {
+  /** The letter's ID by the ID of its original. */
+  readonly found = new Map<string, StreamId>()
+  #from: StreamId | undefined = ID_MIN
+  #bytes = 0
+
+  constructor(readonly sourceId: number) {}
+
+  /** False once the search is complete. */
+  step(source: Stream, count: number, read: (letter: WireSlice) => Original | undefined): boolean {
+    if (this.#from === undefined) return false
+    let stepBytes = 0
+    for (const run of source.range(this.#from, ID_MAX, source.length)) {
+      for (const letter of (run as EntryRun).singly()) {
+        stepBytes += letter.bytesOf(1)
+        const original = read(letter)
+        if (original === undefined || this.found.has(formatId(original.id))) continue
+        this.found.set(formatId(original.id), letter.firstId)
+        this.#bytes += letter.bytesOf(1)
+        if (this.found.size === count || this.#bytes >= BYTES_MAX) return false
+      }
+      this.#from = nextId((run as EntryRun).lastId)
+      if (stepBytes >= STEP_BYTES) return true
+    }
+    return false
+  }
 }
 
+/** @throws PageMiss between the steps of a long search */
 function findLetters(ctx: CommandContext, { key, group }: KeyedGroup, source: Stream, count: number): Letter[] {
   // A former name that is in use belongs to another stream, as after COPY.
   const formerKeys = originsOf(group.delivery!).filter(name => ctx.db.peek(name) === undefined)
   const keys = [key, ...formerKeys].map(name => Buffer.from(name, 'latin1'))
   const groupName = Buffer.from(group.name, 'latin1')
-  const letters = new Map<string, Letter>()
-  let bytes = 0
-  for (const run of source.range(ID_MIN, ID_MAX, source.length)) {
-    for (const letter of (run as EntryRun).singly()) {
-      const original = originalOf(letter, keys, groupName)
-      if (original === undefined) continue
-      const id = formatId(original.id)
-      if (letters.has(id) || group.pending(original.id) !== undefined) continue
-      letters.set(id, { ...original, letterId: letter.firstId })
-      bytes += letter.bytesOf(1)
-      if (letters.size === count || bytes >= BYTES_MAX) return Array.from(letters.values())
-    }
+  const read = (letter: WireSlice | undefined): Original | undefined => {
+    const original = letter && originalOf(letter, keys, groupName)
+    return original && group.pending(original.id) === undefined ? original : undefined
   }
-  return Array.from(letters.values())
+  const { misses } = ctx.keyspace.rows
+  const { id: sourceId } = source.object
+  // The commands of a transaction or script would share what is kept.
+  if (!ctx.mayBlock) misses.disarm()
+  for (let kept = misses.armed ? misses.kept : undefined; ; kept = undefined) {
+    const search = kept instanceof LetterSearch && kept.sourceId === sourceId ? kept : new LetterSearch(sourceId)
+    if (misses.armed) misses.kept = search
+    // Blocking reads, since a command that has missed too many pages may no longer yield.
+    while (misses.suspended(() => search.step(source, count, read))) misses.rest()
+    // Other clients may have taken letters meanwhile. A reply of 0 must still mean that none is left.
+    const letters = misses.suspended(() =>
+      Array.from(search.found).flatMap(([id, letterId]) => {
+        const original = read(source.get(letterId))
+        return original !== undefined && formatId(original.id) === id ? [{ ...original, letterId }] : []
+      }),
+    )
+    if (letters.length === 0 && search.found.size > 0) continue
+    misses.disarm()
+    return letters
+  }
 }
 
 function runRedrive(ctx: CommandContext, { key, group, count }: RedriveOptions): void {
   const target = { key, ...groupToWrite(ctx, key, group) }
   const sourceKey = target.group.delivery?.policy.deadLetter
   if (sourceKey === undefined) throw new ReplyError('ERR the group has no DEADLETTER stream')
-  requireAccess(ctx, sourceKey, group)
+  requireKeyAccess(ctx, 'XREDRIVE', sourceKey, 'RW')
   const source = streamToWrite(ctx, sourceKey)
   const letters = source === undefined ? [] : findLetters(ctx, target, source, count)
   if (source === undefined || letters.length === 0) return ctx.reply.integer(0)
