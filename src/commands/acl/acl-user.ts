@@ -65,9 +65,8 @@ export class AclUser {
   }
 
   /** Why the request is denied; undefined when it is allowed. Of several selectors the one that goes furthest tells. */
-  check(row: TableRow, request: Request): Denial | undefined {
+  check(row: TableRow, request: Request, accesses?: readonly KeyAccess[]): Denial | undefined {
     if (this.unrestricted) return undefined
-    let accesses: readonly KeyAccess[] | undefined
     const keys = () => (accesses ??= keyAccesses(row.spec, request))
     let worst: Denial = { reason: Denied.Command, at: 0 }
     for (const selector of this.#selectors) {

@@ -6,6 +6,7 @@ import { WorkingMemory } from '../../base/working-memory.js'
 import { requestOf } from '../../resp/request.js'
 import type { Request } from '../../resp/request.js'
 import { dumpOf } from '../../rdb/dump-payload.js'
+import { entriesLeftOut } from '../../rdb/stream-rdb.js'
 import type { Stream } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -106,9 +107,8 @@ function leavingKeys(ctx: CommandContext, { keys, replace, copy }: MigrateOption
   for (const key of keys) {
     const entry = ctx.db.find(key)
     if (entry === undefined) continue
-    if (!copy && entry.type === 'stream' && ((entry.value as Stream).policy?.schedule.count ?? 0) > 0) {
-      throw new ReplyError('ERR MIGRATE would lose scheduled entries: use COPY, or millrace dump-stream')
-    }
+    const lost = !copy && entry.type === 'stream' ? entriesLeftOut(entry.value as Stream).at(0) : undefined
+    if (lost !== undefined) throw new ReplyError(`ERR MIGRATE would lose ${lost}: use COPY, or millrace dump-stream`)
     const ttlMs = entry.expireAtMs === 0 ? 0 : Math.max(1, entry.expireAtMs - ctx.nowMs)
     const payload = dumpOf(entry.value, ctx.server.config.values.protoMaxBulkLen)
     // Each payload is held twice: alone, and in the joined request.

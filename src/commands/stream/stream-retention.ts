@@ -1,12 +1,13 @@
 // Applies a stream's retention policy in the background, and journals each step as XTRIM, XDEL and XACK.
 
 import { formatId, STREAM_ID_TEXT_BYTES_MAX } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
 import { hasRetention, planRetention } from '../../types/stream/policy/retention.js'
 import type { RetentionStep } from '../../types/stream/policy/retention.js'
 import { RETENTION_DELAY_MS } from '../../types/stream/policy/stream-policy.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { preloadDeletion } from '../../types/stream/preload.js'
-import type { Stream } from '../../types/stream/stream-api.js'
+import type { ConsumerGroup, Stream } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { addToCounter, EFFECT_FRAMING_BYTES } from './stream-policy.js'
 
@@ -34,10 +35,18 @@ export function runRetention(ctx: CommandContext, key: string, stream: Stream, p
   return Math.max(isStale ? 0 : step.nextExpiryMs, nowMs + RETENTION_DELAY_MS)
 }
 
+/** A redriven entry has its own copy, and one in flight holds its ORDERBY value until its delivery ends. */
+function staysPending({ delivery }: ConsumerGroup, id: StreamId): boolean {
+  if (delivery === undefined) return false
+  const { index } = delivery
+  return index.payloadOf(id) !== undefined || (index.laneOf(id) !== undefined && index.holdOf(id) === undefined)
+}
+
 function apply(ctx: CommandContext, key: string, stream: Stream, policy: StreamPolicy, step: RetentionStep): void {
   const { prefix, holes, unfinished } = step
-  // A delivery policy forgets a deleted entry itself when its delivery ends, so ORDERBY holds until then.
-  const pending = step.pending.filter(({ group }) => group.policy === undefined)
+  const pending = step.pending
+    .map(({ group, ids }) => ({ group, ids: ids.filter(id => !staysPending(group, id)) }))
+    .filter(({ ids }) => ids.length > 0)
   const effectBytes = (ids: number): number => EFFECT_FRAMING_BYTES + key.length + ids * ID_ARGUMENT_BYTES
   const ackBytes = pending.reduce((bytes, { group, ids }) => bytes + group.name.length + effectBytes(ids.length), 0)
   ctx.reserveEffects(3 * effectBytes(0) + effectBytes(holes.length) + ackBytes)

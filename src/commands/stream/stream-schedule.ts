@@ -88,7 +88,8 @@ export const xschedule = defineCommand({
     return { key, relative, ms, value: takeScheduledFields(a, 'xschedule') }
   },
   run(ctx, { key, relative, ms, value }) {
-    const dueMs = relative ? ctx.nowMs + ms : ms
+    // The command's time was read after the previous command, which may be before the client sent this one.
+    const dueMs = relative ? ctx.server.clock.nowMs() + ms : ms
     if (dueMs > TIME_MS_MAX) throw new ReplyError(`ERR the due time must not be after ${TIME_MS_MAX}`)
     const stream = streamToWrite(ctx, key)
     if (stream !== undefined && stream.idAt(ctx.nowMs) === undefined) throw new ReplyError(streamErrors.exhausted)

@@ -24,6 +24,8 @@ const POLL_MS = 100
 const CONGESTED_POLL_MS = 5
 const RETRY_MS = 1000
 const BATCH = 32
+/** Timers that fell due within this time do not queue behind a backlog of older ones. */
+const RECENT_MS = 250
 const COLD_RUNS_MAX = 64
 const CACHED_SLOTS_MAX = 4096
 
@@ -179,8 +181,15 @@ export class TimerDriver implements PolicyTimers {
     if (keyspace.timers.incomplete) runner.background(() => this.#rebuildSome(keyspace))
     // The end of a fetch wakes the driver.
     if (this.#cold.size + BATCH > COLD_RUNS_MAX) return Infinity
-    const { timers, nextMs } = keyspace.timers.due(runner.clock.nowMs, BATCH + this.#cold.size)
-    this.#ready = timers.filter(timer => !this.#cold.has(timerName(timer)))
+    const { nowMs } = runner.clock
+    const max = BATCH + this.#cold.size
+    const isReady = (timer: Timer): boolean => !this.#cold.has(timerName(timer))
+    const { timers, nextMs } = keyspace.timers.due(nowMs, max)
+    this.#ready = timers.filter(isReady)
+    if (nextMs < nowMs - RECENT_MS) {
+      const recent = keyspace.timers.due(nowMs, max, nowMs - RECENT_MS).timers.filter(isReady)
+      this.#ready = [...recent.slice(0, BATCH / 2), ...this.#ready].slice(0, BATCH)
+    }
     return nextMs
   }
 

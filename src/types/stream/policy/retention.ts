@@ -74,9 +74,11 @@ export function planRetention(stream: Stream, limits: StreamSettings, nowMs: num
 }
 
 /** How many entries at the front are beyond a limit. */
-function excessEntries(stream: Stream, { maxage, maxlen, maxbytes }: StreamSettings, nowMs: number): number {
+function excessEntries(stream: Stream, { maxage, maxlen, maxbytes, drop }: StreamSettings, nowMs: number): number {
+  // A work queue keeps its entries before its first group is created, and while that group is being replaced.
+  const awaitsGroup = maxlen === 0 && drop === undefined && stream.groupCount === 0
   return Math.max(
-    maxlen === undefined ? 0 : stream.length - maxlen,
+    maxlen === undefined || awaitsGroup ? 0 : stream.length - maxlen,
     maxage === undefined || maxage >= nowMs ? 0 : stream.rank(idOf(nowMs - maxage)),
     maxbytes === undefined ? 0 : stream.countCovering(stream.entryBytes - maxbytes),
   )

@@ -139,12 +139,14 @@ export class TimerIndex extends Row {
     this.onSooner?.()
   }
 
-  /** The first `max` timers that are due, and the time of the one after them. */
-  due(nowMs: number, max: number): { timers: Timer[]; nextMs: number } {
+  /** The first `max` timers that are due at `fromMs` or later, and the time of the one after them. */
+  due(nowMs: number, max: number, fromMs = 0): { timers: Timer[]; nextMs: number } {
     const timers: Timer[] = []
+    const from = Buffer.allocUnsafe(TIMER.STREAM)
+    putU48(from, TIMER.DUE_MS, fromMs)
     let nextMs = Infinity
     this.#resetIfCorrupt(() => {
-      for (const { key, value } of this.#timers.from()) {
+      for (const { key, value } of this.#timers.from(from)) {
         const dueMs = getU48(key, TIMER.DUE_MS)
         if (dueMs > nowMs || timers.length === max) {
           nextMs = dueMs
@@ -154,7 +156,7 @@ export class TimerIndex extends Row {
         timers.push({ dueMs, streamId, groupId, groupName: value.latin1Slice() })
       }
     })
-    this.soonestMs = timers.at(0)?.dueMs ?? nextMs
+    if (fromMs === 0) this.soonestMs = timers.at(0)?.dueMs ?? nextMs
     return { timers, nextMs }
   }
 
