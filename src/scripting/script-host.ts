@@ -199,10 +199,11 @@ export class ScriptHost implements Scripts {
 
   // --- functions
 
-  call(ctx: CommandContext, keys: number, readOnly: boolean): void {
+  call(ctx: CommandContext, keys: number | ReplyError, readOnly: boolean): void {
     this.#adopt(ctx)
     const found = this.#libraries.find(ctx.request.text(1))
     if (found === undefined) throw new ReplyError('ERR Function not found')
+    if (typeof keys !== 'number') throw keys
     this.#start(ctx, found, keys, readOnly)
   }
 

@@ -34,11 +34,17 @@ function callRow(name: string, readOnly: boolean, summary: string): CommandSpec<
     since: '7.0.0',
     summary,
     complexity: 'Depends on the function that is executed.',
-    parse(args: Args) {
+    parse(args: Args): number | ReplyError {
       args.at++
-      return parseKeyCount(args, BAD_KEY_COUNT)
+      try {
+        return parseKeyCount(args, BAD_KEY_COUNT)
+      } catch (error) {
+        // An unknown function is reported first.
+        if (error instanceof ReplyError) return error
+        throw error
+      }
     },
-    run: (ctx, keys: number) => ctx.server.scripts.call(ctx, keys, readOnly),
+    run: (ctx, keys: number | ReplyError) => ctx.server.scripts.call(ctx, keys, readOnly),
   })
 }
 

@@ -1,5 +1,6 @@
 // The script host as commands see it; implemented by exec/script-host.
 
+import type { ReplyError } from '../../base/errors.js'
 import type { Request } from '../../resp/request.js'
 import type { CommandContext } from './context.js'
 import type { TableRow } from './table.js'
@@ -59,7 +60,7 @@ export interface Scripts {
   readonly memoryBytes: number
 
   /** Calls the function named by argument 1 of the request. */
-  call(ctx: CommandContext, keys: number, readOnly: boolean): void
+  call(ctx: CommandContext, keys: number | ReplyError, readOnly: boolean): void
   /** Loads a library (shebang line and code) and returns its name. Changes nothing when it throws. */
   loadLibrary(ctx: CommandContext, code: Buffer, replace: boolean): string
   deleteLibrary(ctx: CommandContext, name: string): void
