@@ -31,7 +31,7 @@ export const LATER: ReadonlyMap<string, string> = new Map([
   ...['httl', 'hpttl', 'hexpiretime', 'hpexpiretime'].map(name => [name, 'hmget'] as const),
   ['hpersist', 'hdel'],
   ['hsetex', 'hset'],
-  ['msetex', 'msetnx'],
+  ['msetex', 'mset'],
   ['delex', 'del'],
   ['delifeq', 'getdel'],
   ['digest', 'get'],
@@ -41,7 +41,8 @@ export const LATER: ReadonlyMap<string, string> = new Map([
   ['xschedule', 'xadd'],
   ['xunschedule', 'xdel'],
   ['xcfgrestore', 'xsetid'],
-  ...['xscheduled', 'xcfgget'].map(name => [name, 'xrange'] as const),
+  ['xscheduled', 'xrange'],
+  ['xcfgget', 'xinfo|groups'],
   ...['xcfgset', 'xidmprecord'].map(name => [name, 'xsetid'] as const),
 ])
 
@@ -110,8 +111,11 @@ export const CELLS: ReadonlyMap<string, { readonly why: string; readonly ours: R
     name =>
       [
         `script ${name}`,
-        { why: 'Redis 7.0 refuses it in scripts', ours: /\n([$*]|-WRONGTYPE|any :|answered)/ },
+        { why: 'Redis 7.0 refuses it in scripts', ours: /\n([$*]|null |-WRONGTYPE|any :|answered)/ },
       ] as const,
+  ),
+  ...['beside', 'expired'].map(
+    state => [`${state} xschedule`, { why: 'its stand-in repeats the ID of XADD', ours: /answered/ }] as const,
   ),
   ['full xcfgset', { why: 'its stand-in XSETID is refused when memory is full, it is not', ours: /-ERR no such key/ }],
 ])
