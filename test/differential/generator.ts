@@ -205,7 +205,7 @@ const CORRECTED = [
   /^BITCOUNT \S* (?!(0|-?[1-9]\d{0,8}) (0|-?[1-9]\d{0,8})( BIT| BYTE)?$)/i,
   /^BITPOS (?!\S* [01](( 0| -?[1-9]\d{0,8}){0,2}|( 0| -?[1-9]\d{0,8}){2} (BIT|BYTE))$)/i,
   /^(LPOS|LREM) .*-9223372036854775808/is,
-  /^COMMAND \S+ (SINTERSTORE|GEORADIUS|PFMERGE|\S+$)/i,
+  /^COMMAND GETKEYS\S* (SINTERSTORE|GEORADIUS|PFMERGE|\S+$)/i,
   /AGGREGATE COUNT/i,
 ]
 

@@ -25,8 +25,6 @@ export const UNGENERATED: ReadonlyMap<string, string> = new Map([
   ['save', 'fails while another save runs, which is a matter of time; commands/durability'],
   ['bgsave', 'as save'],
   ['bgrewriteaof', 'as save'],
-  ['command|info', 'differs between versions of Redis; commands/server/command'],
-  ['command|docs', 'as command|info'],
   ['migrate', 'talks to another server, which must be one that can be reached from both; commands/migrate'],
 ])
 

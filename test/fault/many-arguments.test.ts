@@ -47,6 +47,8 @@ const CLIENT_CASES = `config get [c#]; latency reset [e#]; latency histogram [c#
 const DIRECT_CASES = `watch [k#]; unwatch; ssubscribe|sunsubscribe [c#]; client tracking ON BCAST [PREFIX p#:]
   client tracking OFF`
 
+const NO_MORE_REPLIES = ['quit', 'psync']
+
 function casesOf(text: string): string[] {
   return text.split(/[;\n] */).flatMap(line => {
     const [names] = line.split(' ')
@@ -104,7 +106,7 @@ t.test('variadic commands', { timeout: LONG ? 3_600_000 : 240_000 }, async t => 
   const all = [CASES, CLIENT_CASES, DIRECT_CASES].flatMap(casesOf)
   const others = commandTable()
     .commands.flatMap(spec => spec.subcommands ?? [spec])
-    .filter(({ arity, name }) => arity < 0 && name !== 'quit')
+    .filter(({ arity, name }) => arity < 0 && !NO_MORE_REPLIES.includes(name))
     .map(({ name }) => name.replace('|', ' '))
     .filter(name => !all.some(template => template.startsWith(`${name} `) && template.includes('[')))
   const numbers = expand('[#]', ARGUMENTS)
