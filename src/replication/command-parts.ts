@@ -4,6 +4,7 @@ import { bulkBytesMax, putBulk } from '../base/bulk.js'
 import type { BulkValue } from '../base/bulk.js'
 import { putHeader } from '../base/decimal.js'
 import type { Database } from '../keyspace/keyspace.js'
+import type { Dialect } from '../rdb/rdb-dialect.js'
 import type { Request } from '../resp/request.js'
 import type { Stream } from '../types/stream/stream.js'
 
@@ -11,6 +12,14 @@ const STAR = 42
 const HEADER_BYTES_MAX = 16
 
 export type Command = BulkValue[]
+
+export interface Effect {
+  readonly request: Request
+  /** Already holds the result. */
+  readonly db: Database
+  readonly nowMs: number
+  readonly dialect: Dialect
+}
 
 /** The options of XADD or XTRIM, each with its keyword and values; empty when absent. */
 export interface StreamOptions {

@@ -9,6 +9,7 @@ import { RequestParser } from '../resp/request-parser.js'
 import type { Request } from '../resp/request.js'
 import type { Applier } from './applier.js'
 import { settingsEffect, upstreamEffect } from './apply-state.js'
+import { BufferedTransaction } from './buffered-transaction.js'
 import { CHUNK_BYTES } from './frames.js'
 import type { LinkSocket } from './link-socket.js'
 import type { ReplicationParts } from './parts.js'
@@ -26,7 +27,7 @@ interface Reading {
   readonly parser: RequestParser
   /** The offset of the last byte that the parser was fed. */
   fedOffset: number
-  transaction: Request[] | undefined
+  transaction: BufferedTransaction | undefined
   recordOpen: boolean
   acknowledgementDue: boolean
 }
@@ -139,15 +140,20 @@ export class CommandReceiver implements Receiver {
     return request !== undefined
   }
 
+  /** It is held again as a journal record and as data. A larger one arrives by a full sync, which streams. */
+  get #transactionBytesMax(): number {
+    return Math.floor(this.#parts.config.values.memoryBudget / 4)
+  }
+
   #take(reading: Reading, request: Request): void {
     const { transaction } = reading
     if (transaction === undefined) {
-      if (request.is(0, 'MULTI')) reading.transaction = []
+      if (request.is(0, 'MULTI')) reading.transaction = new BufferedTransaction(this.#transactionBytesMax)
       else this.#execute(reading, request)
     } else if (request.is(0, 'EXEC')) {
       reading.transaction = undefined
-      for (const queued of transaction) this.#execute(reading, queued)
-    } else transaction.push(request.detach())
+      for (const queued of transaction.drain()) this.#execute(reading, queued)
+    } else transaction.add(request)
   }
 
   #execute(reading: Reading, request: Request): void {

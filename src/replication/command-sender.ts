@@ -1,12 +1,17 @@
 // Sends a Redis replica or a SYNC client an RDB file if it needs one, then the command stream.
 
 import { randomBytes } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { StoreSnapshot } from '../storage/lmdb/store-snapshot.js'
 import type { CommandStream } from './command-stream.js'
 import { encodeSnapshot } from './redis-formats.js'
 import { Sender } from './sender.js'
 import type { SenderParts } from './sender.js'
 import { Spool } from './spool.js'
+
+/** Each full sync runs a child process, whose memory is outside the budget. Further ones wait. */
+const TRANSFERS_MAX = 3
+const TRANSFER_WAIT_MS = 50
 
 export class CommandSender extends Sender {
   readonly kind = 'commands'
@@ -35,15 +40,23 @@ export class CommandSender extends Sender {
   }
 
   protected async transfer(): Promise<void> {
-    const { handshake, session } = this.parts
+    const { handshake } = this.parts
     if (this.#marks === undefined) {
       this.send(handshake.capabilities.has('psync2') ? `+CONTINUE ${this.#stream.id}\r\n` : '+CONTINUE\r\n')
       this.state = 'online'
       this.streaming = true
       return
     }
+    const { signal } = this.#closing
+    while (this.#stream.transfers >= TRANSFERS_MAX) await sleep(TRANSFER_WAIT_MS, undefined, { signal })
+    this.#stream.transfers++
+    await this.#fullSync(this.#marks).finally(() => this.#stream.transfers--)
+  }
+
+  async #fullSync(marks: Map<number, number>): Promise<void> {
+    const { handshake, session } = this.parts
     const snapshot = await this.takeSnapshot()
-    this.sentOffset = this.#marks.get(snapshot.sequence)!
+    this.sentOffset = marks.get(snapshot.sequence)!
     this.#marks = undefined
     if (this.acknowledges) this.send(`+FULLRESYNC ${this.#stream.id} ${this.sentOffset}\r\n`)
     const isDelimited = handshake.capabilities.has('eof')

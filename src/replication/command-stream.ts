@@ -17,6 +17,8 @@ export class CommandStream implements FeedListener {
   readonly spool: Spool
   /** Why the stream has a gap. Nothing more is added then. */
   failure: Error | undefined
+  /** Full syncs that are in progress. */
+  transfers = 0
   readonly translator: Pick<Translator, 'addReplica' | 'translate'>
   readonly #buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES)
   #buffered = 0

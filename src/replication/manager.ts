@@ -217,12 +217,16 @@ export class ReplicationManager implements Replication, DatasetObserver {
   }
 
   #changeRole(primary: Address | undefined, handover?: Handover): void {
-    const { config, log, sessions, dataset } = this.#parts
+    const { config, log, sessions, dataset, executor } = this.#parts
     const wasPrimary = !this.isReplica
     this.#setLink(primary, handover)
     config.setReplicaOf(primary === undefined ? '' : `${primary.host} ${primary.port}`)
     log.notice(primary === undefined ? 'Promoted to primary' : `Now a replica of ${primary.host}:${primary.port}`)
-    if (primary === undefined) dataset.applyState.recovered(false)
+    if (primary === undefined) {
+      dataset.applyState.recovered(false)
+      // A script later in the same transaction may write, and must then delete the expired keys that it meets.
+      executor.keyspace.expiryHeld = executor.pause.mode !== undefined
+    }
     if (!wasPrimary) return
     if (handover === undefined) this.#replicas.demoted()
     for (const session of sessions) {

@@ -5,23 +5,14 @@ import { formatId, getId, ID_MIN, parseId } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
 import { idAt } from '../commands/stream/stream-arguments.js'
 import { DELIVERED } from '../commands/stream/stream-outcomes.js'
-import type { Database } from '../keyspace/keyspace.js'
 import { RELEASED_OWNER } from '../rdb/rdb-dialect.js'
-import type { Dialect } from '../rdb/rdb-dialect.js'
 import { WireCursor } from '../rdb/wire-fields.js'
 import type { Request } from '../resp/request.js'
 import { getCount } from '../types/stream/count.js'
 import type { WireSlice } from '../types/stream/stream-api.js'
 import { argumentsOf, streamOf, streamOptions } from './command-parts.js'
-import type { Command } from './command-parts.js'
-
-export interface Effect {
-  readonly request: Request
-  /** Already holds the result. */
-  readonly db: Database
-  readonly nowMs: number
-  readonly dialect: Dialect
-}
+import type { Command, Effect } from './command-parts.js'
+import { acknowledgedTrim } from './relayed-to-redis.js'
 
 /** A larger delivery is repeated by the replica, on its own clock. */
 const LISTED_IDS_MAX = 100_000
@@ -54,7 +45,9 @@ export function addOrTrim(effect: Effect): Command[] | undefined {
   if (idempotentId !== undefined && dialect.idempotence)
     commands.push(['XIDMPRECORD', key, producer, idempotentId, request.bytes(end)])
   if (trim.length === 0) return commands
-  const dropsReferences = policy[0]?.toString().toUpperCase() === 'DELREF' && stream?.groupCount !== 0
+  const policyName = policy[0]?.toString().toUpperCase()
+  if (policyName === 'ACKED' && stream !== undefined) return [...commands, acknowledgedTrim(key, stream, dialect)]
+  const dropsReferences = policyName === 'DELREF' && stream?.groupCount !== 0
   // DELREF is older than idempotence.
   if (!dropsReferences || dialect.idempotence)
     return [...commands, ['XTRIM', key, ...trim, ...(dropsReferences ? policy : [])]]

@@ -13,9 +13,9 @@ import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
 import { HashValue } from '../types/hash/hash-value.js'
 import { argumentsOf, encodeCommand, keywordAt } from './command-parts.js'
-import type { Command } from './command-parts.js'
+import type { Command, Effect } from './command-parts.js'
+import { conditionalSet, deleteFields, expireFields, setFields, setStrings } from './relayed-to-redis.js'
 import { addOrTrim, deletion, delivery, release } from './stream-to-redis.js'
-import type { Effect } from './stream-to-redis.js'
 
 /** Returns undefined for an effect that needs no change. */
 type Translation = (effect: Effect) => Command[] | undefined
@@ -36,7 +36,12 @@ const TRANSLATIONS = new Map<string, Translation>([
   ['XNACK', release],
   ['XCFGSET', onlyWith('idempotence')],
   ['XIDMPRECORD', onlyWith('idempotence')],
-  ['HPEXPIREAT', onlyWith('fieldExpiry')],
+  ['SET', conditionalSet],
+  ['MSETEX', setStrings],
+  ['DELEX', ({ request }) => [['DEL', request.bytes(1)]]],
+  ['HSETEX', setFields],
+  ['HGETDEL', deleteFields],
+  ['HPEXPIREAT', expireFields],
   ['HPERSIST', onlyWith('fieldExpiry')],
   ['BITOP', effect => (/^(AND|OR|XOR|NOT)$/.test(keywordAt(effect.request, 1)) ? undefined : byValue(effect, 2))],
   ['ZUNIONSTORE', aggregate],

@@ -183,6 +183,15 @@ t.test('expiry and delivery timers start at promotion', async t => {
   t.equal(await replica.say('SET k 7', 'DEBUG LOADAOF', 'GET k', 'XLEN s'), 'OK OK 7 1')
 })
 
+t.test('a write in the transaction that promotes replaces an expired key, also in the journal', async t => {
+  proxy.cut()
+  await replica.say('CONFIG SET replica-serve-stale-data yes')
+  await replica.say('MULTI', 'SET stale v PX 1', `REPLICAOF 127.0.0.1 ${proxy.port}`, 'EXEC')
+  await until('it is hidden', async () => (await replica.say('GET stale')) === 'nil')
+  await replica.say('MULTI', 'REPLICAOF NO ONE', `EVAL "redis.call('LPUSH', 'stale', 'x')" 0`, 'EXEC')
+  t.equal(await replica.say('DEBUG LOADAOF', 'LRANGE stale 0 -1'), 'OK x')
+})
+
 t.test('TLS', NEEDS_OPENSSL, async t => {
   const secure = await startTlsServer(t, { shutdownTimeout: 0 })
   const client = secure.open()

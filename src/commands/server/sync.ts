@@ -47,7 +47,9 @@ function readOption(args: Args, handshake: Handshake): void {
     if (!isHost(host)) throw new ReplyError('ERR REPLCONF ip-address is not a host name or address')
     handshake.host = host
   } else if (args.take('RDB-FILTER-ONLY')) {
-    if (!args.take('FUNCTIONS')) throw new ReplyError(quoting`ERR Unsupported rdb-filter-only option: ${args.text()}`)
+    // `redis-cli --replica` sends an empty filter, and discards the snapshot.
+    if (!args.take('FUNCTIONS') && !args.take(''))
+      throw new ReplyError(quoting`ERR Unsupported rdb-filter-only option: ${args.text()}`)
     handshake.functionsOnly = true
   } else throw new ReplyError(quoting`ERR Unrecognized REPLCONF option: ${args.text()}`)
 }
