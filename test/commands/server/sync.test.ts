@@ -47,7 +47,8 @@ class Follower {
 
   async snapshot(): Promise<Buffer> {
     const head = await this.#take(bytes => bytes.indexOf('\r\n') + 2 - (bytes.includes('\r\n') ? 0 : 1))
-    const length = Number(head.toString('latin1', 1, head.length - 2))
+    // Newlines keep the link alive until the snapshot is ready.
+    const length = Number(head.toString('latin1', head.indexOf('$') + 1, head.length - 2))
     return this.#take(bytes => (bytes.length >= length ? length : 0))
   }
 
