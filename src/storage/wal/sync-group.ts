@@ -52,7 +52,8 @@ export class SyncGroup {
 
   /** Clients wait for the next sync, with records of so many bytes. */
   add(clients: number, bytes: number): void {
-    this.#waiting += clients
+    // A background write has no client, but later replies queue behind its sync.
+    this.#waiting += Math.max(clients, 1)
     this.#waitingBytes += bytes
   }
 

@@ -135,3 +135,15 @@ t.test('a load stays heavy through its small syncs, and becomes light when there
   t.ok(group.light)
   group.close()
 })
+
+t.test('a background write gets its sync although no client waits for it', async t => {
+  let begun = 0
+  const group = new SyncGroup(new FakeClock(0), () => begun++)
+  group.add(50, HEAVY)
+  group.syncStarted()
+  group.syncEnded()
+  group.add(0, 10)
+  while (!group.complete) await new Promise(resolve => setImmediate(resolve))
+  t.equal(begun, 1)
+  group.close()
+})
