@@ -89,7 +89,7 @@ export const hashCodec: ValueCodec = {
 }
 
 function writeListpack(writer: RdbWriter, hash: HashValue): void {
-  const listpack = new ListpackWriter()
+  const listpack = new ListpackWriter(writer)
   hash.each((field, content) => {
     listpack.bytes(Buffer.from(field, 'latin1'), 0, field.length)
     const bytes = typeof content === 'string' ? Buffer.from(content, 'latin1') : content

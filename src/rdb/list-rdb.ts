@@ -28,7 +28,7 @@ export const listCodec: ValueCodec = {
   write(writer, value) {
     const list = value as ListValue
     writer.type(QUICKLIST_2)
-    const listpack = new ListpackWriter()
+    const listpack = new ListpackWriter(writer)
     let nodes = 0
     walkNodes(list, listpack, () => nodes++)
     writer.length(nodes)

@@ -12,6 +12,7 @@ import { copyBytes } from '../base/copy-bytes.js'
 import { readInt64 } from '../base/numbers.js'
 import { ownContent } from './own-content.js'
 import { PayloadError } from './payload-error.js'
+import type { RdbWriter } from './rdb-writer.js'
 
 const HEADER_BYTES = 6
 const END = 0xff
@@ -19,6 +20,8 @@ const COUNT_UNKNOWN = 0xffff
 /** '-9223372036854775808'. */
 const INTEGER_CHARS_MAX = 20
 const BACK_BYTES_MAX = 5
+/** Reported as a loss when the reader is unknown. */
+export const VERSION_DEPENDENT = 'an element whose encoding changed in Redis 8.8 and Valkey 9.1'
 
 /** Walks over the elements of bytes that a client made; each next() leaves the element it passed in the fields. */
 export class ListpackReader {
@@ -149,7 +152,7 @@ export class ListpackReader {
 
   /** Checks the back length at `at`; the bytes it takes. */
   #backLength(at: number, size: number): number {
-    const length = putBackLength(back, 0, size)
+    const length = putBackLength(back, 0, size, isBoundarySize(size) && this.bytes[at] === 0)
     this.#need(at, length)
     for (let i = 0; i < length; i++) {
       if (this.bytes[at + i] !== back[i]) throw new PayloadError('listpack with a wrong back length')
@@ -160,9 +163,18 @@ export class ListpackReader {
 
 const back = Buffer.alloc(BACK_BYTES_MAX)
 
+/**
+ * Before Redis 8.8 and Valkey 9.1, the back length of these sizes is padded with a zero byte. Each server reads only
+ * its own form, whatever the RDB version.
+ */
+function isBoundarySize(size: number): boolean {
+  return size === 16383 || size === 2097151 || size === 268435455
+}
+
 /** The length of an element behind it, seven bits a byte, the low ones last, all but the first byte marked. */
-function putBackLength(bytes: Buffer, at: number, size: number): number {
-  const length = size <= 127 ? 1 : size < 16383 ? 2 : size < 2097151 ? 3 : size < 268435455 ? 4 : 5
+function putBackLength(bytes: Buffer, at: number, size: number, padded: boolean): number {
+  const padding = padded ? 1 : 0
+  const length = (size <= 127 ? 1 : size <= 16383 ? 2 : size <= 2097151 ? 3 : size <= 268435455 ? 4 : 5) + padding
   let rest = size
   for (let i = length - 1; i >= 0; i--) {
     bytes[at + i] = (rest & 127) | (i > 0 ? 128 : 0)
@@ -176,6 +188,9 @@ export class ListpackWriter {
   #bytes: Buffer = Buffer.allocUnsafeSlow(4096)
   #used = HEADER_BYTES
   #count = 0
+
+  /** @param target where the listpacks will be written */
+  constructor(readonly target?: Pick<RdbWriter, 'dialect' | 'onLoss'>) {}
 
   get isEmpty(): boolean {
     return this.#count === 0
@@ -219,7 +234,9 @@ export class ListpackWriter {
   }
 
   #finish(at: number, size: number): void {
-    this.#used = at + size + putBackLength(this.#bytes, at + size, size)
+    const padded = isBoundarySize(size) && this.target?.dialect.shortBackLengths !== true
+    if (padded && this.target?.dialect.shortBackLengths === undefined) this.target?.onLoss?.(VERSION_DEPENDENT)
+    this.#used = at + size + putBackLength(this.#bytes, at + size, size, padded)
     this.#count++
   }
 

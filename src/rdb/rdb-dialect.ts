@@ -7,6 +7,8 @@ export interface Dialect {
   readonly fieldExpiry: boolean
   readonly idempotence: boolean
   readonly releasedEntries: boolean
+  /** See isBoundarySize in listpack.ts. Undefined when the reader is unknown. */
+  readonly shortBackLengths?: boolean | undefined
 }
 
 /** The first version with each feature. Valkey numbers its own from 80. */
@@ -20,6 +22,7 @@ export function redisDialect(version: number): Dialect {
     fieldExpiry: version >= RDB_VERSION.FIELD_EXPIRY,
     idempotence: version >= RDB_VERSION.IDEMPOTENCE,
     releasedEntries: version >= RDB_VERSION.RELEASED,
+    shortBackLengths: version >= RDB_VERSION.RELEASED,
   }
 }
 
@@ -29,13 +32,18 @@ export const DIALECTS = {
   '7.4': redisDialect(RDB_VERSION.FIELD_EXPIRY),
   '8.6': redisDialect(RDB_VERSION.IDEMPOTENCE),
   '8.8': redisDialect(RDB_VERSION.RELEASED),
-  'valkey-9': { ...redisDialect(RDB_VERSION.ACTIVE_TIMES), version: RDB_VERSION.VALKEY, fieldExpiry: true },
+  'valkey-9': {
+    ...redisDialect(RDB_VERSION.ACTIVE_TIMES),
+    version: RDB_VERSION.VALKEY,
+    fieldExpiry: true,
+    shortBackLengths: true,
+  },
 } as const satisfies Record<string, Dialect>
 
 export type DialectName = keyof typeof DIALECTS
 
 /** Each value in the oldest form that holds its data. A consumer's active time is not worth a newer one. */
-export const LOSSLESS: Dialect = { ...redisDialect(REDIS_VERSION_MAX), activeTimes: false }
+export const LOSSLESS: Dialect = { ...redisDialect(REDIS_VERSION_MAX), activeTimes: false, shortBackLengths: undefined }
 
 /** Owns the released entries of a group where XNACK is unknown. XPENDING shows the same name for both. */
 export const RELEASED_OWNER = ''

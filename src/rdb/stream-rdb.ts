@@ -110,7 +110,7 @@ function writeNodes(writer: RdbWriter, stream: Stream): void {
   let nodes = 0
   for (const node of stream.macroNodes()) if (node.live > 0) nodes++
   writer.length(nodes)
-  const listpack = new ListpackWriter()
+  const listpack = new ListpackWriter(writer)
   const write = (node: MacroNode, endId: StreamId) => {
     if (node.live === 0) return
     writer.length(STREAM_ID_BYTES)

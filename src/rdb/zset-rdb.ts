@@ -70,7 +70,7 @@ export const zsetCodec: ValueCodec = {
 }
 
 function writeListpack(writer: RdbWriter, zset: ZsetValue): void {
-  const listpack = new ListpackWriter()
+  const listpack = new ListpackWriter(writer)
   zset.each((member, score) => {
     listpack.bytes(Buffer.from(member, 'latin1'), 0, member.length)
     const text = Buffer.from(formatDouble(score), 'latin1')

@@ -9,6 +9,7 @@ export interface Handshake {
 }
 
 export function dialectOf({ capabilities, version }: Handshake, configured: DialectName | 'auto'): Dialect {
+  if (version?.startsWith('9.0.')) return { ...DIALECTS['valkey-9'], shortBackLengths: false }
   if (version !== undefined) return DIALECTS[parseInt(version, 10) >= 9 ? 'valkey-9' : '7.2']
   if (configured !== 'auto') return DIALECTS[configured]
   // New in Redis 8.0. Forms of 8.6 and 8.8 are sent only for data that uses their features.
@@ -25,6 +26,7 @@ export function commonDialect(a: Dialect, b: Dialect): Dialect {
     fieldExpiry: a.fieldExpiry && b.fieldExpiry,
     idempotence: a.idempotence && b.idempotence,
     releasedEntries: a.releasedEntries && b.releasedEntries,
+    shortBackLengths: a.shortBackLengths && b.shortBackLengths,
   }
 }
 

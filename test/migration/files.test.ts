@@ -61,6 +61,7 @@ for (const [n, product] of PRODUCTS.entries()) {
     const [redis, millrace] = await Promise.all([startRedis(t, product), startMillrace(t)])
     await redis.client.lines(SAMPLE.filter(line => !/^(FUNCTION|SELECT)|binary/.test(line)))
     // Around the sizes at which a listpack's back length grows.
+    await redis.client.lines(['CONFIG SET hash-max-listpack-value 20000', `HSET packed f ${'x'.repeat(16378)}`])
     for (const size of [125, 126, 16377, 16378, 16379, 2097145, 2097146, 2097147]) {
       await redis.client.text('XADD', 'sizes', '*', 'f', 'x'.repeat(size))
       await redis.client.text('RPUSH', 'lengths', 'x'.repeat(size))
@@ -71,6 +72,8 @@ for (const [n, product] of PRODUCTS.entries()) {
     }
     t.same(await differences(redis, millrace, '--strict'), [])
     const file = join(tempDir(t), 'export.rdb')
+    await millrace.client.text('SAVE')
+    await t.rejects(runTool(exportTool, millrace.dir, file), /without --target/)
     await runTool(exportTool, millrace.dir, file, '--target', product.target)
     t.same(await differences(redis, await redisWith(t, product, file), '--strict'), [])
   })

@@ -8,6 +8,7 @@ import { renameDurably, withFile, writeAll } from '../../base/durable-file.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { Config } from '../../config/config.js'
+import { VERSION_DEPENDENT } from '../../rdb/listpack.js'
 import { DIALECTS, LOSSLESS } from '../../rdb/rdb-dialect.js'
 import type { DialectName } from '../../rdb/rdb-dialect.js'
 import { exportRdb } from '../../rdb/rdb-export.js'
@@ -109,6 +110,8 @@ async function write(store: string, file: string, options: Options, output: Tool
           progress.look()
         },
         onLoss(what, where) {
+          if (what === VERSION_DEPENDENT)
+            throw new UsageError(`Cannot export ${where} without --target: it has ${what}.`)
           if (options.allowLoss === true || what === POLICIES) return void omitted.add(what)
           throw new UsageError(`Cannot export ${where}: the target cannot hold ${what}; --allow-loss leaves it out.`)
         },
