@@ -80,6 +80,9 @@ async function keysOf(client: RespClient): Promise<Buffer[]> {
   return keys.sort(Buffer.compare)
 }
 
+/** A replica gets a group's corrected position, not Redis 7.0's counter, which can exceed entries-added. */
+const READ_COUNTERS = /\$"(entries-read|lag)" (null )?[:$]"-?\d+"/g
+
 t.test('snapshot and changes together are the data', { skip: findRedisServer() === undefined }, async t => {
   const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
@@ -128,7 +131,8 @@ t.test('snapshot and changes together are the data', { skip: findRedisServer() =
       const type = (await client.text('TYPE', key)).slice(1, -2)
       for (const read of [...READ[type](key), ['PEXPIRETIME', key], ['TYPE', key]]) {
         const [wanted, found] = [await client.command(...read), await theirs.command(...read)]
-        t.equal(comparable(read, found), comparable(read, wanted), read.map(String).join(' '))
+        const [a, b] = [found, wanted].map(reply => comparable(read, reply).replace(READ_COUNTERS, ''))
+        t.equal(a, b, read.map(String).join(' '))
       }
     }
   }
