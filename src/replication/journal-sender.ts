@@ -5,7 +5,6 @@ import { JournalCursor } from './journal-cursor.js'
 import { Sender } from './sender.js'
 import type { SenderParts } from './sender.js'
 
-const PING = encodeFrame(FrameType.Ping)
 const SYNC = encodeFrame(FrameType.Sync)
 /** Messages are not journaled. A replica that lets more of them wait is disconnected. */
 const QUEUE_BYTES_MAX = 32 << 20
@@ -39,12 +38,12 @@ export class JournalSender extends Sender {
   }
 
   requestAcknowledgement(synced: boolean): void {
-    this.enqueue(synced ? SYNC : PING)
+    this.enqueue(synced ? SYNC : encodeFrame(FrameType.Ping))
   }
 
   override tick(): void {
     super.tick()
-    if (this.streaming && this.parts.session.transport.unsentBytes === 0) this.send(PING)
+    if (this.streaming && this.parts.session.transport.unsentBytes === 0) this.send(encodeFrame(FrameType.Ping))
   }
 
   override close(error?: Error): void {

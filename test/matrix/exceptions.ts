@@ -31,7 +31,7 @@ export const LATER: ReadonlyMap<string, string> = new Map([
   ...['httl', 'hpttl', 'hexpiretime', 'hpexpiretime'].map(name => [name, 'hmget'] as const),
   ['hpersist', 'hdel'],
   ['hsetex', 'hset'],
-  ['msetex', 'mset'],
+  ['msetex', 'msetnx'],
   ['delex', 'del'],
   ['delifeq', 'getdel'],
   ['digest', 'get'],

@@ -54,6 +54,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   xidmprecord: 'K producer id 1-1',
   xdelex: 'K IDS 1 1-1',
   xnack: 'K g FAIL IDS 1 1-1',
+  msetex: '1 K 1 NX',
   pfmerge: 'K K',
   xschedule: 'K IN 100000000 f v',
   xunschedule: 'K 1-1',
