@@ -5,7 +5,6 @@ import { JournalCursor } from './journal-cursor.js'
 import { Sender } from './sender.js'
 import type { SenderParts } from './sender.js'
 
-const SYNC = encodeFrame(FrameType.Sync)
 /** Messages are not journaled. A replica that lets more of them wait is disconnected. */
 const QUEUE_BYTES_MAX = 32 << 20
 const QUEUE_ENTRY_BYTES = 160
@@ -38,7 +37,7 @@ export class JournalSender extends Sender {
   }
 
   requestAcknowledgement(synced: boolean): void {
-    this.enqueue(synced ? SYNC : encodeFrame(FrameType.Ping))
+    this.enqueue(encodeFrame(synced ? FrameType.Sync : FrameType.Ping))
   }
 
   override tick(): void {
