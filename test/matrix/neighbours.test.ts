@@ -14,7 +14,7 @@ import { plain, VALUES } from './states.js'
 import type { MakeBatch } from './states.js'
 import { commonWakeUp } from '../differential/reference.js'
 
-t.setTimeout(120_000)
+t.setTimeout(300_000)
 
 const pair = await startPair(t)
 

@@ -15,7 +15,7 @@ const LIMITS = { durationS: 30, sizeMax: 4 }
 function read(bytes: Buffer): Stream {
   const stream = Stream.create(new MemoryRows())
   const reader = new RdbReader(bytes, READ)
-  readIdempotence(reader, stream)
+  for (const step of readIdempotence(reader, stream)) void step
   t.equal(reader.remaining, 0)
   return stream
 }

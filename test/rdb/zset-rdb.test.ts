@@ -31,9 +31,11 @@ t.test('sorted sets go to redis-server and back', needsRedis, async t => {
     ])
   for (let round = 0; round < 24; round++) {
     const short = round % 2 === 0
+    // In a listpack, Redis 7.0 writes other scores with more digits than later versions.
+    const exact = round % 4 === 0
     const pairs: (string | number | Buffer)[] = []
     for (let i = random.pick([1, 3, 100, 128, 129, 1000]); i > 0; i--) {
-      pairs.push(score(), short ? `m${random.below(2000)}` : edgeValue(random))
+      pairs.push(exact ? random.below(400) / 4 : score(), short ? `m${random.below(2000)}` : edgeValue(random))
     }
     await twin.client.flushall()
     await twin.client.zadd('x', ...pairs)
@@ -42,7 +44,7 @@ t.test('sorted sets go to redis-server and back', needsRedis, async t => {
     const zset = restored(rows, dump) as ZsetValue
     rows.flushAndEvict()
     t.equal(zset.encoding, await twin.client.object('ENCODING', 'x'), `round ${round}`)
-    t.ok(dumped(zset).equals(dump), 'the dump is the same')
+    if (exact || zset.encoding === 'skiplist') t.ok(dumped(zset).equals(dump), 'the dump is the same')
     await twin.client.callBuffer('RESTORE', 'y', 0, dumped(zset))
     t.same(await membersOf(twin.client, 'y'), await membersOf(twin.client, 'x'))
   }

@@ -90,7 +90,8 @@ t.test('data commands read the live configuration only where nothing is replayed
   const readOnly = /^(lcs|migrate|object|stream-info.*|.*-random|set-read)\.ts$/
   const found = ['hash', 'keys', 'list', 'set', 'stream', 'string', 'zset'].flatMap(type => {
     const folder = new URL(`../../src/commands/${type}/`, import.meta.url)
-    const files = readdirSync(folder).filter(name => !readOnly.test(name))
+    const names = readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    const files = names.filter(name => name.endsWith('.ts') && !readOnly.test(name))
     return files.filter(name => /\bconfig\.values\b/.test(readFileSync(new URL(name, folder), 'utf8')))
   })
   t.same(found, [], 'write commands use ctx.settings')
