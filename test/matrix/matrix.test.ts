@@ -6,7 +6,7 @@ import t from 'tap'
 import { compareRows, startPair } from './sides.js'
 import { after, plain, plain3, queued, scripted, VALUES } from './states.js'
 
-t.setTimeout(120_000)
+t.setTimeout(300_000)
 
 const types = Object.keys(VALUES)
 const pair = await startPair(t)

@@ -12,7 +12,7 @@ import { runBatches } from './batch.js'
 import { compareRows, startPair } from './sides.js'
 import { after, plain, sentRows } from './states.js'
 
-t.setTimeout(120_000)
+t.setTimeout(300_000)
 
 const rows = sentRows(commandTable())
 

@@ -266,7 +266,7 @@ class SegmentReader {
       const isKnown = word < index.length
       const length = isKnown ? index[word + INDEXED.BYTES] : this.#soundBytesAt(at, next)
       if (length === 0) return this.#damagedAt(at, next, position)
-      if (next === firstReplayed && header.epoch !== undefined) this.#enter(header.epoch)
+      if (next === firstReplayed && header.epoch !== undefined) this.#enter(header.epoch, next)
       const subject = isKnown && next >= position ? index[word + INDEXED.SUBJECT] : NO_SUBJECT
       if (!mayPostpone || subject === NO_SUBJECT || !postpone(this.#bytes, at, subject)) {
         const record = readRecord(this.#bytes, at, length, header.version)
@@ -283,8 +283,8 @@ class SegmentReader {
     this.next = next
   }
 
-  #enter(epoch: Epoch): void {
-    if (!continues(this.history, epoch, this.#first)) {
+  #enter(epoch: Epoch, sequence: number): void {
+    if (!continues(this.history, epoch, sequence)) {
       throw new CorruptionError(
         `The journal segment ${this.#path} (history ${epoch.historyId}, epoch ${epoch.number}) does not continue ` +
           'the data before it: it comes from another data folder. Restore store and journal from the same copy.',
