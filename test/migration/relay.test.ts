@@ -16,7 +16,8 @@ const NEWER_COMMANDS = `
   HGETDEL h FIELDS 1 a; HINCRBYFLOAT h b 1.5; HEXPIRE h 99999 FIELDS 2 c none GT
   MSETEX 3 m a n b o c NX EX 9999; MSETEX 1 m z KEEPTTL; SET n c IFEQ b; DELEX o
   XADD s 1 f v; XADD s 2 f v; XADD s 3 f v; XADD s 4 f v; XADD s 5 f v; XGROUP CREATE s g 0
-  XREADGROUP GROUP g c COUNT 4 STREAMS s >; XACK s g 1 3; XTRIM s MAXLEN 0 ACKED; XACK s g 4; XADD s MINID 9 ACKED 6 f v`
+  XREADGROUP GROUP g c COUNT 4 STREAMS s >; XACK s g 1 3; XTRIM s MAXLEN 0 ACKED; XACK s g 4
+  XADD s MINID 9 ACKED 6 f v`
   .trim()
   .split(/\s*[;\n]\s*/)
 

@@ -127,9 +127,8 @@ t.test(`three servers agree after ${ROUNDS} rounds of faults (SEED=${rng.seed})`
     [],
     'no full sync hides a failure to apply',
   )
-  t.comment(
-    `${logs.filter(line => /Full sync from/.test(line)).length} full and ${logs.filter(line => /Partial sync from/.test(line)).length} partial syncs`,
-  )
+  const count = (text: string): number => logs.filter(line => line.includes(text)).length
+  t.comment(`${count('Full sync from')} full and ${count('Partial sync from')} partial syncs`)
   // With a clock at 0 nothing expires or falls due.
   const clock = { nowMs: () => 0, nowUs: () => 0, monotonicUs: () => systemClock.monotonicUs() }
   const open = async ({ dir }: Member) => (await startInProcess(t, dir, {}, undefined, { clock })).server

@@ -8,10 +8,21 @@ const sections = (text: string) => [...text.matchAll(/^# (\w+)/gm)].map(found =>
 
 t.test('sections are chosen by name, in the order of INFO', async t => {
   const server = new FakeServer()
-  const usual =
-    'Server Clients Memory Persistence Storage Delivery Stats Replication CPU Modules Errorstats Cluster Keyspace'.split(
-      ' ',
-    )
+  const usual = [
+    'Server',
+    'Clients',
+    'Memory',
+    'Persistence',
+    'Storage',
+    'Delivery',
+    'Stats',
+    'Replication',
+    'CPU',
+    'Modules',
+    'Errorstats',
+    'Cluster',
+    'Keyspace',
+  ]
   t.same(sections(bodyOf(server.ask('INFO'))), usual)
   t.same(sections(bodyOf(server.ask('INFO', 'default'))), usual)
   t.same(sections(bodyOf(server.ask('INFO', 'keyspace', 'SERVER', 'nosuch'))), ['Server', 'Keyspace'])

@@ -40,7 +40,15 @@ async function rewrite(dir: string, table: Table, prefix: Buffer, change: (value
 t.test('ids that only a record refers to are reported, and never allocated again', async t => {
   const dir = tempDir(t)
   // The last two ids go to the trees of the group and of its consumer, which end up without pages.
-  await run(t, dir, 'XADD s 1 n 1', 'XGROUP CREATE s g 0', 'XREADGROUP GROUP g c STREAMS s >', 'XCLAIM s g c 0 1', 'XACK s g 1')
+  await run(
+    t,
+    dir,
+    'XADD s 1 n 1',
+    'XGROUP CREATE s g 0',
+    'XREADGROUP GROUP g c STREAMS s >',
+    'XCLAIM s g c 0 1',
+    'XACK s g 1',
+  )
   await rewrite(dir, Table.Meta, POSITION_KEY, position => {
     putU48(position, POSITION.NEXT_ID, decodePosition(position).nextId - 2)
     position.writeUInt32BE(1, POSITION.VERSION)

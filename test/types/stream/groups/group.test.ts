@@ -121,8 +121,8 @@ t.test('a row of version 1 is read: nothing was released, the position is what e
   old[GROUP.KNOWN] = 0
   t.match(ConsumerGroup.decode(stream, key, old), { entriesRead: undefined, position: undefined })
   t.ok(group.encodeRow().equals(row), 'and written as version 2')
-  old[GROUP.VERSION] = 3
-  t.throws(() => ConsumerGroup.decode(stream, key, old), /group row .* version 3/)
+  old[GROUP.VERSION] = 4
+  t.throws(() => ConsumerGroup.decode(stream, key, old), /group row .* version 4/)
 })
 
 t.test('which of many entries were pending is told one by one', async t => {
