@@ -193,7 +193,9 @@ export const careCases: Cases = {
       return names.length === 1 && names[0] === worker.consumer
     })
     await eventually('its jobs are done', async () => heard.processed.length === 3)
-    t.same(heard.consumersRetired.flatMap(({ names }) => names).sort(), ['dead', 'empty'])
+    const retired = () => heard.consumersRetired.flatMap(({ names }) => names).sort()
+    await eventually('both are reported', async () => retired().length >= 2)
+    t.same(retired(), ['dead', 'empty'])
     t.equal(await at.pending(), 0)
   },
   'figures and metrics tell lag, pending and age': async (t, at) => {
