@@ -12,7 +12,7 @@ import { compileTests } from './compile-tests.mjs'
 import { countCases } from './count-cases.mjs'
 import { programTarget } from './install/program.mjs'
 import { exitOnInstallError } from './install/steps.mjs'
-import { requirePackages, TEST_TOOLS } from './install/system-packages.mjs'
+import { OPTIONAL_TEST_TOOLS, requirePackages, TEST_TOOLS } from './install/system-packages.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 300) * 1000
@@ -80,6 +80,9 @@ function summary({ passed, failures, skips }) {
 }
 
 await requirePackages(TEST_TOOLS, 'to run the tests').catch(exitOnInstallError)
+await requirePackages(OPTIONAL_TEST_TOOLS, 'to test the console, the metrics and the cluster').catch(error =>
+  console.warn(`test: ${error.message}`),
+)
 build()
 const asked = process.argv.slice(2)
 const files =

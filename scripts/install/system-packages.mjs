@@ -19,6 +19,12 @@ export const TOOLCHAIN = {
   'libluajit-5.1-dev': () => luaJitHeaders() !== undefined,
 }
 export const TEST_TOOLS = { 'redis-server': () => runs('redis-server') }
+/** Without one of these, the tests that need it are skipped. */
+export const OPTIONAL_TEST_TOOLS = {
+  chromium: () => runs('chromium'),
+  'etcd-server': () => runs('etcd'),
+  prometheus: () => runs('promtool'),
+}
 export const CONFORMANCE_TOOLS = { tcl: () => spawnSync('tclsh', { input: 'exit\n' }).status === 0 }
 
 /** @param purpose as in 'to run the tests' */
