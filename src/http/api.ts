@@ -1,0 +1,325 @@
+// The JSON API between the server and the console. Types only, without imports, so that browser code can use them.
+//
+// GET takes its input as query parameters and POST as a JSON body. A failure has a 4xx or 5xx status and an ApiFailure.
+// `…AtMs` is Unix time by the server's clock; any other `…Ms` is a duration.
+
+/**
+ * A key, group, consumer or field name. Printable UTF-8 stands for itself, a backslash is doubled, and any other byte
+ * is `\xNN`. Show it and send it back as it is. It may be empty.
+ */
+export type Name = string
+/** 'ms-seq'. */
+export type EntryId = string
+
+export interface ApiFailure {
+  readonly code:
+    | 'bad-request' // 400, 413, 415
+    | 'unauthorized' // 401: log in
+    | 'forbidden' // 403: ACL, Host, Origin or protected mode
+    | 'not-found' // 404
+    | 'refused' // 409: the command's own error
+    | 'moved' // 421: another cluster node has the key
+    | 'unavailable' // 503: loading or busy; try again
+    | 'internal' // 500
+  readonly message: string
+}
+
+export interface SessionInfo {
+  /** Null: a login is required. */
+  readonly user: Name | null
+  /** False for the default user of a server without a password. */
+  readonly loggedIn: boolean
+  readonly version: string
+  readonly databases: number
+  readonly clusterEnabled: boolean
+}
+
+export type ServerState = 'ready' | 'recovering' | 'syncing' | 'disk-full' | 'write-fault' | 'busy' | 'stopping'
+
+export interface Health {
+  readonly state: ServerState
+  readonly message: string
+}
+
+/** Rates are per second, and percentiles cover the time since the previous sample. */
+export interface Sample {
+  readonly atMs: number
+  readonly commands: number
+  /** Calls of XADD, of XREAD and XREADGROUP, and of XACK and XACKDEL. */
+  readonly adds: number
+  readonly reads: number
+  readonly acks: number
+  readonly errors: number
+  readonly latencyP50Us: number | null
+  readonly latencyP99Us: number | null
+  readonly memoryBytes: number
+  readonly diskBytes: number
+  readonly journalBytes: number
+}
+
+export interface Overview {
+  readonly nowMs: number
+  readonly health: Health
+  readonly role: 'primary' | 'replica'
+  readonly uptimeMs: number
+  readonly clients: number
+  readonly memoryBudgetBytes: number
+  readonly diskQuotaBytes: number | null
+  readonly diskAvailableBytes: number
+  readonly diskReserveBytes: number
+  /** Databases that have keys. */
+  readonly databases: readonly { readonly db: number; readonly keys: number }[]
+  /** One a second for the last ten minutes, oldest first. */
+  readonly samples: readonly Sample[]
+}
+
+export interface StreamRef {
+  readonly db: number
+  readonly stream: Name
+}
+
+export interface GroupRef extends StreamRef {
+  readonly group: Name
+}
+
+export type Severity = 'ok' | 'warning' | 'stuck'
+
+export interface GroupHealth extends GroupRef {
+  readonly severity: Severity
+  /** Worst first, such as 'no consumer has read for 12 minutes'. Empty when the severity is 'ok'. */
+  readonly reasons: readonly string[]
+  readonly lag: number
+  readonly pending: number
+  readonly consumers: number
+  readonly oldestPendingMs: number | null
+  readonly oldestUnreadMs: number | null
+  /** Since any consumer last read or claimed. */
+  readonly idleMs: number | null
+  /** Totals under a delivery policy. */
+  readonly redelivered: number
+  readonly deadLettered: number
+  /** Letters that were not redriven, at most the length of their stream. */
+  readonly deadLetters: number
+  readonly observedAtMs: number
+}
+
+export interface GroupRanking {
+  readonly nowMs: number
+  /** Worst first. */
+  readonly groups: readonly GroupHealth[]
+  /** There may be healthier groups than those listed. */
+  readonly truncated: boolean
+  /** The first scan since startup has not ended, so groups in trouble may be missing. */
+  readonly scanning: boolean
+}
+
+export interface StreamSummary extends StreamRef {
+  readonly length: number
+  readonly groups: number
+  readonly lastId: EntryId
+  readonly payloadBytes: number
+  /** Null when the stream has too many groups to add up. */
+  readonly pending: number | null
+  readonly deliveryBytes: number | null
+}
+
+/** Pass `next` as `cursor` to continue. A search may return a short or empty page before its end. */
+export interface Page<T> {
+  readonly items: readonly T[]
+  readonly next: string | null
+}
+
+export interface Paging {
+  readonly cursor?: string
+  /** 1 to 200; the default is 50. */
+  readonly count?: number
+}
+
+export type Action = 'add' | 'ack' | 'release' | 'redrive' | 'rewind' | 'trim' | 'policy'
+
+export interface StreamPolicy {
+  readonly maxAgeMs: number | null
+  readonly maxLen: number | null
+  readonly maxBytes: number | null
+  readonly drop: 'acked' | 'any' | null
+  readonly maxBacklog: number | null
+  readonly fsync: 'always' | null
+}
+
+export interface GroupPolicy {
+  readonly ackWaitMs: number | null
+  readonly maxDeliver: number | null
+  readonly backoff: { readonly minMs: number; readonly maxMs: number } | null
+  readonly deadLetter: Name | null
+  readonly maxPending: number | null
+  readonly consumerTtlMs: number | null
+  readonly orderBy: Name | null
+  readonly lookAhead: number | null
+}
+
+/** The counters of XCFGGET under their own names, such as 'in-flight' and 'scheduled'. */
+export type Counters = Readonly<Record<string, number | string | null>>
+
+export interface StreamDetail extends StreamSummary {
+  readonly nowMs: number
+  readonly firstId: EntryId | null
+  readonly entriesAdded: number
+  /** Worst first; may be fewer than `groups`. */
+  readonly groupHealth: readonly GroupHealth[]
+  /** Null if the user may not run XCFGGET. */
+  readonly policy: StreamPolicy | null
+  readonly counters: Counters
+  /** What the user's ACL permits here. */
+  readonly allowed: readonly Action[]
+}
+
+export interface ConsumerInfo {
+  readonly name: Name
+  readonly pending: number
+  /** Since its last attempt to read, and since its last delivery. */
+  readonly idleMs: number
+  readonly inactiveMs: number | null
+}
+
+export interface GroupDetail extends GroupHealth {
+  readonly nowMs: number
+  readonly lastDeliveredId: EntryId
+  readonly deliveryBytes: number
+  /** Pending entries older than the stream's first entry. */
+  readonly trimmedPending: number
+  /** May be fewer than `consumers`. */
+  readonly consumerList: readonly ConsumerInfo[]
+  readonly policy: GroupPolicy | null
+  readonly counters: Counters
+  readonly allowed: readonly Action[]
+}
+
+export interface Payload {
+  readonly encoding: 'utf8' | 'base64'
+  readonly data: string
+  /** The full size. */
+  readonly bytes: number
+  /** `data` is only the beginning. */
+  readonly truncated: boolean
+}
+
+export interface Fields {
+  readonly fields: readonly { readonly name: Name; readonly value: Payload }[]
+  readonly fieldsOmitted: number
+}
+
+export interface Entry extends Fields {
+  readonly id: EntryId
+}
+
+export interface PendingEntry {
+  readonly id: EntryId
+  /** Null while it waits for a retry. */
+  readonly consumer: Name | null
+  readonly idleMs: number | null
+  readonly deliveries: number
+  /** Its payload was trimmed or deleted. */
+  readonly trimmed: boolean
+}
+
+export interface ScheduledEntry extends Fields {
+  readonly token: string
+  readonly dueAtMs: number
+}
+
+/** `id` is the letter's own, and `fields` are those of the original entry. */
+export interface DeadLetter extends Entry {
+  readonly originalId: EntryId
+  readonly consumer: Name
+  readonly deliveries: number
+  readonly reason: string
+}
+
+export interface ClusterNode {
+  readonly id: string
+  readonly address: string
+  readonly role: 'primary' | 'replica'
+  readonly self: boolean
+  /** Null where this node cannot tell. */
+  readonly online: boolean | null
+  readonly inSync: boolean | null
+  readonly lagBytes: number | null
+}
+
+export interface ClusterShard {
+  readonly id: string
+  readonly epoch: number | null
+  /** Inclusive ranges. */
+  readonly slots: readonly (readonly [number, number])[]
+  readonly nodes: readonly ClusterNode[]
+}
+
+/** Without cluster mode there is one shard without slots: this server, its primary and its replicas. */
+export interface ClusterView {
+  readonly enabled: boolean
+  readonly ok: boolean
+  readonly etcdConnected: boolean | null
+  readonly shards: readonly ClusterShard[]
+}
+
+export interface EntryQuery extends StreamRef, Paging {
+  /** The default is 'desc'. To tail a stream, poll with 'asc' and the last ID seen as `cursor`. */
+  readonly order?: 'asc' | 'desc'
+  /** An ID or Unix ms to start at, inclusive. `cursor` is an ID too, exclusive, and takes precedence. */
+  readonly from?: string
+}
+
+export interface NewField {
+  readonly name: Name
+  readonly value: string
+  readonly encoding?: Payload['encoding']
+}
+
+interface Route<Input, Output> {
+  readonly input: Input
+  readonly output: Output
+}
+
+type Empty = Record<never, never>
+
+export interface GetRoutes {
+  '/api/session': Route<Empty, SessionInfo>
+  /** Needs INFO. `sinceMs` leaves out the samples up to that time. */
+  '/api/overview': Route<{ sinceMs?: number }, Overview>
+  '/api/cluster': Route<Empty, ClusterView>
+  /** Covers all databases. */
+  '/api/groups': Route<{ count?: number }, GroupRanking>
+  /** `search` is a substring, or a glob if it has `*`, `?` or `[`. An exact match comes first. */
+  '/api/streams': Route<{ db: number; search?: Name } & Paging, Page<StreamSummary>>
+  '/api/stream': Route<StreamRef, StreamDetail>
+  /** Lists cut values at 4 KiB. */
+  '/api/entries': Route<EntryQuery, Page<Entry>>
+  /** Cuts values at 256 KiB. */
+  '/api/entry': Route<StreamRef & { id: EntryId }, Entry>
+  '/api/scheduled': Route<StreamRef & Paging, Page<ScheduledEntry>>
+  '/api/group': Route<GroupRef, GroupDetail>
+  '/api/pending': Route<GroupRef & Paging & { consumer?: Name; trimmedOnly?: boolean }, Page<PendingEntry>>
+  /** Oldest first. Empty without a DEADLETTER policy. */
+  '/api/dead-letters': Route<GroupRef & Paging, Page<DeadLetter>>
+}
+
+/** A body has at most 1 MiB, and a list at most 1,000 items. */
+export interface PostRoutes {
+  /** Sets an HttpOnly cookie. An empty `user` means 'default'. */
+  '/api/login': Route<{ user: string; password: string }, SessionInfo>
+  '/api/logout': Route<Empty, SessionInfo>
+  /** Creates the stream if needed. */
+  '/api/add': Route<StreamRef & { id?: string; fields: readonly NewField[] }, { id: EntryId }>
+  '/api/ack': Route<GroupRef & { ids: readonly EntryId[] }, { count: number }>
+  /** XNACK SILENT: the entries lose their owner, and the attempt is refunded. */
+  '/api/release': Route<GroupRef & { ids: readonly EntryId[] }, { count: number }>
+  /** One XREDRIVE, which moves up to 16 MiB. */
+  '/api/redrive': Route<GroupRef & { count?: number }, { count: number }>
+  /** The group next reads the entries added at or after `toMs`. */
+  '/api/rewind': Route<GroupRef & { toMs: number }, { lastDeliveredId: EntryId }>
+  /** Takes either `maxLen` or `minId` (an ID or Unix ms). `ackedOnly` spares what a group has not finished. */
+  '/api/trim': Route<StreamRef & { maxLen?: number; minId?: string; ackedOnly?: boolean }, { count: number }>
+  /** Options that are left out stay as they are, and null clears one. */
+  '/api/stream-policy': Route<StreamRef & { policy: Partial<StreamPolicy> }, Empty>
+  '/api/group-policy': Route<GroupRef & { policy: Partial<GroupPolicy> }, Empty>
+}
