@@ -36,6 +36,7 @@ const DRAIN_POLL_MS = 5
 
 export class ReplicationManager implements Replication, DatasetObserver {
   readonly stats = { ...INITIAL_STATS }
+  promotedAtMs = 0
   holdsExpiry = false
   readonly #parts: LinkParts
   readonly #values: ConfigValues
@@ -239,6 +240,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
   #setLink(address: Address | undefined, handover?: Handover): void {
     this.#link?.stop()
     const link = address && new PrimaryLink({ ...this.#parts, install: () => this.#install() }, address, handover)
+    if (link === undefined && this.isReplica) this.promotedAtMs = this.#parts.clock.nowMs()
     this.#link = link
     this.holdsExpiry = link !== undefined
     if (link === undefined || !this.#running) return

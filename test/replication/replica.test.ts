@@ -3,8 +3,10 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { FakeClock } from '../../src/base/clock.js'
 import { Config } from '../../src/config/config.js'
 import { NEEDS_OPENSSL, startTlsServer } from '../net/tls/fixture.js'
+import { startInProcess } from '../support/in-process.js'
 import { tempDir } from '../support/temp-dir.js'
 import { assertSameState } from '../simulation/state.js'
 import { caughtUp, info, Proxy, startNode, until, words } from './harness.js'
@@ -190,6 +192,24 @@ t.test('a write in the transaction that promotes replaces an expired key, also i
   await until('it is hidden', async () => (await replica.say('GET stale')) === 'nil')
   await replica.say('MULTI', 'REPLICAOF NO ONE', `EVAL "redis.call('LPUSH', 'stale', 'x')" 0`, 'EXEC')
   t.equal(await replica.say('DEBUG LOADAOF', 'LRANGE stale 0 -1'), 'OK x')
+})
+
+t.test('consumers get a whole CONSUMERTTL after a promotion', async t => {
+  const clock = new FakeClock(Date.now())
+  const { server, connect } = await startInProcess(t, tempDir(t), { shutdownTimeout: 0 }, { clock })
+  const client = await connect()
+  server.timers.manual = true
+  const consumersAfter = async (ms: number): Promise<string> => {
+    clock.advance(ms)
+    server.timers.runDue()
+    return words(await client.text('XINFO', 'CONSUMERS', 's', 'g'))
+  }
+  await client.lines(['XGROUP CREATE s g 0 MKSTREAM', 'XGROUP CREATECONSUMER s g c'])
+  await client.lines(['XCFGSET s GROUP g CONSUMERTTL 100'])
+  clock.advance(1000)
+  await client.lines(['MULTI', `REPLICAOF 127.0.0.1 ${proxy.port}`, 'REPLICAOF NO ONE', 'EXEC'])
+  t.match(await consumersAfter(99), /^name c /)
+  t.equal(await consumersAfter(1), '')
 })
 
 t.test('TLS', NEEDS_OPENSSL, async t => {

@@ -13,6 +13,7 @@ const status = {
 
 export const STANDALONE = {
   isReplica: false,
+  promotedAtMs: 0,
   holdsExpiry: false,
   refusesStale: false,
   admitWrite: () => undefined,

@@ -109,9 +109,10 @@ function expireConsumers(ctx: CommandContext, target: KeyedGroup): number {
   }
   const idle: string[] = []
   let nextMs = nowMs + Math.ceil(consumerTtl / 2)
+  // Empty polls are not journaled, and nobody can poll a replica or a server that is down.
+  const servingSinceMs = Math.max(ctx.server.startedAtMs, ctx.server.replication.promotedAtMs)
   group.inspectConsumers(({ name, seenMs }) => {
-    // Empty polls are not journaled, and nobody can poll while the server is down.
-    const expiresMs = Math.max(seenMs, ctx.server.startedAtMs) + consumerTtl
+    const expiresMs = Math.max(seenMs, servingSinceMs) + consumerTtl
     if (expiresMs > nowMs) nextMs = Math.min(nextMs, expiresMs)
     else if (idle.length < BATCH_ENTRIES) idle.push(name)
   })

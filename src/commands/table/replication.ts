@@ -57,6 +57,8 @@ export interface FailoverRequest {
 /** Methods that stand for a command throw ReplyError to refuse it. */
 export interface Replication {
   readonly isReplica: boolean
+  /** When it last ceased to be a replica, in Unix ms; 0 if never. */
+  readonly promotedAtMs: number
   /** Expired keys are hidden, and left for the primary to delete. */
   readonly holdsExpiry: boolean
   /** The link is down and replica-serve-stale-data is off. */
