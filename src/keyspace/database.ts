@@ -218,6 +218,23 @@ export class Database {
     }
   }
 
+  /** In cluster mode only. Includes expired keys that are not removed yet. */
+  countInHashSlot(hashSlot: number): number {
+    return this.#slot.directory.hashSlots?.count(hashSlot) ?? 0
+  }
+
+  /**
+   * The keys that countInHashSlot() counts at the first step, less those removed before their turn. The database may
+   * change between steps. Call return() on an abandoned iteration.
+   */
+  *keysInHashSlot(hashSlot: number): Generator<KeyInfo, void, undefined> {
+    const slot = this.#slot
+    for (const ref of slot.directory.hashSlots?.records(hashSlot) ?? []) {
+      if (slot !== this.#slot) return
+      yield new KeyInfo(slot, ref)
+    }
+  }
+
   /** As scan(), but what has expired is left where it is and given as well: a look changes nothing. */
   look(cursor: bigint, count: number): { cursor: bigint; entries: KeyInfo[] } {
     const refs: RecordRef[] = []

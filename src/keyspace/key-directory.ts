@@ -8,6 +8,7 @@ import { CellArray } from './cell-array.js'
 import { CHUNK_BYTES } from './directory-memory.js'
 import type { DirectoryMemory } from './directory-memory.js'
 import { ExpiryHeap } from './expiry.js'
+import { HashSlotIndex, LINK_BYTES } from './hash-slot-index.js'
 import { Field, KeyRecords, NO_RECORD } from './key-records.js'
 import type { RecordRef } from './key-records.js'
 
@@ -27,12 +28,15 @@ export class KeyDirectory {
   readonly expiries: ExpiryHeap
   /** For hashes with expiring fields: no field expires before this deadline. */
   readonly fieldExpiries: ExpiryHeap
+  /** In cluster mode only. Adds LINK_BYTES to each key. */
+  readonly hashSlots: HashSlotIndex | undefined
   readonly #buckets: CellArray
   /** Of the level that is being filled: there are at most #mask + 1 buckets. */
   #mask = 0
 
-  constructor(memory: DirectoryMemory) {
-    this.records = new KeyRecords(memory)
+  constructor(memory: DirectoryMemory, indexesHashSlots = false) {
+    this.records = new KeyRecords(memory, indexesHashSlots ? LINK_BYTES : 0)
+    this.hashSlots = indexesHashSlots ? new HashSlotIndex(memory, this.records) : undefined
     this.expiries = new ExpiryHeap(memory, this.records, Field.KeyExpiry)
     this.fieldExpiries = new ExpiryHeap(memory, this.records, Field.FieldExpiry)
     this.#buckets = new CellArray(memory, BUCKET_BYTES)
@@ -57,6 +61,7 @@ export class KeyDirectory {
     if (this.size >= this.#buckets.length) this.#split()
     const ref = this.records.add(hash, name)
     this.#link(ref)
+    this.hashSlots?.add(ref)
     return ref
   }
 
@@ -72,11 +77,13 @@ export class KeyDirectory {
     this.expiries.set(ref, 0)
     this.fieldExpiries.set(ref, 0)
     this.#redirect(records.get(ref, Field.Hash), ref, records.get(ref, Field.Next))
+    this.hashSlots?.remove(ref)
     const moved = records.remove(ref)
     if (moved !== NO_RECORD) {
       this.#redirect(records.get(ref, Field.Hash), moved, ref)
       this.expiries.relocated(ref)
       this.fieldExpiries.relocated(ref)
+      this.hashSlots?.relocated(moved, ref)
     }
     while (this.#buckets.length > BUCKETS_MIN + records.size + (records.size >>> 2)) this.#merge()
   }
@@ -108,6 +115,7 @@ export class KeyDirectory {
     this.records.dispose()
     this.expiries.dispose()
     this.fieldExpiries.dispose()
+    this.hashSlots?.dispose()
     this.#buckets.clear()
   }
 
@@ -151,6 +159,7 @@ export class KeyDirectory {
       chunk.setInt32(at, first + i, true)
     }
     this.records.writeRun(first, Field.Next, links)
+    if (this.hashSlots !== undefined) for (let i = 0; i < count; i++) this.hashSlots.add(first + i)
   }
 
   #linkChain(head: RecordRef): void {

@@ -1,6 +1,7 @@
 // The off-heap records of one database's keys: a fixed header, then the name. Records of equal size share a dense
 // array, and the last one fills the gap that a removal leaves, so there is no fragmentation and no compaction pass.
 
+import { hashSlotOfBytes } from '../base/hash-slot.js'
 import { CellArray } from './cell-array.js'
 import type { DirectoryMemory } from './directory-memory.js'
 
@@ -28,7 +29,7 @@ const OBJECT_HIGH = 24
 /** The type code, and above it the reload hint. */
 const TYPE = 26
 const TYPE_BITS = 6
-/** The number of unused bytes after the name. */
+/** The number of bytes after the name, including the trailer. */
 const PADDING = 27
 const NAME = 28
 
@@ -62,9 +63,12 @@ export class KeyRecords {
   readonly #freeIds: number[] = []
   /** The record added last, unless one was removed since. The next one often fits right after it. */
   #newest = NO_RECORD
+  readonly #trailerBytes: number
 
-  constructor(memory: DirectoryMemory) {
+  /** @param trailerBytes room for further 32-bit fields at the end of each record */
+  constructor(memory: DirectoryMemory, trailerBytes = 0) {
     this.#memory = memory
+    this.#trailerBytes = trailerBytes
   }
 
   get(ref: RecordRef, field: Field): number {
@@ -75,6 +79,16 @@ export class KeyRecords {
   set(ref: RecordRef, field: Field, value: number): void {
     const chunk = this.#chunkOf(ref)
     chunk.view.setInt32(offsetOf(chunk, ref) + field, value, true)
+  }
+
+  getTrailer(ref: RecordRef, offset: number): number {
+    const chunk = this.#chunkOf(ref)
+    return chunk.view.getInt32(offsetOf(chunk, ref) + chunk.recordBytes - this.#trailerBytes + offset, true)
+  }
+
+  setTrailer(ref: RecordRef, offset: number, value: number): void {
+    const chunk = this.#chunkOf(ref)
+    chunk.view.setInt32(offsetOf(chunk, ref) + chunk.recordBytes - this.#trailerBytes + offset, value, true)
   }
 
   typeCode(ref: RecordRef): number {
@@ -113,6 +127,12 @@ export class KeyRecords {
     const chunk = this.#chunkOf(ref)
     const at = offsetOf(chunk, ref)
     return chunk.bytes.latin1Slice(at + NAME, at + chunk.recordBytes - chunk.bytes[at + PADDING])
+  }
+
+  hashSlot(ref: RecordRef): number {
+    const chunk = this.#chunkOf(ref)
+    const at = offsetOf(chunk, ref)
+    return hashSlotOfBytes(chunk.bytes, at + NAME, chunk.recordBytes - NAME - chunk.bytes[at + PADDING])
   }
 
   hasName(ref: RecordRef, name: string): boolean {
@@ -220,7 +240,7 @@ export class KeyRecords {
   }
 
   #allocate(hash: number, nameBytes: number): RecordRef {
-    const recordBytes = Math.max(RECORD_BYTES_MIN, (NAME + nameBytes + 3) & ~3)
+    const recordBytes = Math.max(RECORD_BYTES_MIN, (NAME + nameBytes + this.#trailerBytes + 3) & ~3)
     const ref = (this.#newest = this.#cellAfterNewest(recordBytes) || this.#appendCell(recordBytes))
     const { view } = this.#chunkOf(ref)
     const at = (ref & CELL_MASK) * recordBytes

@@ -78,8 +78,10 @@ export class Keyspace {
   readonly #map: DatabaseMap
   readonly #lazyFree: LazyFree
   readonly #context: SlotContext
+  readonly #indexesHashSlots: boolean
 
-  constructor(options: { rows: Rows; databases: number; clock: Clock }) {
+  constructor(options: { rows: Rows; databases: number; clock: Clock; indexesHashSlots?: boolean }) {
+    this.#indexesHashSlots = options.indexesHashSlots === true
     this.rows = options.rows
     this.#context = new SlotContext(options.rows, options.clock)
     this.directoryMemory = this.#context.memory
@@ -90,7 +92,7 @@ export class Keyspace {
     this.#lazyFree = new LazyFree(slot => this.#map.buried(slot.number))
     const databases: Database[] = []
     for (let i = 0; i < options.databases; i++) {
-      databases.push(new Database(this, i, new Slot(this.#map.slotOf(i), this.#context)))
+      databases.push(new Database(this, i, new Slot(this.#map.slotOf(i), this.#context, this.#indexesHashSlots)))
     }
     this.databases = databases
   }
@@ -200,7 +202,7 @@ export class Keyspace {
       if (index !== undefined && index >= this.databases.length && index < PLAUSIBLE_DATABASES) this.#addHidden(index)
     }
     for (const db of this.allDatabases()) {
-      const slot = new Slot(this.#map.slotOf(db.index), this.#context)
+      const slot = new Slot(this.#map.slotOf(db.index), this.#context, this.#indexesHashSlots)
       db.reset(slot, occupied.has(slot.number) ? yield* this.#loadSlot(slot, keys) : [])
       keys += db.size
     }
@@ -223,7 +225,7 @@ export class Keyspace {
 
   /** For Database.flush: a fresh slot for the database; the old one is worked off by lazyFreeSome. */
   renewSlot(index: number, old: Slot): Slot {
-    const slot = new Slot(this.#map.renew(index), this.#context)
+    const slot = new Slot(this.#map.renew(index), this.#context, this.#indexesHashSlots)
     this.#lazyFree.add(old)
     return slot
   }

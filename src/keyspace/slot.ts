@@ -48,6 +48,7 @@ export class Slot {
     /** Unsigned 32-bit; never used twice in a data folder. */
     readonly number: number,
     context: SlotContext,
+    readonly indexesHashSlots = false,
   ) {
     this.#context = context
     this.rows = context.rows
@@ -58,7 +59,7 @@ export class Slot {
   /** The directory, for adding records. */
   writableDirectory(): KeyDirectory {
     if (this.directory === this.#context.emptyDirectory) {
-      this.directory = new KeyDirectory(this.#context.memory)
+      this.directory = new KeyDirectory(this.#context.memory, this.indexesHashSlots)
       this.keys = new KeyTable((hash, name) => this.#open(hash, name))
     }
     return this.directory
