@@ -1,0 +1,175 @@
+// HTTP requests to etcd's JSON gateway: endpoint rotation, TLS, login and time limits.
+
+import { readFileSync } from 'node:fs'
+import type { Agent, IncomingMessage } from 'node:http'
+import { text } from 'node:stream/consumers'
+import { UsageError } from '../../base/errors.js'
+
+export interface EtcdOptions {
+  /** Separated by commas. */
+  readonly urls: string
+  readonly user?: string
+  readonly password?: string
+  readonly caCertFile?: string
+  readonly certFile?: string
+  readonly keyFile?: string
+  /** For one request to one endpoint. */
+  readonly timeoutMs?: number
+}
+
+export class EtcdError extends Error {
+  /** @param code the gRPC status, if etcd answered */
+  constructor(
+    message: string,
+    readonly code?: number,
+  ) {
+    super(message)
+  }
+}
+
+const TIMEOUT_MS = 2000
+/** etcd hashes the password with bcrypt. */
+const LOGIN_TIMEOUT_FACTOR = 3
+const UNAUTHENTICATED = 16
+/** Invalid argument, not found, permission denied, failed precondition: every member would answer the same. */
+const FINAL_CODES: readonly (number | undefined)[] = [3, 5, 7, 9]
+const ERROR_LENGTH_MAX = 200
+
+export class Gateway {
+  readonly #options: EtcdOptions
+  readonly #urls: readonly URL[]
+  readonly #tls: Record<'ca' | 'cert' | 'key', Buffer | undefined>
+  readonly #agents = new Map<URL, Agent>()
+  readonly #streams = new Set<IncomingMessage>()
+  #current = 0
+  #token: Promise<string> | undefined
+  #closed = false
+
+  /** @throws UsageError */
+  constructor(options: EtcdOptions) {
+    this.#options = options
+    this.#urls = options.urls.split(',').map(parseUrl)
+    this.#tls = { ca: readPem(options.caCertFile), cert: readPem(options.certFile), key: readPem(options.keyFile) }
+    if (!options.certFile !== !options.keyFile) throw new UsageError('An etcd client certificate needs its key file')
+    if ((this.#tls.ca ?? this.#tls.cert) !== undefined && this.#urls.some(url => url.protocol === 'http:')) {
+      throw new UsageError('etcd certificates need https:// URLs')
+    }
+  }
+
+  /** Tries each endpoint once. A request that is not idempotent is repeated only if it cannot have been sent. */
+  async call<T>(path: string, body: object, idempotent: boolean): Promise<T> {
+    for (let left = this.#urls.length - 1; ; left--) {
+      const url = this.#urls[this.#current]
+      try {
+        return await this.#authorized<T>(url, path, body)
+      } catch (error) {
+        const { message, code, syscall } = error as NodeJS.ErrnoException
+        const status = error instanceof EtcdError ? error.code : undefined
+        const isFinal = this.#closed || FINAL_CODES.includes(status)
+        if (!isFinal) this.#leave(url)
+        if (isFinal || left === 0 || !(idempotent || syscall === 'connect')) {
+          throw new EtcdError(`etcd at ${url.origin}: ${message || code}`, status)
+        }
+      }
+    }
+  }
+
+  /** A streaming response. It fails after `lifetimeMs`, or when another request finds the endpoint unusable. */
+  async stream(path: string, body: object, lifetimeMs: number): Promise<IncomingMessage> {
+    const url = this.#urls[this.#current]
+    const response = await this.#post(url, path, body, await this.#login(url), lifetimeMs)
+    this.#streams.add(response)
+    return response.once('close', () => this.#streams.delete(response))
+  }
+
+  close(): void {
+    this.#closed = true
+    for (const agent of this.#agents.values()) agent.destroy()
+  }
+
+  #leave(url: URL): void {
+    if (url !== this.#urls[this.#current]) return
+    this.#current = (this.#current + 1) % this.#urls.length
+    for (const stream of this.#streams) stream.destroy()
+    for (const idle of Object.values(this.#agents.get(url)?.freeSockets ?? {}).flat()) idle?.destroy()
+  }
+
+  async #authorized<T>(url: URL, path: string, body: object): Promise<T> {
+    const { timeoutMs = TIMEOUT_MS, user } = this.#options
+    const send = async (): Promise<T> => readJson(await this.#post(url, path, body, await this.#login(url), timeoutMs))
+    try {
+      return await send()
+    } catch (error) {
+      if (!user || !(error instanceof EtcdError)) throw error
+      if (error.code !== UNAUTHENTICATED && !/revision.* is old|invalid auth token/.test(error.message)) throw error
+      this.#token = undefined
+      return send()
+    }
+  }
+
+  #login(url: URL): Promise<string> | undefined {
+    const { user: name, password, timeoutMs = TIMEOUT_MS } = this.#options
+    if (!name) return undefined
+    this.#token ??= this.#post(url, 'auth/authenticate', { name, password }, '', timeoutMs * LOGIN_TIMEOUT_FACTOR)
+      .then(async response => (await readJson<{ token: string }>(response)).token)
+      .catch((error: unknown) => {
+        this.#token = undefined
+        throw error
+      })
+    return this.#token
+  }
+
+  async #post(url: URL, path: string, body: object, token: string | undefined, ms: number): Promise<IncomingMessage> {
+    // Loaded on first use, so that a single node does not pay for them.
+    const http = url.protocol === 'https:' ? await import('node:https') : await import('node:http')
+    if (this.#closed) throw new Error('the client is closed')
+    if (!this.#agents.has(url)) this.#agents.set(url, new http.Agent({ keepAlive: true, ...this.#tls }))
+    // Without this header, a member that has lost its quorum stays silent instead of failing.
+    const headers = { 'Grpc-Metadata-hasleader': 'true', ...(token ? { Authorization: token } : {}) }
+    return new Promise((resolve, reject) => {
+      const options = { method: 'POST', headers, agent: this.#agents.get(url) }
+      const request = http.request(new URL(`/v3/${path}`, url), options, resolve)
+      const timer = setTimeout(() => request.destroy(new Error(`no answer within ${ms} ms`)), ms)
+      request.on('error', reject).once('close', () => clearTimeout(timer))
+      request.end(JSON.stringify(body))
+    })
+  }
+}
+
+function parseUrl(given: string): URL {
+  const full = given.includes('://') ? given.trim() : `http://${given.trim()}`
+  const url = URL.canParse(full) ? new URL(full) : undefined
+  if (url !== undefined && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`) return url
+  // The text is not repeated: it may hold a password.
+  throw new UsageError('An etcd URL must be http://HOST:PORT or https://HOST:PORT, without credentials or a path')
+}
+
+function readPem(path: string | undefined): Buffer | undefined {
+  try {
+    return path ? readFileSync(path) : undefined
+  } catch (error) {
+    throw new UsageError(`Cannot read a TLS file for etcd: ${(error as Error).message}`)
+  }
+}
+
+interface Envelope {
+  readonly header?: object
+  readonly result?: object
+  readonly code?: number
+  readonly message?: string
+  /** An object on streaming endpoints. */
+  readonly error?: { readonly grpc_code?: number; readonly message?: string }
+}
+
+async function readJson<T>(response: IncomingMessage): Promise<T> {
+  const body = await text(response)
+  let json: Envelope | null = null
+  try {
+    json = JSON.parse(body)
+  } catch {
+    // Reported below, with the status.
+  }
+  if (response.statusCode === 200 && (json?.header ?? json?.result) !== undefined) return json as T
+  const message = json?.message ?? json?.error?.message ?? `unexpected HTTP ${response.statusCode} reply: ${body}`
+  throw new EtcdError(String(message).slice(0, ERROR_LENGTH_MAX).trim(), json?.code ?? json?.error?.grpc_code)
+}

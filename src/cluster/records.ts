@@ -1,0 +1,125 @@
+// The cluster's records in etcd, as JSON under one prefix. See docs/format/cluster.md.
+
+export const RECORD_VERSION = 1
+export const SLOT_COUNT = 16384
+export const DEFAULT_CLUSTER_NAME = 'default'
+
+export const SLOTS_KEY = 'slots'
+export const nodeKey = (id: string): string => `nodes/${id}`
+export const presenceKey = (id: string): string => `presence/${id}`
+export const shardKey = (id: string): string => `shards/${id}`
+
+/** Written by the node at startup. A node that no shard lists is a spare. */
+export interface NodeRecord {
+  /** 40 hex digits. */
+  readonly id: string
+  readonly host: string
+  /** 0 if there is no such listener. */
+  readonly port: number
+  readonly tlsPort: number
+  /** Empty if none is announced. */
+  readonly hostname: string
+  /** Changes whenever the node may have lost data that it had journaled. */
+  readonly incarnation: string
+  /** Counts registrations, to expose a data directory that was put back to an earlier state. */
+  readonly starts: number
+}
+
+/** Exists while the node renews its lease. No safety rule depends on the lease. */
+export interface PresenceRecord {
+  readonly id: string
+  readonly report?: ElectionReport
+}
+
+/** What a member of the in-sync set publishes while any member calls for an election. */
+export interface ElectionReport {
+  readonly epoch: number
+  readonly incarnation: string
+  /** Of its last journal record. */
+  readonly sequence: number
+  /** It has no working primary. */
+  readonly suspects: boolean
+}
+
+/** Changed only by compare-and-swap. */
+export interface ShardRecord {
+  readonly id: string
+  /** Grows with every election and handover. */
+  readonly epoch: number
+  readonly primary: string
+  /** All its nodes, the primary included. */
+  readonly nodes: readonly string[]
+  /** Incarnations by node id, the primary included. Each has journaled everything that was acknowledged. */
+  readonly inSync: Readonly<Record<string, string>>
+  /** Asks the primary to hand over to this member. The primary clears it if that fails. */
+  readonly successor?: string
+}
+
+/** Both ends are included. */
+export interface SlotRange {
+  readonly from: number
+  readonly to: number
+  readonly shard: string
+}
+
+/** One record for all slots, so that none can have two owners. */
+export interface SlotsRecord {
+  /** Ascending and disjoint. */
+  readonly ranges: readonly SlotRange[]
+}
+
+type Fields = Record<string, unknown>
+
+const isText = (value: unknown): value is string => typeof value === 'string'
+const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
+const isObject = (value: unknown): value is Fields => typeof value === 'object' && value !== null
+
+const VALIDATORS = new Map<string, (record: Fields, id: string) => boolean>([
+  [
+    'nodes',
+    ({ id, host, hostname, incarnation, port, tlsPort, starts }, name) =>
+      id === name && [host, hostname, incarnation].every(isText) && [port, tlsPort, starts].every(isCount),
+  ],
+  ['presence', ({ id, report }, name) => id === name && (report === undefined || isReport(report))],
+  ['shards', (record, name) => record.id === name && isShard(record)],
+  [SLOTS_KEY, ({ ranges }) => Array.isArray(ranges) && ranges.every((one, i) => isRange(one, ranges[i - 1]?.to ?? -1))],
+])
+
+function isReport(report: unknown): boolean {
+  return isObject(report) && isCount(report.epoch) && isCount(report.sequence) && isText(report.incarnation)
+}
+
+function isShard({ epoch, primary, nodes, inSync, successor = '' }: Fields): boolean {
+  if (!isCount(epoch) || !isText(primary) || !isText(successor) || !isObject(inSync)) return false
+  if (!Array.isArray(nodes) || !nodes.every(isText) || !Object.hasOwn(inSync, primary)) return false
+  return Object.entries(inSync).every(([id, incarnation]) => nodes.includes(id) && isText(incarnation))
+}
+
+function isRange(range: unknown, after: number): boolean {
+  if (!isObject(range) || !isCount(range.from) || !isCount(range.to)) return false
+  return after < range.from && range.from <= range.to && range.to < SLOT_COUNT && isText(range.shard)
+}
+
+/** @throws Error for a record that nodes would refuse */
+export function encodeRecord(key: string, record: object): string {
+  const json = JSON.stringify({ version: RECORD_VERSION, ...record })
+  decodeRecord(key, json)
+  return json
+}
+
+/** Of other kinds of record than those above, only the version is checked. @throws Error */
+export function decodeRecord(key: string, json: string): object {
+  const malformed = (): Error => new Error(`the cluster record '${key}' is malformed`)
+  let parsed: unknown
+  try {
+    parsed = JSON.parse(json)
+  } catch {
+    throw malformed()
+  }
+  if (!isObject(parsed) || !isCount(parsed.version)) throw malformed()
+  const { version, ...record } = parsed
+  if (version !== RECORD_VERSION) throw new Error(`the cluster record '${key}' has the unknown version ${version}`)
+  const [kind] = key.split('/')
+  if (VALIDATORS.get(kind)?.(record, key.slice(kind.length + 1)) === false) throw malformed()
+  return record
+}

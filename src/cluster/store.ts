@@ -1,0 +1,141 @@
+// Reads and changes one cluster's records in etcd, for nodes and tools alike. Every view comes from a linearizable
+// read; the watch only says when to read.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { UsageError } from '../base/errors.js'
+import { EtcdClient } from './etcd/client.js'
+import type { KeyValue } from './etcd/client.js'
+import type { EtcdOptions } from './etcd/gateway.js'
+import { decodeRecord, DEFAULT_CLUSTER_NAME, encodeRecord } from './records.js'
+import { Topology } from './topology.js'
+import type { StoredRecord } from './topology.js'
+
+export interface StoreOptions extends EtcdOptions {
+  readonly name?: string
+}
+
+export interface Change {
+  /** Records by key; undefined deletes. */
+  readonly write: Readonly<Record<string, object | undefined>>
+  /** Further keys that the decision rests on. */
+  readonly unchanged?: readonly string[]
+  /** The written records are deleted when this lease expires. */
+  readonly lease?: string
+}
+
+const POLL_MS = 1000
+const REWATCH_MS = 250
+
+export class ClusterStore {
+  readonly etcd: EtcdClient
+  /** The latest view. It never goes back, and is replaced only when a record has changed. */
+  topology = new Topology()
+  /** Why the last read failed; undefined if it succeeded. */
+  failure: string | undefined = 'etcd has not answered yet'
+  readonly #prefix: string
+  readonly #listeners = new Set<(topology: Topology) => void>()
+  readonly #closing = new AbortController()
+  #reading: Promise<unknown> = Promise.resolve()
+  #nextRead: Promise<Topology> | undefined
+  #wentBack = false
+
+  /** Does not connect yet. @throws UsageError */
+  constructor(options: StoreOptions) {
+    const { name = DEFAULT_CLUSTER_NAME } = options
+    if (!/^[\w.-]{1,64}$/.test(name)) throw new UsageError("A cluster name has 1 to 64 letters, digits, '_', '.' or '-'")
+    this.#prefix = `/millrace/${name}/`
+    this.etcd = new EtcdClient(options)
+  }
+
+  /** Resolves with a view that has every change committed before this call. */
+  refresh(): Promise<Topology> {
+    if (this.#nextRead !== undefined) return this.#nextRead
+    const read = (this.#nextRead = this.#reading.then(() => this.#refresh()))
+    this.#reading = read.catch((error: Error) => (this.failure = error.message))
+    return read
+  }
+
+  /**
+   * One transaction, which commits only if all keys of `change` are still as in `basis`. Refreshes the view either way.
+   * After a rejection the outcome is unknown: it may still commit, until one of those keys changes.
+   */
+  async commit(basis: Topology, { write, unchanged = [], lease }: Change): Promise<boolean> {
+    this.#checkHistory()
+    const keys = [...new Set([...Object.keys(write), ...unchanged])]
+    const committed = await this.etcd.transact(
+      keys.map(key => ({ key: this.#prefix + key, revision: basis.revisionOf(key) })),
+      Object.entries(write).map(([key, record]) => ({
+        key: this.#prefix + key,
+        value: record && encodeRecord(key, record),
+        lease,
+      })),
+    )
+    await this.refresh()
+    return committed
+  }
+
+  /** Calls `decide` with fresh views until its change commits or it returns none. Rejects as commit() does. */
+  async update(decide: (topology: Topology) => Change | undefined): Promise<Topology> {
+    for (let basis = await this.refresh(); ; basis = this.topology) {
+      const change = decide(basis)
+      if (change === undefined || (await this.commit(basis, change))) return this.topology
+    }
+  }
+
+  /** Listeners run in order as soon as the view is replaced. Views may skip revisions. Returns how to unsubscribe. */
+  onChange(listener: (topology: Topology) => void): () => void {
+    this.#listeners.add(listener)
+    return () => void this.#listeners.delete(listener)
+  }
+
+  /** Keeps the view current until close(). */
+  follow(): void {
+    void this.#repeat(POLL_MS, () => this.refresh())
+    void this.#repeat(REWATCH_MS, async () => {
+      if (this.failure === undefined) await this.etcd.watch(this.#prefix, () => void this.refresh())
+    })
+  }
+
+  close(): void {
+    this.#closing.abort()
+    this.#listeners.clear()
+    this.etcd.close()
+  }
+
+  async #repeat(pauseMs: number, attempt: () => Promise<unknown>): Promise<void> {
+    const { signal } = this.#closing
+    while (!signal.aborted) {
+      await attempt().catch(() => undefined)
+      await sleep(pauseMs, undefined, { signal }).catch(() => undefined)
+    }
+  }
+
+  async #refresh(): Promise<Topology> {
+    this.#nextRead = undefined
+    const topology = await this.#read(this.topology)
+    this.failure = undefined
+    if (topology === this.topology) return topology
+    this.topology = topology
+    for (const listener of this.#listeners) listener(topology)
+    return topology
+  }
+
+  async #read(known: Topology): Promise<Topology> {
+    const { revision, count, changed } = await this.etcd.range(this.#prefix, known.revision)
+    this.#wentBack ||= revision < this.topology.revision
+    this.#checkHistory()
+    if (known.revision > 0 && changed.length === 0 && count === known.records.size) return known
+    const records = new Map([...known.records, ...changed.map(one => this.#decode(one))])
+    // A deletion shows only in the count.
+    return records.size === count || known.revision === 0 ? new Topology(revision, records) : this.#read(new Topology())
+  }
+
+  #decode({ key, value, revision }: KeyValue): [string, StoredRecord] {
+    const name = key.slice(this.#prefix.length)
+    return [name, { record: decodeRecord(name, value), revision }]
+  }
+
+  #checkHistory(): void {
+    if (this.#wentBack) throw new Error('etcd has gone back to an earlier revision; its records are no longer trusted')
+  }
+}
