@@ -1,0 +1,212 @@
+// What the subcommands of `millrace cluster` share: their options, the records in etcd, and connections to nodes.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Option } from 'commander'
+import type { Command } from 'commander'
+import type { Redis } from 'ioredis'
+import { systemClock } from '../../base/clock.js'
+import { UsageError } from '../../base/errors.js'
+import type { ToolOutput } from '../../base/tool.js'
+import { EtcdError } from '../../cluster/etcd/gateway.js'
+import { DEFAULT_CLUSTER_NAME } from '../../cluster/records.js'
+import type { NodeRecord } from '../../cluster/records.js'
+import { ClusterStore } from '../../cluster/store.js'
+import type { Change } from '../../cluster/store.js'
+import type { Topology } from '../../cluster/topology.js'
+import { addTlsOptions, connectTool, serverTarget, wholeNumber } from '../../sdk/client/tool-connection.js'
+import type { ConnectionFlags } from '../../sdk/client/tool-connection.js'
+
+export interface Subcommand {
+  readonly name: string
+  readonly summary: string
+  /** Adds its own arguments and options. */
+  configure(command: Command): unknown
+  /** Resolves with the exit status. @throws UsageError */
+  run(admin: ClusterAdmin, command: Command): Promise<number>
+}
+
+export interface AdminFlags extends ConnectionFlags {
+  readonly etcd: string
+  readonly etcdUser?: string
+  readonly etcdPass?: string
+  readonly etcdCacert?: string
+  readonly etcdCert?: string
+  readonly etcdCertKey?: string
+  readonly name?: string
+  readonly timeout?: string
+}
+
+const POLL_MS = 100
+const REQUEST_TIMEOUT_MS = 10_000
+const DEFAULT_TIMEOUT = '60'
+const TIMEOUT_SECONDS_MAX = 1_000_000
+
+export function addAdminOptions(command: Command): Command {
+  command
+    .addOption(new Option('--etcd <urls>', 'etcd URLs, separated by commas').env('MILLRACE_ETCD').makeOptionMandatory())
+    .option('--etcd-user <name>', 'etcd user')
+    .addOption(new Option('--etcd-pass <password>', 'etcd password').env('MILLRACE_ETCD_PASS'))
+    .option('--etcd-cacert <file>', "CA that signed etcd's certificate")
+    .option('--etcd-cert <file>', 'client certificate for etcd')
+    .option('--etcd-cert-key <file>', 'private key of that certificate')
+    .option('--name <name>', "the nodes' cluster-name", DEFAULT_CLUSTER_NAME)
+    .option('--timeout <seconds>', 'how long to wait for nodes to act on a change', DEFAULT_TIMEOUT)
+    .option('--user <name>', 'user on the nodes')
+    .addOption(new Option('--pass <password>', 'password on the nodes').env('MILLRACE_PASS'))
+    .option('--tls', 'connect to the nodes with TLS')
+  return addTlsOptions(command)
+}
+
+function parseAddress(address: string): { host: string; port: string } {
+  const [, ipv6, name, port] = /^(?:\[([\w:.%]+)\]|([\w.-]+)):(\d{1,5})$/.exec(address) ?? []
+  if (Number(port) > 0 && Number(port) <= 65_535) return { host: ipv6 ?? name, port }
+  throw new UsageError(`a node's address is HOST:PORT, not '${address.replace(/^.*@/s, '...@')}'`)
+}
+
+function formatAddress(host: string, port: number): string {
+  return `${host.includes(':') ? `[${host}]` : host}:${port}`
+}
+
+/** Methods reject with UsageError or EtcdError. */
+export class ClusterAdmin {
+  readonly store: ClusterStore
+  readonly #timeoutSeconds: number
+  readonly #clients = new Map<string, Promise<Redis>>()
+  #closed = false
+
+  constructor(
+    readonly flags: AdminFlags,
+    readonly output: ToolOutput,
+  ) {
+    this.#timeoutSeconds = wholeNumber('--timeout', flags.timeout ?? DEFAULT_TIMEOUT, TIMEOUT_SECONDS_MAX)
+    // Refuses bad TLS options before anything is changed.
+    serverTarget(flags)
+    this.store = new ClusterStore({
+      urls: flags.etcd,
+      user: flags.etcdUser,
+      password: flags.etcdPass,
+      caCertFile: flags.etcdCacert,
+      certFile: flags.etcdCert,
+      keyFile: flags.etcdCertKey ?? flags.etcdCert,
+      name: flags.name,
+      timeoutMs: REQUEST_TIMEOUT_MS,
+    })
+  }
+
+  /** The current records of a cluster that has been created. */
+  async topology(): Promise<Topology> {
+    const topology = await this.store.refresh()
+    if (topology.shards.size > 0) return topology
+    throw new UsageError(`etcd holds no cluster named '${this.flags.name}'. See: millrace cluster create --help`)
+  }
+
+  /** As ClusterStore.update(), but the error says when the outcome is unknown. */
+  async update(decide: (topology: Topology) => Change | undefined): Promise<Topology> {
+    let change: Change | undefined
+    try {
+      return await this.store.update(topology => (change = decide(topology)))
+    } catch (error) {
+      if (change === undefined || !(error instanceof EtcdError)) throw error
+      throw new UsageError(`${error.message}. The change may still take effect; see: millrace cluster status`)
+    }
+  }
+
+  addressOf({ host, port, tlsPort }: NodeRecord): string {
+    return formatAddress(host, this.flags.tls === true ? tlsPort || port : port || tlsPort)
+  }
+
+  /** By id or announced address, even if it is down; or by any other address at which it answers. */
+  async findNode(name: string): Promise<NodeRecord> {
+    const topology = await this.store.refresh()
+    const matches = [...topology.nodes.values()].filter(
+      ({ id, host, port, tlsPort }) => id === name || [port, tlsPort].some(one => formatAddress(host, one) === name),
+    )
+    const node = matches.length === 1 ? matches[0] : topology.nodes.get(await this.#idAt(name))
+    if (node === undefined) throw new UsageError(`${name} is not a node of this cluster`)
+    return node
+  }
+
+  /** The nodes at these addresses, which must be distinct, empty and in no shard. */
+  async emptySpares(addresses: readonly string[]): Promise<NodeRecord[]> {
+    addresses.forEach(parseAddress)
+    const nodes: NodeRecord[] = []
+    for (const address of addresses) {
+      let id = await this.#idAt(address)
+      await this.until(async topology => {
+        if (topology.nodes.has((id = await this.#idAt(address)))) return undefined
+        return `${address} has not registered in this etcd; check its cluster-etcd, cluster-name and log`
+      })
+      const { topology } = this.store
+      const twin = nodes.findIndex(node => node.id === id)
+      if (twin >= 0) throw new UsageError(`${addresses[twin]} and ${address} are the same node`)
+      if (topology.shardOfNode(id) !== undefined) throw new UsageError(`${address} already belongs to a shard`)
+      const info = await this.fields(address, ['INFO', 'keyspace', 'memory'])
+      if (Object.keys(info).some(name => /^db\d+$/.test(name)) || Number(info.number_of_libraries) > 0) {
+        throw new UsageError(`${address} is not empty; start it with a new data directory`)
+      }
+      nodes.push(topology.nodes.get(id)!)
+    }
+    return nodes
+  }
+
+  async call<T = unknown>(address: string, [name, ...args]: readonly string[]): Promise<T> {
+    if (!this.#clients.has(address)) {
+      this.#clients.set(address, connectTool(serverTarget({ ...this.flags, ...parseAddress(address) })))
+    }
+    try {
+      const client = await this.#clients.get(address)!
+      client.options.commandTimeout = REQUEST_TIMEOUT_MS
+      return (await client.call(name, args)) as T
+    } catch (error) {
+      this.#disconnect(address)
+      throw error instanceof UsageError ? error : new UsageError(`${address}: ${(error as Error).message}`)
+    }
+  }
+
+  /** The reply to INFO or CLUSTER INFO. */
+  async fields(address: string, command: readonly string[]): Promise<Record<string, string | undefined>> {
+    const text = await this.call<string>(address, command)
+    return Object.fromEntries(Array.from(text.matchAll(/^(\w+):(.*)/gm), ([, name, value]) => [name, value]))
+  }
+
+  /** Polls until `obstacle` names none, for at most --timeout. Errors of etcd and nodes count as obstacles. */
+  async until(obstacle: (topology: Topology) => Promise<string | undefined> | string | undefined): Promise<void> {
+    const startUs = systemClock.monotonicUs()
+    for (let nextNotice = 5; ; await sleep(POLL_MS)) {
+      let reason: string | undefined
+      try {
+        reason = await obstacle(await this.store.refresh())
+      } catch (error) {
+        if (this.#closed || !(error instanceof UsageError || error instanceof EtcdError)) throw error
+        reason = error.message
+      }
+      if (reason === undefined) return
+      const seconds = (systemClock.monotonicUs() - startUs) / 1e6
+      if (seconds >= this.#timeoutSeconds) throw new UsageError(`gave up after ${this.#timeoutSeconds} s: ${reason}`)
+      if (seconds < nextNotice) continue
+      this.output.err(`Waiting: ${reason}\n`)
+      nextNotice = 2 * seconds
+    }
+  }
+
+  close(): void {
+    this.#closed = true
+    this.store.close()
+    for (const address of this.#clients.keys()) this.#disconnect(address)
+  }
+
+  async #idAt(address: string): Promise<string> {
+    if ((await this.fields(address, ['INFO', 'cluster'])).cluster_enabled !== '1') {
+      throw new UsageError(`${address} is not in cluster mode; start it with --cluster-enabled yes --cluster-etcd URL`)
+    }
+    return this.call<string>(address, ['CLUSTER', 'MYID'])
+  }
+
+  #disconnect(address: string): void {
+    this.#clients.get(address)?.then(
+      client => client.disconnect(),
+      () => undefined,
+    )
+    this.#clients.delete(address)
+  }
+}

@@ -1,0 +1,86 @@
+// `millrace cluster create`: forms shards from empty nodes and assigns all slots, in one etcd transaction.
+
+import { UsageError } from '../../base/errors.js'
+import { shardKey, SLOT_COUNT, SLOTS_KEY } from '../../cluster/records.js'
+import { newShard } from '../../cluster/shard-changes.js'
+import type { Topology } from '../../cluster/topology.js'
+import { wholeNumber } from '../../sdk/client/tool-connection.js'
+import type { ClusterAdmin, Subcommand } from './admin.js'
+import { formatStatus, readStatus } from './status.js'
+
+export const REPLICAS_MAX = 15
+/** etcd allows 128 operations in a transaction, and one writes the slots. */
+const INITIAL_SHARDS_MAX = 127
+
+export const createCommand: Subcommand = {
+  name: 'create',
+  summary: 'Forms a cluster from empty nodes, and returns once it serves.',
+  configure: command =>
+    command
+      .argument('<host:port...>', 'nodes started with --cluster-enabled yes and --cluster-etcd')
+      .option('--replicas <n>', 'replicas per shard', '2'),
+  async run(admin, command) {
+    await createCluster(admin, command.args, wholeNumber('--replicas', command.opts().replicas, REPLICAS_MAX))
+    admin.output.out(formatStatus(await readStatus(admin)))
+    return 0
+  },
+}
+
+export async function createCluster(admin: ClusterAdmin, addresses: readonly string[], replicas: number): Promise<void> {
+  const count = addresses.length / (replicas + 1)
+  if (!Number.isInteger(count)) {
+    throw new UsageError(`--replicas ${replicas} needs a multiple of ${replicas + 1} nodes, not ${addresses.length}`)
+  }
+  if (count > INITIAL_SHARDS_MAX) {
+    throw new UsageError(`a new cluster has at most ${INITIAL_SHARDS_MAX} shards; add the others afterwards`)
+  }
+  const refuseExisting = ({ shards, ranges }: Topology): void => {
+    if (shards.size + ranges.length === 0) return
+    throw new UsageError(`a cluster named '${admin.flags.name}' already exists. See: millrace cluster add --help`)
+  }
+  refuseExisting(await admin.store.refresh())
+  const groups = placeNodes(await admin.emptySpares(addresses), count)
+  const shards = groups.map(([primary, ...others]) => newShard(primary, others))
+  const firstSlot = (index: number): number => Math.round((index * SLOT_COUNT) / count)
+  const ranges = shards.map(({ id }, i) => ({ from: firstSlot(i), to: firstSlot(i + 1) - 1, shard: id }))
+  await admin.update(topology => {
+    refuseExisting(topology)
+    return { write: { ...Object.fromEntries(shards.map(one => [shardKey(one.id), one])), [SLOTS_KEY]: { ranges } } }
+  })
+  await untilServing(admin).catch((error: Error) => {
+    throw new UsageError(`${error.message}. The cluster is created, and will serve once that is resolved`)
+  })
+}
+
+/** Groups nodes into shards, primary first. Each shard, and the set of primaries, spans as many hosts as it can. */
+export function placeNodes<T extends { readonly host: string }>(nodes: readonly T[], shards: number): T[][] {
+  const groups = Array.from({ length: shards }, (): T[] => [])
+  const hosts = [...new Set(nodes.map(({ host }) => host))]
+  const byHost = hosts.flatMap(host => nodes.filter(node => node.host === host))
+  byHost.forEach((node, i) => groups[i % shards].push(node))
+  const primaries = new Map(hosts.map(host => [host, 0]))
+  for (const group of groups) {
+    const [{ host }] = group.sort((a, b) => primaries.get(a.host)! - primaries.get(b.host)!)
+    primaries.set(host, primaries.get(host)! + 1)
+  }
+  return groups
+}
+
+/** Until every node is in sync and knows all slots, and every primary accepts writes. */
+export function untilServing(admin: ClusterAdmin): Promise<void> {
+  return admin.until(async topology => {
+    for (const [id, node] of topology.nodes) {
+      const shard = topology.shardOfNode(id)
+      if (shard === undefined) continue
+      const address = admin.addressOf(node)
+      if (!topology.isInSync(id)) {
+        const cause = (await admin.fields(address, ['INFO', 'replication'])).master_link_last_error
+        return `${address} is not in sync${cause ? ` (${cause})` : ''}`
+      }
+      const info = await admin.fields(address, ['CLUSTER', 'INFO'])
+      if (info.cluster_state !== 'ok') return `${address} reports cluster_state:${info.cluster_state}`
+      if (id === shard.primary && info.cluster_writable !== '1') return `${address} does not accept writes`
+    }
+    return undefined
+  })
+}

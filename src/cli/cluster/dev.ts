@@ -1,0 +1,157 @@
+// `millrace cluster dev`: runs etcd and a cluster on loopback until it is interrupted.
+
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { UsageError } from '../../base/errors.js'
+import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { wholeNumber } from '../../sdk/client/tool-connection.js'
+import { parsed, toolCommand } from '../admin/tool-arguments.js'
+import { ClusterAdmin } from './admin.js'
+import { createCluster, REPLICAS_MAX, untilServing } from './create.js'
+import { ETCD_READY, etcdArguments, findOnPath, LocalProcess, LOOPBACK, NODE_READY } from './local-process.js'
+import { formatStatus, readStatus } from './status.js'
+
+export const DEV_SUMMARY = 'Runs etcd and a cluster on this machine, until Ctrl-C.'
+
+const NODES_MAX = 64
+const FIRST_PORT = 7000
+const PORT_MAX = 65_535
+/** Long enough for a replica to take over. */
+const RESTART_SECONDS = 10
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+
+interface Plan {
+  readonly etcdProgram: string
+  readonly dir: string
+  /** Of the first node. The other nodes and etcd's two ports follow. */
+  readonly port: number
+  readonly nodes: number
+  readonly replicas: number
+  readonly directives: readonly string[]
+}
+
+export const devTool: ToolRun = async (argv, output) => {
+  const command = toolCommand('cluster dev', DEV_SUMMARY, output)
+    .argument('[directives...]', 'for every node, after --, such as: -- --appendfsync always')
+    .option('--shards <n>', 'number of shards', '3')
+    .option('--replicas <n>', 'replicas per shard', '2')
+    .option('--port <n>', `the first of consecutive ports (default: free ones from ${FIRST_PORT})`)
+    .option('--dir <dir>', 'keep the cluster here between runs (default: a temporary directory)')
+  if (!parsed(command, argv)) return 0
+  const flags = command.opts<{ shards: string; replicas: string; port?: string; dir?: string }>()
+  const replicas = wholeNumber('--replicas', flags.replicas, REPLICAS_MAX)
+  const nodes = countNodes(flags.dir) || wholeNumber('--shards', flags.shards, NODES_MAX) * (replicas + 1)
+  if (nodes < 1 || nodes > NODES_MAX) throw new UsageError(`cluster dev: it runs 1 to ${NODES_MAX} nodes, not ${nodes}`)
+  const etcdProgram = findOnPath('etcd')
+  if (etcdProgram === undefined) {
+    throw new UsageError('cluster dev: etcd is not on the PATH. On Debian or Ubuntu: apt-get install etcd-server')
+  }
+  const port = await findPorts(wholeNumber('--port', flags.port ?? '0', PORT_MAX - nodes - 1), nodes + 2)
+  const dir = resolve(flags.dir ?? mkdtempSync(join(tmpdir(), 'millrace-cluster-')))
+  const cluster = new DevCluster({ etcdProgram, dir, port, nodes, replicas, directives: command.args }, output)
+  const interrupted = new Promise(done => SIGNALS.forEach(signal => process.on(signal, done)))
+  try {
+    await Promise.race([interrupted, cluster.start().then(() => interrupted)])
+    return 0
+  } catch (error) {
+    throw new UsageError(`cluster dev: ${(error as Error).message}`)
+  } finally {
+    await cluster.stop(flags.dir === undefined ? 'SIGKILL' : 'SIGTERM')
+    if (flags.dir === undefined) rmSync(dir, { recursive: true, force: true })
+  }
+}
+
+/** Those that an earlier run left. */
+function countNodes(dir: string | undefined): number {
+  return dir !== undefined && existsSync(dir) ? readdirSync(dir).filter(name => /^node\d+$/.test(name)).length : 0
+}
+
+/** The first of `count` free ports, which is `wanted` unless that is 0. */
+async function findPorts(wanted: number, count: number): Promise<number> {
+  let first = wanted || FIRST_PORT
+  for (let port = first; port < first + count; port++) {
+    const error = await new Promise<Error | undefined>(done => {
+      const probe = createServer().on('error', done)
+      probe.listen(port, LOOPBACK, () => probe.close(done))
+    })
+    if (error === undefined) continue
+    if (wanted !== 0 || port + count > PORT_MAX) throw new UsageError(`cluster dev: ${error.message}`)
+    first = port + 1
+  }
+  return first
+}
+
+class DevCluster {
+  readonly #etcd: LocalProcess
+  readonly #nodes: LocalProcess[] = []
+  readonly #admin: ClusterAdmin
+  readonly #restarts = new Map<LocalProcess, NodeJS.Timeout>()
+
+  constructor(
+    readonly plan: Plan,
+    readonly output: ToolOutput,
+  ) {
+    const { etcdProgram, dir, port, nodes, directives } = plan
+    const url = `http://${LOOPBACK}:${port + nodes}`
+    const etcdCommand = [etcdProgram, ...etcdArguments(join(dir, 'etcd'), url, [port + nodes + 1], 0)]
+    this.#etcd = new LocalProcess('etcd', etcdCommand, ETCD_READY)
+    const pass = directives.find((_, i) => directives[i - 1] === '--requirepass')
+    this.#admin = new ClusterAdmin({ etcd: url, pass }, output)
+    for (let i = 0; i < nodes; i++) {
+      const home = join(dir, `node${i}`)
+      mkdirSync(home, { recursive: true })
+      const command = [
+        [process.execPath, ...process.execArgv, process.argv[1]],
+        ['--bind', LOOPBACK, '--port', String(port + i), '--dir', home, '--logfile', `${home}.log`],
+        ['--cluster-enabled', 'yes', '--cluster-etcd', url, '--memory-budget', '256mb', '--shutdown-timeout', '0'],
+        pass === undefined ? [] : ['--masterauth', pass],
+        directives,
+      ]
+      this.#nodes.push(new LocalProcess(`${LOOPBACK}:${port + i}`, command.flat(), NODE_READY))
+    }
+  }
+
+  async start(): Promise<void> {
+    const admin = this.#admin
+    await this.#etcd.start()
+    const exists = (await admin.store.refresh()).shards.size > 0
+    await Promise.all(this.#nodes.map(node => node.start()))
+    const addresses = this.#nodes.map(({ name }) => name)
+    await (exists ? untilServing(admin) : createCluster(admin, addresses, this.plan.replicas))
+    const all = [...this.#nodes, this.#etcd]
+    for (const child of all) child.onCrash = status => this.#restartLater(child, `${child.name} exited with ${status}`)
+    const lines = [
+      formatStatus(await readStatus(admin)),
+      `Data and logs: ${this.plan.dir}`,
+      `Process ids:   ${all.map(({ name, pid }) => `${name.replace(`${LOOPBACK}:`, '')}=${pid}`).join(' ')}`,
+      `Connect:       redis-cli -c -p ${this.plan.port}`,
+      `Inspect:       millrace cluster status --etcd ${admin.flags.etcd}`,
+      'The cluster is ready. Press Ctrl-C to stop it.\n',
+    ]
+    this.output.out(lines.join('\n'))
+  }
+
+  async stop(signal: NodeJS.Signals): Promise<void> {
+    this.#admin.close()
+    this.#etcd.onCrash = () => undefined
+    await Promise.all(this.#nodes.map(node => this.#stop(node, signal)))
+    await this.#stop(this.#etcd, 'SIGKILL')
+  }
+
+  #stop(child: LocalProcess, signal: NodeJS.Signals): Promise<void> {
+    clearTimeout(this.#restarts.get(child))
+    return child.kill(signal)
+  }
+
+  #restartLater(child: LocalProcess, reason: string): void {
+    this.output.err(`${reason}; restarting it in ${RESTART_SECONDS} s\n`)
+    const restart = (): Promise<void> =>
+      child.start().then(
+        () => this.output.err(`${child.name} is running again, process id ${child.pid}\n`),
+        (error: Error) => this.output.err(`${error.message}\n`),
+      )
+    this.#restarts.set(child, setTimeout(restart, RESTART_SECONDS * 1000))
+  }
+}

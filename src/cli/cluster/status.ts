@@ -1,0 +1,123 @@
+// `millrace cluster status`: the records in etcd, combined with what each node reports.
+
+import { UsageError } from '../../base/errors.js'
+import { SLOT_COUNT } from '../../cluster/records.js'
+import type { Topology } from '../../cluster/topology.js'
+import type { ClusterAdmin, Subcommand } from './admin.js'
+
+/** Degraded: writes are accepted, but a node is unreachable or not in sync. Down: some writes are not. */
+type Health = 'ok' | 'degraded' | 'down'
+
+export interface NodeStatus {
+  readonly id: string
+  readonly address: string
+  readonly role: 'primary' | 'replica' | 'spare'
+  /** It holds a lease in etcd. */
+  readonly online: boolean
+  readonly inSync: boolean
+  readonly writable?: boolean
+  readonly keys?: number
+  /** In journal records. */
+  readonly offset?: number
+  readonly lag?: number
+  /** Why it did not answer, or why its link to the primary is down. */
+  readonly error?: string
+}
+
+export interface ShardStatus {
+  readonly id: string
+  readonly state: Health
+  readonly epoch: number
+  readonly slots: readonly (readonly [from: number, to: number])[]
+  /** The primary is first. */
+  readonly nodes: readonly NodeStatus[]
+}
+
+export interface ClusterStatus {
+  readonly state: Health
+  readonly slotsServed: number
+  readonly shards: readonly ShardStatus[]
+  readonly spares: readonly NodeStatus[]
+}
+
+export const statusCommand: Subcommand = {
+  name: 'status',
+  summary: 'Shows shards, slots, roles and lag; exits with 2 if any slot takes no writes.',
+  configure: command => command.option('--json', 'the report as JSON'),
+  async run(admin, command) {
+    const status = await readStatus(admin)
+    admin.output.out(command.opts().json === true ? `${JSON.stringify(status)}\n` : formatStatus(status))
+    return status.state === 'down' ? 2 : 0
+  },
+}
+
+export async function readStatus(admin: ClusterAdmin): Promise<ClusterStatus> {
+  const topology = await admin.topology()
+  const ids = new Set([...[...topology.shards.values()].flatMap(({ nodes }) => nodes), ...topology.nodes.keys()])
+  const all = await Promise.all([...ids].map(id => readNode(admin, topology, id)))
+  const shards = [...topology.shards.values()].map((shard): ShardStatus => {
+    const primary = all.find(({ id }) => id === shard.primary)!
+    const replicas = all.filter(node => node !== primary && shard.nodes.includes(node.id))
+    const nodes = [primary, ...replicas.map(node => ({ ...node, lag: lagOf(primary, node) }))]
+    const whole = nodes.every(({ inSync, online, error }) => inSync && online && error === undefined)
+    const state = primary.writable !== true ? 'down' : whole ? 'ok' : 'degraded'
+    const slots = topology.rangesOf(shard.id).map(({ from, to }) => [from, to] as const)
+    return { id: shard.id, state, epoch: shard.epoch, slots, nodes }
+  })
+  shards.sort((a, b) => (a.slots[0]?.[0] ?? SLOT_COUNT) - (b.slots[0]?.[0] ?? SLOT_COUNT))
+  const served = shards.flatMap(({ state, slots }) => (state === 'down' ? [] : slots))
+  const slotsServed = served.reduce((sum, [from, to]) => sum + to - from + 1, 0)
+  const state = slotsServed < SLOT_COUNT ? 'down' : shards.every(shard => shard.state === 'ok') ? 'ok' : 'degraded'
+  return { state, slotsServed, shards, spares: all.filter(({ role }) => role === 'spare') }
+}
+
+function lagOf({ offset: ahead }: NodeStatus, { offset }: NodeStatus): number | undefined {
+  return ahead === undefined || offset === undefined ? undefined : Math.max(0, ahead - offset)
+}
+
+async function readNode(admin: ClusterAdmin, topology: Topology, id: string): Promise<NodeStatus> {
+  const record = topology.nodes.get(id)
+  const shard = topology.shardOfNode(id)
+  const node: NodeStatus = {
+    id,
+    address: record === undefined ? id : admin.addressOf(record),
+    role: shard === undefined ? 'spare' : shard.primary === id ? 'primary' : 'replica',
+    online: topology.isOnline(id),
+    inSync: topology.isInSync(id),
+  }
+  if (record === undefined) return { ...node, error: 'not registered' }
+  try {
+    const info = await admin.fields(node.address, ['INFO', 'replication', 'keyspace'])
+    return {
+      ...node,
+      writable: (await admin.fields(node.address, ['CLUSTER', 'INFO'])).cluster_writable === '1',
+      keys: Number(/keys=(\d+)/.exec(info.db0 ?? '')?.[1] ?? 0),
+      offset: Number(info.slave_repl_offset ?? info.master_repl_offset),
+      error: info.master_link_status === 'down' ? `link down: ${info.master_link_last_error || 'syncing'}` : undefined,
+    }
+  } catch (error) {
+    // Wrong credentials say nothing about the cluster's health.
+    if (!(error instanceof UsageError) || /: (NOAUTH|WRONGPASS|NOPERM) /.test(error.message)) throw error
+    return { ...node, error: error.message }
+  }
+}
+
+export function formatStatus({ state, slotsServed, shards, spares }: ClusterStatus): string {
+  const sections = shards.map(shard => {
+    const slots = shard.slots.map(([from, to]) => (from === to ? from : `${from}-${to}`)).join(',') || 'none'
+    return [`Shard ${shard.id}: ${shard.state}, epoch ${shard.epoch}, slots ${slots}`, ...shard.nodes.map(formatNode)]
+  })
+  if (spares.length > 0) sections.push(['In no shard:', ...spares.map(formatNode)])
+  return `${sections.flat().join('\n')}\nCluster ${state}: ${slotsServed} of ${SLOT_COUNT} slots accept writes\n`
+}
+
+function formatNode({ address, role, inSync, online, keys, lag, error }: NodeStatus): string {
+  const facts = [
+    role !== 'spare' && (inSync ? 'in sync' : 'not in sync'),
+    keys !== undefined && `${keys} keys`,
+    lag !== undefined && `lag ${lag}`,
+    !online && 'no lease in etcd',
+    error,
+  ]
+  return `  ${address.padEnd(21)} ${role.padEnd(8)} ${facts.filter(Boolean).join(', ')}`
+}

@@ -1,0 +1,270 @@
+// A cluster of real processes on loopback, for tests and benchmarks. It is killed and removed at teardown.
+
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { millraceCommand } from '../../bench/programs.js'
+import { UsageError } from '../../src/base/errors.js'
+import { hashSlot } from '../../src/base/hash-slot.js'
+import { clusterTool } from '../../src/cli/cluster/cluster-tool.js'
+import { ETCD_READY, etcdArguments, findOnPath, LocalProcess, NODE_READY } from '../../src/cli/cluster/local-process.js'
+import type { ShardRecord } from '../../src/cluster/records.js'
+import { ClusterStore } from '../../src/cluster/store.js'
+import type { Topology } from '../../src/cluster/topology.js'
+import { RespClient } from '../support/resp-client.js'
+import { tempDir } from '../support/temp-dir.js'
+import type { Teardown } from '../support/temp-dir.js'
+import { NodeClient } from './client.js'
+import type { Argument } from './client.js'
+import { Network, reservePort } from './network.js'
+
+export const needsEtcd = { skip: findOnPath('etcd') === undefined && 'etcd is not installed' }
+
+/** Errors that say that the command did not run, and may succeed later or elsewhere. */
+export const REFUSED = /^(MOVED|CLUSTERDOWN|TRYAGAIN|NOREPLICAS|LOADING|MASTERDOWN) /
+
+const PATIENCE_MS = 90_000
+
+/** Resolves with the first truthy result. An exception counts as "not yet". */
+export async function until<T>(what: string, look: () => T | Promise<T>): Promise<Exclude<T, false | undefined>> {
+  for (const end = performance.now() + PATIENCE_MS; ; await sleep(50)) {
+    let failure = ''
+    try {
+      const result = await look()
+      if (result) return result as Exclude<T, false | undefined>
+    } catch (error) {
+      failure = `: ${(error as Error).message}`
+    }
+    if (performance.now() > end) throw new Error(`gave up waiting until ${what}${failure}`)
+  }
+}
+
+/** Runs `use` outside tap, and then the teardowns in reverse order. */
+export async function withTeardown<T>(use: (t: Teardown) => Promise<T>): Promise<T> {
+  const steps: (() => unknown)[] = []
+  try {
+    return await use({ teardown: step => void steps.unshift(step) })
+  } finally {
+    for (const step of steps) await step()
+  }
+}
+
+/** `millrace cluster ARGS`, in this process. */
+export async function runCli(args: readonly string[]): Promise<{ status: number; out: string; err: string }> {
+  const result = { status: 1, out: '', err: '' }
+  try {
+    result.status = await clusterTool(args, { out: text => (result.out += text), err: text => (result.err += text) })
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error
+    result.err += error.message
+  }
+  return result
+}
+
+export interface Etcd {
+  /** Separated by commas. */
+  readonly urls: string
+  readonly members: readonly (LocalProcess & { readonly port: number })[]
+}
+
+export async function startEtcd(t: Teardown, { members = 1, scheme = 'http', args = [] as string[] } = {}) {
+  const dir = tempDir(t, 'millrace-etcd')
+  const ports = await Promise.all(Array.from({ length: members }, () => reservePort(2)))
+  const peerPorts = ports.map(port => port + 1)
+  const urls = ports.map(port => `${scheme}://127.0.0.1:${port}`)
+  // A lone member would otherwise wait up to a second to elect itself.
+  const quick = members === 1 ? ['--heartbeat-interval=50', '--election-timeout=250'] : []
+  const processes = ports.map((port, i) => {
+    const command = ['etcd', ...etcdArguments(join(dir, String(i)), urls[i], peerPorts, i), ...quick, ...args]
+    const member = Object.assign(new LocalProcess(`etcd${i}`, command, ETCD_READY), { port })
+    t.teardown(() => member.kill())
+    return member
+  })
+  await Promise.all(processes.map(member => member.start()))
+  return { urls: urls.join(','), members: processes } satisfies Etcd
+}
+
+/** Keeps its port and directory across kill() and start(). Clients reach it directly, whatever the partitions. */
+export class ClusterNode extends LocalProcess {
+  readonly address: string
+  readonly #client: NodeClient
+
+  constructor(
+    name: string,
+    readonly port: number,
+    readonly dir: string,
+    args: readonly string[],
+  ) {
+    const place = ['--bind', '127.0.0.1', '--port', String(port), '--dir', dir]
+    super(name, [process.execPath, ...millraceCommand(), ...place, ...args], NODE_READY)
+    this.address = `127.0.0.1:${port}`
+    this.#client = new NodeClient(port)
+  }
+
+  /** On one shared connection. Rejects with an error reply. */
+  call<T = unknown>(...args: Argument[]): Promise<T> {
+    return this.#client.call<T>(...args)
+  }
+
+  /** The fields of INFO and CLUSTER INFO. */
+  async info(): Promise<Record<string, string>> {
+    const text = (await Promise.all([this.call('INFO'), this.call('CLUSTER', 'INFO')])).join('\n')
+    return Object.fromEntries(Array.from(text.matchAll(/^(\w+):(.*)/gm), ([, name, value]) => [name, value]))
+  }
+
+  connect(): Promise<RespClient> {
+    return RespClient.connect(this.port)
+  }
+
+  override async kill(signal?: NodeJS.Signals): Promise<void> {
+    await super.kill(signal)
+    this.#client.close()
+  }
+
+  /** Kills it and deletes its data. */
+  async wipe(): Promise<void> {
+    await this.kill()
+    rmSync(this.dir, { recursive: true, force: true })
+  }
+
+  /** Kills it, and makes its next start look like the first after a reboot. Its files keep their contents. */
+  async cutPower(): Promise<void> {
+    await this.kill()
+    const path = join(this.dir, 'cluster.json')
+    writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')), bootId: 'an earlier boot' }))
+  }
+}
+
+export interface ClusterOptions {
+  /** Default 1. */
+  readonly shards?: number
+  readonly replicas?: number
+  readonly spares?: number
+  readonly etcdMembers?: number
+  /** Directives for every node. */
+  readonly args?: readonly string[]
+  /** Routes the links among nodes and spares, and theirs to etcd, through `network`. */
+  readonly proxied?: boolean
+  /** False leaves out `cluster create`. */
+  readonly create?: boolean
+}
+
+export class TestCluster {
+  /** At first, node i is in the shard with slot range i % shards, and the first ones are the primaries. */
+  readonly nodes: ClusterNode[] = []
+  readonly spares: ClusterNode[] = []
+  /** Its parties are the nodes and `etcd.members`. */
+  readonly network = new Network()
+  readonly store: ClusterStore
+  readonly #t: Teardown
+  readonly #dir: string
+  #added = 0
+
+  constructor(
+    t: Teardown,
+    readonly etcd: Etcd,
+    readonly options: ClusterOptions,
+  ) {
+    this.#t = t
+    this.#dir = tempDir(t, 'millrace-cluster')
+    this.store = new ClusterStore({ urls: etcd.urls })
+    t.teardown(() => {
+      this.store.close()
+      this.network.close()
+    })
+  }
+
+  /** Starts one more spare, without proxies. */
+  async addNode(args: readonly string[] = [], port?: number): Promise<ClusterNode> {
+    const name = `node${this.#added++}`
+    const all = ['--cluster-enabled', 'yes', '--cluster-etcd', this.etcd.urls, ...(this.options.args ?? []), ...args]
+    const node = new ClusterNode(name, port ?? (await reservePort()), join(this.#dir, name), all)
+    this.spares.push(node)
+    this.#t.teardown(() => node.kill())
+    await node.start()
+    return node
+  }
+
+  cli(subcommand: string, ...args: string[]): ReturnType<typeof runCli> {
+    return runCli([subcommand, '--etcd', this.etcd.urls, ...args])
+  }
+
+  topology(): Promise<Topology> {
+    return until('etcd answers', () => this.store.refresh())
+  }
+
+  /** The primary is first. */
+  nodesOf({ primary, nodes }: ShardRecord): ClusterNode[] {
+    const ports = [...new Set([primary, ...nodes])].map(id => this.store.topology.nodes.get(id)?.port)
+    return ports.map(port => [...this.nodes, ...this.spares].find(node => node.port === port)!)
+  }
+
+  async shardOf(key: string): Promise<ShardRecord> {
+    return (await this.topology()).shardOfSlot(hashSlot(key))!
+  }
+
+  async primaryOf(key: string): Promise<ClusterNode> {
+    return this.nodesOf(await this.shardOf(key))[0]
+  }
+
+  async replicasOf(key: string): Promise<ClusterNode[]> {
+    return this.nodesOf(await this.shardOf(key)).slice(1)
+  }
+
+  /** Sends a command to the primary of `key`. Repeats it while it is refused, but not after an unknown outcome. */
+  async call<T = unknown>(key: string, ...args: Argument[]): Promise<T> {
+    const { reply } = await until(`${args[0]} is served`, async () => {
+      const primary = await this.primaryOf(key)
+      await primary.call('PING')
+      const sent = primary.call<T>(...args)
+      await sent.catch((error: Error) => REFUSED.test(error.message) && Promise.reject(error))
+      return { reply: sent }
+    })
+    return reply
+  }
+
+  /** Until all nodes of all shards are in sync and every primary accepts writes. */
+  async healthy(): Promise<void> {
+    await until('the cluster is healthy', async () => {
+      const topology = await this.store.refresh()
+      for (const shard of topology.shards.values()) {
+        if (!shard.nodes.every(id => topology.isInSync(id) && topology.isOnline(id))) {
+          throw new Error(`not all of ${this.nodesOf(shard).map(({ name }) => name)} are online and in sync`)
+        }
+      }
+      for (const shard of topology.shards.values()) {
+        const [primary, ...replicas] = this.nodesOf(shard)
+        const info = await primary.call<string>('CLUSTER', 'INFO')
+        if (!info.includes('cluster_writable:1')) throw new Error(`${primary.name} accepts no writes`)
+        for (const replica of replicas) {
+          const link = await replica.call<string>('INFO', 'replication')
+          if (!link.includes('master_link_status:up')) throw new Error(`the link of ${replica.name} is down`)
+        }
+      }
+      return true
+    })
+  }
+}
+
+async function proxyDirectives({ network, etcd }: TestCluster, ports: number[], index: number): Promise<string[]> {
+  const via = async (port: number): Promise<string> => `127.0.0.1:${await network.proxy(ports[index], port)}`
+  const members = etcd.members.map((_, i, all) => all[(i + index) % all.length])
+  const urls = await Promise.all(members.map(async ({ port }) => `http://${await via(port)}`))
+  const links = await Promise.all(ports.map(async port => `127.0.0.1:${port}=${await via(port)}`))
+  return ['--cluster-etcd', urls.join(','), '--cluster-test-link-map', links.join(',')]
+}
+
+export async function startCluster(t: Teardown, options: ClusterOptions = {}): Promise<TestCluster> {
+  const { shards = 1, replicas = 0, spares = 0, etcdMembers, proxied = false, create = true } = options
+  const cluster = new TestCluster(t, await startEtcd(t, { members: etcdMembers }), options)
+  const count = shards * (replicas + 1)
+  const ports = await Promise.all(Array.from({ length: count + spares }, () => reservePort()))
+  const args = await Promise.all(ports.map(async (_, i) => (proxied ? proxyDirectives(cluster, ports, i) : [])))
+  await Promise.all(ports.map((port, i) => cluster.addNode(args[i], port)))
+  cluster.nodes.push(...cluster.spares.splice(0, count))
+  if (!create) return cluster
+  const addresses = cluster.nodes.map(({ address }) => address)
+  const { status, err } = await cluster.cli('create', '--replicas', String(replicas), ...addresses)
+  if (status !== 0) throw new Error([err, ...cluster.nodes.map(({ log }) => log)].join('\n'))
+  return cluster
+}
