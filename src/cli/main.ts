@@ -28,7 +28,7 @@ const UNREADABLE =
   'Restore the data folder from a copy.\n'
 
 /** These open no data directory, and run without the native addon. */
-const CLIENT_TOOLS: ReadonlySet<string> = new Set(['worker', 'mailbox', 'verify'])
+const CLIENT_TOOLS: ReadonlySet<string> = new Set(['worker', 'mailbox', 'verify', 'cluster'])
 
 const startedUs = systemClock.monotonicUs()
 

@@ -96,6 +96,14 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
     },
   ],
   [
+    'cluster',
+    {
+      takes: 'create|status|add|remove|rebalance|failover|dev [--etcd <url>] [host:port...]',
+      summary: 'Forms, inspects and changes a cluster, or runs one on this machine.',
+      load: async () => (await import('./cluster/cluster-tool.js')).clusterTool,
+    },
+  ],
+  [
     'worker',
     {
       takes: '[stream...] [--url <url>] [--interval <s>] [--count <n>] [--json]',
