@@ -1,0 +1,83 @@
+// The client-facing side of a cluster node: routing, pub/sub between nodes, and the topology as CLUSTER shows it.
+
+import { ReplyError } from '../../base/errors.js'
+import type { Cluster, NodeView, ShardView } from '../../commands/table/cluster.js'
+import { nodeKey, shardKey } from '../records.js'
+import type { ShardRecord } from '../records.js'
+import { withForcedPrimary, withSuccessor } from '../shard-changes.js'
+import type { Topology } from '../topology.js'
+import type { FrontendParts } from './parts.js'
+import { Relay } from './relay.js'
+import { Router } from './router.js'
+
+export class ClusterFrontend implements Cluster {
+  readonly router: Router
+  readonly relay: Relay
+  readonly #parts: FrontendParts
+
+  constructor(parts: FrontendParts) {
+    this.#parts = parts
+    this.router = new Router(parts)
+    this.relay = new Relay(parts)
+  }
+
+  get myId(): string {
+    return this.#parts.node.id
+  }
+
+  get isSpare(): boolean {
+    return this.#parts.node.shard === undefined
+  }
+
+  shards(): ShardView[] {
+    const { topology } = this.#parts.node
+    const spare = { id: this.myId, epoch: 0, primary: this.myId, nodes: [] }
+    return [...topology.shards.values(), ...(this.isSpare ? [spare] : [])].map(({ id, epoch, primary, nodes }) => ({
+      id,
+      epoch,
+      ranges: topology.rangesOf(id),
+      primary: this.#nodeView(primary),
+      replicas: nodes.filter(other => other !== primary).map(other => this.#nodeView(other)),
+    }))
+  }
+
+  info(): Record<string, string | number> {
+    return this.#parts.node.info()
+  }
+
+  failover(force: boolean): Promise<unknown> {
+    const { node } = this.#parts
+    this.#shardToLead(node.topology)
+    return node.store.update(topology => {
+      const shard = this.#shardToLead(topology)
+      const changed = (force ? withForcedPrimary : withSuccessor)(shard, topology.nodes.get(node.id)!)
+      return { write: { [shardKey(shard.id)]: changed }, unchanged: [nodeKey(node.id)] }
+    })
+  }
+
+  stop(): void {
+    this.relay.stop()
+  }
+
+  /** @throws ReplyError unless this node is an in-sync replica */
+  #shardToLead(topology: Topology): ShardRecord {
+    const shard = topology.shardOfNode(this.myId)
+    if (shard === undefined || shard.primary === this.myId) {
+      throw new ReplyError('ERR You should send CLUSTER FAILOVER to a replica')
+    }
+    if (topology.isInSync(this.myId)) return shard
+    throw new ReplyError("ERR This replica is not in sync; 'millrace cluster failover --force' accepts losing writes")
+  }
+
+  #nodeView(id: string): NodeView {
+    const { topology } = this.#parts.node
+    const { server } = this.#parts.executor
+    const isMe = id === this.myId
+    const unregistered = { host: '', hostname: '', port: isMe ? server.tcpPort : 0, tlsPort: 0 }
+    const { host, hostname, port, tlsPort } = topology.nodes.get(id) ?? unregistered
+    const isCurrent = topology.isInSync(id) || topology.shardOfNode(id) === undefined
+    const health = isMe || topology.isOnline(id) ? (isCurrent ? 'online' : 'loading') : 'fail'
+    const offset = isMe ? Math.max(0, Number(server.replication.info().master_repl_offset)) : 0
+    return { id, ip: host, hostname, port, tlsPort, health, offset }
+  }
+}

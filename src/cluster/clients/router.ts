@@ -1,0 +1,189 @@
+// Decides whether a client's command runs on this node, waits for a handover, or is redirected. Every retry of a
+// command passes admission again, so only clients that are blocked, subscribed or watching need to hear of a change.
+
+import { ReplyError, replyErrors } from '../../base/errors.js'
+import { hashSlot, SLOT_COUNT } from '../../base/hash-slot.js'
+import { endpointOf, portFor } from '../../commands/cluster/endpoints.js'
+import type { RoutedSession, Routing } from '../../commands/table/cluster.js'
+import { ScriptFlag } from '../../commands/table/scripts.js'
+import type { Session } from '../../commands/table/server.js'
+import { Flag } from '../../commands/table/spec.js'
+import type { TableRow } from '../../commands/table/table.js'
+import { LOADING } from '../../exec/admission.js'
+import type { Request } from '../../resp/request.js'
+import type { FrontendParts } from './parts.js'
+import { commonSlot, NO_KEYS, RequestSlots, SEVERAL_SLOTS, slotOfArgument } from './request-slots.js'
+
+const CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
+const UNASSIGNED = 'CLUSTERDOWN Hash slot not served'
+const NO_CLUSTER_SCRIPT = "ERR Can not run script on cluster, 'no-cluster' flag is set."
+const SCRIPT_CROSS_SLOT = 'ERR Script attempted to access keys that do not hash to the same slot'
+const SCRIPT_NOT_LOCAL = 'ERR Script attempted to access a non local key in a cluster node'
+const SCRIPT_UNASSIGNED = 'ERR Script attempted to access a slot not served'
+const SCRIPT_HELD = 'TRYAGAIN Script attempted to access an undeclared slot during its handover'
+/** The position of the first key in EVAL and FCALL. */
+const SCRIPT_KEYS_AT = 3
+
+/** FLUSHALL and scripts can reach any slot without naming a key. Nodes send each other only admin commands. */
+function mayReachAnySlot({ flags, spec, runsCommands }: TableRow): boolean {
+  return runsCommands || (spec.keys.length === 0 && (flags & (Flag.Write | Flag.Admin)) === Flag.Write)
+}
+
+export class Router implements Routing {
+  readonly #parts: FrontendParts
+  readonly #slots: RequestSlots
+  readonly #execRow: TableRow | undefined
+  /** By slot: 1 if it belongs to this node's shard. */
+  #owned = new Uint8Array(SLOT_COUNT)
+  #isPrimary = false
+  /** By slot: how many holds cover it. */
+  readonly #holds = new Uint16Array(SLOT_COUNT)
+  #holdCount = 0
+  readonly #deferredKeys = new Set<string>()
+  readonly #script = { slot: NO_KEYS, mayCrossSlots: false, readsFromReplica: false }
+
+  constructor(parts: FrontendParts) {
+    this.#parts = parts
+    this.#slots = new RequestSlots(parts.executor.table)
+    this.#execRow = parts.executor.table.row('exec')
+    this.#update()
+    parts.node.onChange(() => this.#update())
+  }
+
+  owns(slot: number): boolean {
+    return this.#owned[slot] === 1
+  }
+
+  isHeld(slot: number): boolean {
+    return this.#holds[slot] > 0
+  }
+
+  /**
+   * Keeps all clients away from these slots until the returned function is called; they are then routed anew. Call
+   * between commands. Holds may overlap.
+   */
+  hold(slots: Iterable<number>): () => void {
+    const held = Array.from(slots)
+    for (const slot of held) this.#holds[slot]++
+    this.#holdCount++
+    let released = false
+    return () => {
+      if (released) return
+      released = true
+      for (const slot of held) this.#holds[slot]--
+      this.#holdCount--
+      this.#redirectWaiting()
+      this.#parts.executor.releasePostponed()
+      this.#wakeDeferred()
+    }
+  }
+
+  holds(session: RoutedSession, row: TableRow, request: Request): boolean {
+    if (this.#holdCount === 0) return false
+    if (row !== this.#execRow) return this.#isHeldFor(row, this.#slots.of(row, request))
+    const queued = session.multi?.commands ?? []
+    return queued.some(call => this.#isHeldFor(call.row, this.#slots.of(call.row, call.request)))
+  }
+
+  refusal(session: RoutedSession, row: TableRow, request: Request): string | undefined {
+    const slot = row === this.#execRow ? this.#transactionSlot(session) : this.#slots.of(row, request)
+    if (slot === NO_KEYS) return undefined
+    if (slot < 0) return slot === SEVERAL_SLOTS ? CROSS_SLOT : replyErrors.noMemory
+    if (this.owns(slot) && (this.#isPrimary || this.#replicaServes(session, row, request))) return undefined
+    return this.#redirection(session, slot)
+  }
+
+  defersWakeup(key: string): boolean {
+    if (this.#holdCount === 0 || !this.isHeld(hashSlot(key))) return false
+    this.#deferredKeys.add(key)
+    return true
+  }
+
+  beginScript(caller: Session, request: Request, keyCount: number, flags: number | undefined): void {
+    if (((flags ?? 0) & ScriptFlag.NoCluster) !== 0) throw new ReplyError(NO_CLUSTER_SCRIPT)
+    const script = this.#script
+    script.mayCrossSlots = flags === undefined || (flags & ScriptFlag.AllowCrossSlotKeys) !== 0
+    script.slot = keyCount === 0 ? NO_KEYS : slotOfArgument(request, SCRIPT_KEYS_AT)
+    script.readsFromReplica = caller.readsFromReplica === true
+  }
+
+  scriptRefusal(row: TableRow, request: Request): string | undefined {
+    const script = this.#script
+    const slot = this.#slots.of(row, request)
+    if (this.#holdCount > 0 && this.#isHeldFor(row, slot)) return SCRIPT_HELD
+    if (slot === NO_KEYS) return undefined
+    if (slot < 0) return `ERR Command '${row.name}' in script attempted to access keys that don't hash to the same slot`
+    if (!this.owns(slot) || !(this.#isPrimary || script.readsFromReplica || (row.flags & Flag.PubSub) !== 0)) {
+      return this.#parts.node.topology.shardOfSlot(slot) === undefined ? SCRIPT_UNASSIGNED : SCRIPT_NOT_LOCAL
+    }
+    if (script.slot === NO_KEYS) script.slot = slot
+    return script.mayCrossSlots || script.slot === slot ? undefined : SCRIPT_CROSS_SLOT
+  }
+
+  #isHeldFor(row: TableRow, slot: number): boolean {
+    return slot === NO_KEYS ? mayReachAnySlot(row) : slot >= 0 && this.isHeld(slot)
+  }
+
+  #transactionSlot({ multi }: RoutedSession): number {
+    let slot = NO_KEYS
+    if (multi === undefined || multi.aborted) return slot
+    for (const { row, request } of multi.commands) slot = commonSlot(slot, this.#slots.of(row, request))
+    return slot
+  }
+
+  #replicaServes(session: RoutedSession, row: TableRow, request: Request): boolean {
+    if ((row.flags & Flag.PubSub) !== 0) return true
+    if (session.readsFromReplica !== true) return false
+    if (row === this.#execRow) return (session.multi!.flags & Flag.Write) === 0
+    const flags = row.runsCommands ? this.#parts.executor.server.scripts.commandFlags(row, request) : row.flags
+    return (flags & Flag.Write) === 0
+  }
+
+  #redirection(session: Session, slot: number): string {
+    const { node, config, executor } = this.#parts
+    const shard = node.topology.shardOfSlot(slot)
+    const owner = shard && node.topology.nodes.get(shard.primary)
+    if (owner === undefined) return executor.loading ? LOADING : UNASSIGNED
+    return `MOVED ${slot} ${endpointOf(config.values, owner.host, owner.hostname)}:${portFor(session, owner)}`
+  }
+
+  #update(): void {
+    const { node, executor, sessions } = this.#parts
+    const { shard, topology } = node
+    const [ownedBefore, wasPrimary] = [this.#owned, this.#isPrimary]
+    this.#owned = new Uint8Array(SLOT_COUNT)
+    this.#isPrimary = shard?.primary === node.id
+    if (shard !== undefined) for (const { from, to } of topology.rangesOf(shard.id)) this.#owned.fill(1, from, to + 1)
+    const demoted = wasPrimary && !this.#isPrimary
+    if (!demoted && ownedBefore.every((owned, slot) => owned <= this.#owned[slot])) return
+    // This node may miss further changes to the keys that its clients cache or watch.
+    executor.tracking.flush()
+    for (const session of sessions) {
+      session.watchBroken ||= session.watchedKeys.some(({ key }) => demoted || !this.owns(hashSlot(key)))
+    }
+    this.#redirectWaiting()
+    executor.releasePostponed()
+  }
+
+  #redirectWaiting(): void {
+    const { executor, sessions } = this.#parts
+    for (const session of sessions) {
+      if (session.waiter === undefined) continue
+      const { row, request } = session.waiter.command
+      const refusal = this.holds(session, row, request) ? undefined : this.refusal(session, row, request)
+      if (refusal !== undefined) executor.runner.waits.unblock(session, 'error', refusal)
+    }
+    for (const channel of executor.pubsub.names('shard')) {
+      const slot = hashSlot(channel)
+      if (!this.owns(slot) && !this.isHeld(slot)) executor.pubsub.closeShardChannel(channel)
+    }
+  }
+
+  #wakeDeferred(): void {
+    const { runner, held } = this.#parts.executor
+    for (const key of this.#deferredKeys) runner.blocked.touch(0, key)
+    this.#deferredKeys.clear()
+    // Otherwise the end of the running or the next command serves them.
+    if (runner.blocked.hasReady && !runner.running && !held) runner.background(() => undefined)
+  }
+}

@@ -1,0 +1,79 @@
+// Cluster mode as commands, the executor and scripts see it. Implemented in src/cluster; absent on a single node.
+
+import type { Request } from '../../resp/request.js'
+import type { Session } from './server.js'
+import type { TableRow } from './table.js'
+
+/** A client, with the commands that it has queued since MULTI. */
+export interface RoutedSession extends Session {
+  readonly multi?: {
+    readonly commands: readonly { readonly row: TableRow; readonly request: Request }[]
+    readonly flags: number
+    readonly aborted: boolean
+  }
+}
+
+export interface Routing {
+  /** Whether the slot belongs to this node's shard. */
+  owns(slot: number): boolean
+  /** Whether the request must wait for a handover. That takes precedence over refusal(). */
+  holds(session: RoutedSession, row: TableRow, request: Request): boolean
+  /** The error reply for a request that this node must not run. */
+  refusal(session: RoutedSession, row: TableRow, request: Request): string | undefined
+  /** True if clients blocked on the key must not be served now. The key becomes ready again later. */
+  defersWakeup(key: string): boolean
+  /** @param flags of the script; undefined without a shebang @throws ReplyError */
+  beginScript(caller: Session, request: Request, keyCount: number, flags: number | undefined): void
+  /** As refusal(), for a command of the running script. */
+  scriptRefusal(row: TableRow, request: Request): string | undefined
+}
+
+export interface NodeView {
+  readonly id: string
+  readonly ip: string
+  /** Empty if none is announced. */
+  readonly hostname: string
+  /** 0 if there is no such listener. */
+  readonly port: number
+  readonly tlsPort: number
+  readonly health: 'online' | 'loading' | 'fail'
+  /** 0 if this node does not know it. */
+  readonly offset: number
+}
+
+export interface ShardView {
+  readonly id: string
+  readonly epoch: number
+  /** Ascending; both ends are included. */
+  readonly ranges: readonly { readonly from: number; readonly to: number }[]
+  readonly primary: NodeView
+  readonly replicas: readonly NodeView[]
+}
+
+export interface LinkView {
+  readonly nodeId: string
+  readonly createdAtMs: number
+  readonly queuedBytes: number
+}
+
+/** Carries pub/sub messages between nodes. */
+export interface MessageRelay {
+  readonly stats: { sent: number; received: number; overflows: number }
+  readonly links: readonly LinkView[]
+  /** To all other nodes, or to those of this shard. */
+  send(scope: 'cluster' | 'shard', channel: string, message: Buffer): void
+}
+
+export interface Cluster {
+  readonly myId: string
+  /** No shard lists this node. */
+  readonly isSpare: boolean
+  readonly router: Routing
+  readonly relay: MessageRelay
+  /** Always includes this node: a spare is shown as the primary of a shard without slots. */
+  shards(): ShardView[]
+  /** This node's state, for CLUSTER INFO. */
+  info(): Record<string, string | number>
+  /** Asks for this replica's promotion. Resolves once etcd has the request. @throws ReplyError */
+  failover(force: boolean): Promise<unknown>
+}
