@@ -2,7 +2,7 @@
 
 import { aclCommand } from './acl/acl.js'
 import { serverCommands } from './server/admin.js'
-import { clusterCommands } from './server/cluster.js'
+import { clusterCommands } from './cluster/cluster-commands.js'
 import { connectionCommands } from './connection/connection.js'
 import { functionCommands } from './scripting/function.js'
 import { hashCommands } from './hash/hash-commands.js'

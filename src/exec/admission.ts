@@ -61,6 +61,13 @@ export class Admission {
       const denied = this.#denied(session, row, request)
       if (denied !== undefined) return denied
     }
+    const { cluster } = state.server
+    if (cluster !== undefined) {
+      // Checked again after the handover, which may change every answer below.
+      if (cluster.router.holds(session, row, request)) return undefined
+      const redirection = cluster.router.refusal(session, row, request)
+      if (redirection !== undefined) return redirection
+    }
     const flags = multi !== undefined && row === this.#execRow ? row.flags | multi.flags : row.flags
     if (state.memory.bytesMax > 0 && state.memory.makeRoom()) {
       if ((flags & Flag.DenyOom) !== 0 || (multi !== undefined && this.#wouldBeQueued(row))) return OUT_OF_MEMORY
@@ -114,6 +121,7 @@ export class Admission {
   mustWait(session: ClientSession, row: TableRow, request: Request): boolean {
     const state = this.#state
     if (state.held) return !isAcknowledgement(session, row)
+    if (state.server.cluster?.router.holds(session, row, request)) return true
     const mode = state.pause.mode
     if (mode === undefined && !this.#isCongested(request)) return false
     if (mode === 'all') return !isAcknowledgement(session, row)

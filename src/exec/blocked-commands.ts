@@ -2,6 +2,7 @@
 
 import { assert } from '../base/assert.js'
 import type { Wait } from '../commands/table/context.js'
+import type { Server } from '../commands/table/server.js'
 import type { TableRow } from '../commands/table/table.js'
 import type { ServerStats } from '../metrics/stats.js'
 import type { Request } from '../resp/request.js'
@@ -18,7 +19,10 @@ import type { Failures } from './failures.js'
 import type { ColdWakeups } from './scheduler/cold-wakeups.js'
 import type { Tick } from './tick.js'
 
+const UNBLOCKED = 'UNBLOCKED client unblocked via CLIENT UNBLOCK'
+
 export interface BlockingHost {
+  readonly server: Server
   readonly blocked: BlockedClients<ClientSession>
   readonly wakeups: ColdWakeups
   readonly keyspace: Keyspace
@@ -70,7 +74,7 @@ export class BlockedCommands {
   }
 
   /** False when the client was not blocked. */
-  unblock(session: ClientSession, how: 'timeout' | 'error'): boolean {
+  unblock(session: ClientSession, how: 'timeout' | 'error', error = UNBLOCKED): boolean {
     const { blocked, accounting, clock } = this.#host
     const waiter = session.waiter
     if (waiter === undefined) return false
@@ -80,7 +84,7 @@ export class BlockedCommands {
       return true
     }
     const position = session.reply.position
-    session.reply.error('UNBLOCKED client unblocked via CLIENT UNBLOCK')
+    session.reply.error(error)
     accounting.served(session, waiter.command, 0, true, clock.nowMs)
     this.#resume(session, position)
     return true
@@ -89,6 +93,7 @@ export class BlockedCommands {
   #serve(waiter: Waiter<ClientSession>, key: string): Served {
     const host = this.#host
     if (host.dead) return false
+    if (host.server.cluster?.router.defersWakeup(key)) return 'later'
     if (!host.wakeups.begin(waiter, key)) return 'later'
     const { session } = waiter
     const { context, clock } = host

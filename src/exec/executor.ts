@@ -193,6 +193,8 @@ export class Executor implements SessionHost, AdmissionState {
     if (multi !== undefined) multi.aborted = true
     if (row !== undefined && row === this.#execRow) {
       this.runner.transactions.forget(session)
+      // Cluster clients act on these, so they are not wrapped.
+      if (/^(MOVED|CROSSSLOT|CLUSTERDOWN) /.test(text)) return session.reply.error(text)
       session.reply.error(`EXECABORT Transaction discarded because of: ${text.replace(/^ERR /, '')}`)
       return
     }

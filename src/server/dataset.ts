@@ -185,7 +185,8 @@ export class Dataset {
 
   #newKeyspace(): Keyspace {
     const { config, clock, memory } = this.#parts
-    const keyspace = new Keyspace({ rows: this.store, databases: config.values.databases, clock })
+    const { databases, clusterEnabled } = config.values
+    const keyspace = new Keyspace({ rows: this.store, databases, clock, indexesHashSlots: clusterEnabled })
     memory.adopt(keyspace)
     return keyspace
   }

@@ -415,6 +415,7 @@ export class MillraceServer implements Server {
 
   accept(transport: Transport, certificateNames?: readonly string[]): ClientSession {
     const session = new ClientSession(this.#sessions.newId(), transport, this.#executor)
+    session.usesTls = certificateNames !== undefined
     if (certificateNames !== undefined) authenticateByCertificate(this, session, certificateNames)
     this.#sessions.add(session)
     return session

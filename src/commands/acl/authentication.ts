@@ -111,7 +111,7 @@ function hello(ctx: CommandContext, { protocol, credentials, name }: Hello): voi
   reply.latin1('id')
   reply.integer(session.id)
   reply.latin1('mode')
-  reply.latin1('standalone')
+  reply.latin1(ctx.server.cluster === undefined ? 'standalone' : 'cluster')
   reply.latin1('role')
   reply.latin1(ctx.server.replication.isReplica ? 'replica' : 'master')
   reply.latin1('modules')

@@ -33,6 +33,7 @@ function flagsOf(session: Session): string {
   if (session.watchBroken) flags += 'd'
   if (session.closing) flags += 'c'
   if (session.address.startsWith('/')) flags += 'U'
+  if (session.readsFromReplica) flags += 'r'
   if (session.noEvict) flags += 'e'
   if (session.noTouch) flags += 'T'
   return flags === '' ? 'N' : flags

@@ -6,6 +6,7 @@ import { clientCommand } from './client.js'
 import { commandCommand } from '../server/command.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
+import { forbidInCluster } from '../cluster/restrictions.js'
 
 const ping = defineCommand({
   name: 'ping',
@@ -67,6 +68,7 @@ const select = defineCommand({
     return index
   },
   run(ctx, index) {
+    if (index !== 0) forbidInCluster(ctx, 'SELECT')
     if (index < 0 || index >= ctx.keyspace.databases.length) throw new ReplyError('ERR DB index is out of range')
     ctx.session.databaseIndex = index
     ctx.reply.ok()

@@ -75,8 +75,9 @@ function publishing(name: string, { kind, ...row }: Row): CommandSpec<never> {
     channels: { first: 1, last: 1, pattern: false },
     group: 'pubsub',
     parse: args => ({ channel: args.text(), message: args.bytes() }),
-    run({ server: { pubsub, replication }, reply, db, request }, { channel, message }) {
-      replication.published(db.index, request)
+    run({ server: { pubsub, replication, cluster }, reply, db, request }, { channel, message }) {
+      if (cluster === undefined) replication.published(db.index, request)
+      else cluster.relay.send(kind === 'shard' ? 'shard' : 'cluster', channel, message)
       reply.integer(kind === 'shard' ? pubsub.publishToShard(channel, message) : pubsub.publish(channel, message))
     },
   })

@@ -7,6 +7,7 @@ import type { CommandContext } from '../table/context.js'
 import { DATABASE_OUT_OF_RANGE } from './keys-move.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
+import { forbidInCluster } from '../cluster/restrictions.js'
 
 /** ASYNC and SYNC are the same here: the keys are gone at once, their space comes back in slices. */
 function parseFlush(args: Args): undefined {
@@ -80,6 +81,7 @@ const swapdb = defineCommand({
   complexity: 'O(1), and O(N) in the number of clients that watch or wait for keys of the two',
   parse: (args: Args) => ({ a: parseIndex(args, 'first'), b: parseIndex(args, 'second') }),
   run(ctx, { a, b }) {
+    forbidInCluster(ctx, 'SWAPDB')
     if (!ctx.keyspace.hasDatabase(a) || !ctx.keyspace.hasDatabase(b)) throw new ReplyError(DATABASE_OUT_OF_RANGE)
     ctx.keyspace.swap(a, b)
     ctx.changed()

@@ -8,6 +8,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
+import { forbidInCluster } from '../cluster/restrictions.js'
 
 const SAME_OBJECTS = 'ERR source and destination objects are the same'
 export const DATABASE_OUT_OF_RANGE = 'ERR DB index is out of range'
@@ -95,6 +96,7 @@ const move = defineCommand({
   complexity: 'O(1)',
   parse: (args: Args) => ({ key: args.key(), database: parseInt32(args) }),
   run(ctx, { key, database }) {
+    forbidInCluster(ctx, 'MOVE')
     const from = ctx.db
     const to = databaseOf(ctx, database)
     if (from === to) throw new ReplyError(SAME_OBJECTS)
@@ -144,6 +146,7 @@ const copy = defineCommand({
     return { from, to, replace, database, complete: true }
   },
   run(ctx, { from, to, replace, database, complete }) {
+    if ((database ?? 0) !== 0) forbidInCluster(ctx, 'Copying to another database')
     const target = database === undefined ? ctx.db : databaseOf(ctx, database)
     // Redis looks at the number of the database before it reads on.
     if (!complete) throw new ReplyError(replyErrors.syntax)

@@ -5,6 +5,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
+import { visibleKeyCount } from '../cluster/slot-keys.js'
 
 const RANDOM_RANGE = 2 ** 47
 
@@ -129,7 +130,7 @@ const dbsize = defineCommand({
   complexity: 'O(1)',
   tips: ['request_policy:all_shards', 'response_policy:agg_sum'],
   parse: () => undefined,
-  run: ctx => ctx.reply.integer(ctx.db.size),
+  run: ctx => ctx.reply.integer(visibleKeyCount(ctx.db, ctx.server.cluster)),
 })
 
 const randomkey = defineCommand({

@@ -18,6 +18,7 @@ import { createList } from '../list/list-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec, KeySpec } from '../table/spec.js'
 import { stringOf } from '../string/string-store.js'
+import { checkSortPattern } from '../cluster/restrictions.js'
 
 const NO_SCORE = "ERR One or more scores can't be converted into double"
 /** Elements of one RPUSH in the journal. */
@@ -224,6 +225,8 @@ function checkDerivedKeys(ctx: CommandContext, { by, unsorted, get }: SortOption
 }
 
 function run(ctx: CommandContext, options: SortOptions): void {
+  if (options.by !== undefined) checkSortPattern(ctx, options.key, 'BY', options.by)
+  for (const pattern of options.get) checkSortPattern(ctx, options.key, 'GET', pattern)
   checkDerivedKeys(ctx, options)
   const elements = chosenElements(ctx, options)
   const { get } = options

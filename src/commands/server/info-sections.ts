@@ -22,7 +22,7 @@ export function serverFields(server: Server): Fields {
     redis_git_sha1: '00000000',
     redis_git_dirty: 0,
     redis_build_id: '0',
-    redis_mode: 'standalone',
+    redis_mode: server.cluster === undefined ? 'standalone' : 'cluster',
     millrace_version: MILLRACE_VERSION,
     node_version: process.version,
     os: `${systemName()} ${release()} ${arch() === 'x64' ? 'x86_64' : arch()}`,
@@ -51,7 +51,7 @@ export function clientsFields(server: Server): Fields {
   const counts = clientCounts(server)
   return {
     connected_clients: counts.connected,
-    cluster_connections: 0,
+    cluster_connections: server.cluster?.relay.links.length ?? 0,
     maxclients: server.config.values.maxclients,
     client_recent_max_input_buffer: counts.inputBytesMax,
     client_recent_max_output_buffer: counts.outputBytesMax,
@@ -116,7 +116,7 @@ export function memoryFields(server: Server): Fields {
     mem_total_replication_buffers: 0,
     mem_clients_slaves: 0,
     mem_clients_normal: stats['clients.normal'],
-    mem_cluster_links: 0,
+    mem_cluster_links: server.cluster?.relay.links.reduce((sum, link) => sum + link.queuedBytes, 0) ?? 0,
     mem_aof_buffer: 0,
     mem_allocator: 'v8',
     active_defrag_running: 0,

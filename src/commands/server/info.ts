@@ -33,7 +33,7 @@ const SECTIONS: readonly { name: string; usual: boolean; fields(server: Server):
   { name: 'Commandstats', usual: false, fields: commandFields },
   { name: 'Errorstats', usual: true, fields: errorFields },
   { name: 'Latencystats', usual: false, fields: latencyFields },
-  { name: 'Cluster', usual: true, fields: () => ({ cluster_enabled: 0 }) },
+  { name: 'Cluster', usual: true, fields: ({ cluster }) => ({ cluster_enabled: Number(cluster !== undefined) }) },
   { name: 'Keyspace', usual: true, fields: keyspaceFields },
 ]
 

@@ -27,6 +27,7 @@ import type { StreamReply } from './stream-read.js'
 import { BLOCK_NOT, budgetOf, ID_DOLLAR, ID_LAST, ID_MALFORMED, ID_NEW, parseRead } from './stream-read-options.js'
 import type { ReadOptions } from './stream-read-options.js'
 import { requireReadFits } from './stream-reply-size.js'
+import type { Request } from '../../resp/request.js'
 
 function parseReadGroup(a: Args): ReadOptions {
   const options = parseRead(a, true)
@@ -35,6 +36,15 @@ function parseReadGroup(a: Args): ReadOptions {
     if (equalIds(options.ids[i], ID_MAX)) options.ids[i] = ID_NEW
   }
   return options
+}
+
+/** Options come in any order, and a group or consumer may itself be named STREAMS. */
+function locateStreams(request: Request): number[] | undefined {
+  let at = 1
+  while (at < request.argc && !request.is(at, 'STREAMS')) at += request.is(at, 'GROUP') ? 3 : 1
+  const positions: number[] = []
+  for (let count = (request.argc - at - 1) >> 1; count > 0; count--) positions.push(++at)
+  return positions.length === 0 ? undefined : positions
 }
 
 /** One stream of the call, found. */
@@ -342,6 +352,7 @@ export const xreadgroup = defineCommand<ReadOptions>({
       flags: ['RO', 'access'],
       begin: { keyword: 'STREAMS', startFrom: 4 },
       find: { lastKey: -1, step: 1, limit: 2 },
+      locate: locateStreams,
     },
   ],
   group: 'stream',

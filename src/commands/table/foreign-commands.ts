@@ -5,7 +5,7 @@ const COMMANDS = new Set(
   `arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring
   arscan arseek arset vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
   client|capa client|import-source clusterscan cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations
-  cluster|migrateslots cluster|migration cluster|myshardid cluster|slot-stats cluster|syncslots commandlog failover
+  cluster|migrateslots cluster|migration cluster|slot-stats cluster|syncslots commandlog failover
   georadius georadiusbymember geosearchstore hotkeys increx module|load module|loadex module|unload pfdebug pfselftest
   psync replconf restore-asking script|show sentinel sflush trimslots`.split(/\s+/),
 )

@@ -5,6 +5,7 @@ import type { Config } from '../../config/config.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'
 import type { AclUser } from '../acl/acl-user.js'
 import type { AclUsers } from '../acl/acl-users.js'
+import type { Cluster } from './cluster.js'
 import type { Replication } from './replication.js'
 import type { Scripts } from './scripts.js'
 import type { CommandTable } from './table.js'
@@ -44,6 +45,9 @@ export interface Session {
   lastCommand: string
   noEvict: boolean
   noTouch: boolean
+  /** READONLY. */
+  readsFromReplica?: boolean
+  readonly usesTls?: boolean
   /** CLIENT REPLY. 'skip' silences the next command only. */
   replyMode: 'on' | 'off' | 'skip-next' | 'skip'
   readonly blocked: boolean
@@ -256,6 +260,7 @@ export interface Server {
   readonly durability: Durability
   readonly timers?: PolicyTimers
   readonly replication: Replication
+  readonly cluster?: Cluster
   readonly slowlog: Slowlog
   readonly latency: LatencyMonitor
   readonly pubsub: PubSub

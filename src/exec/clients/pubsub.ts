@@ -46,6 +46,14 @@ export class PubSub implements PubSubCommands {
     if (names.length === 0) this.#confirm(session, kind, 'unsubscribe', undefined)
   }
 
+  /** Unsubscribes everyone from a shard channel whose slot has moved away. */
+  closeShardChannel(name: string): void {
+    for (const session of this.#names.shard.get(name) ?? []) {
+      this.#leave(session, 'shard', name)
+      this.#confirm(session, 'shard', 'unsubscribe', name, false)
+    }
+  }
+
   /** The session goes or is reset: it is told nothing. */
   forget(session: ClientSession): void {
     if (!session.subscriber) return
@@ -92,9 +100,9 @@ export class PubSub implements PubSubCommands {
   }
 
   /** @param name undefined when all were to be left and there was none */
-  #confirm(session: ClientSession, kind: SubscriptionKind, what: string, name: string | undefined): void {
+  #confirm(session: ClientSession, kind: SubscriptionKind, what: string, name: string | undefined, asked = true): void {
     // Not a reply: CLIENT REPLY OFF does not silence it.
-    const writer = session.replyMode === 'on' ? session.reply : this.#encoder
+    const writer = asked && session.replyMode === 'on' ? session.reply : this.#encoder
     const { channel, pattern, shard } = session.subscribed
     const count = kind === 'shard' ? shard.size : channel.size + pattern.size
     this.#encoder.protocol = session.protocol

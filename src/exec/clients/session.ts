@@ -81,6 +81,8 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   lastCommand = 'NULL'
   noEvict = false
   noTouch = false
+  readsFromReplica = false
+  usesTls = false
   replyMode: 'on' | 'off' | 'skip-next' | 'skip' = 'on'
 
   readonly reply: ClientReply
@@ -342,6 +344,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     this.account = this.#host.defaultUser
     this.noEvict = false
     this.noTouch = false
+    this.readsFromReplica = false
     this.replyMode = 'on'
     this.protocol = 2
     this.authenticated = !this.#host.passwordRequired

@@ -21,7 +21,7 @@ import type { TurnShares } from './turn-shares.js'
 const PIECES_PER_PART = 8
 
 export interface LargeHost {
-  readonly runner: Pick<CommandRunner, 'context' | 'sink' | 'dead' | 'background'>
+  readonly runner: Pick<CommandRunner, 'context' | 'sink' | 'dead' | 'background' | 'server'>
   readonly shares: TurnShares
   readonly table: CommandTable
   readonly busyClients: { readonly active: boolean }
@@ -91,7 +91,8 @@ class Stage {
   readonly #work = (): void => {
     const { host, session, row, request, staging } = this
     const isOver = session.closing || host.runner.dead || host.runner.sink.staging !== staging
-    if (!isOver && this.#arguments.length > 0 && host.refusal(session, row, request) === undefined) {
+    const isHeld = host.runner.server.cluster?.router.holds(session, row, request) === true
+    if (!isOver && !isHeld && this.#arguments.length > 0 && host.refusal(session, row, request) === undefined) {
       host.runner.background(() => this.#writePart(this.#arguments[0]))
       return host.shares.add(this.#work)
     }

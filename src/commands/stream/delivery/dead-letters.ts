@@ -14,6 +14,7 @@ import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
 import { nodeLimits, streamToWrite } from '../stream-arguments.js'
 import { backlogRefusal } from '../stream-policy.js'
 import type { PolicyOutcome } from './policy-outcome.js'
+import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
 
 const HEADER = ['stream', 'id', 'group', 'consumer', 'deliveries', 'reason', 'job'].map(name => `dead.${name}`)
 export const LAST_REFUSAL = 'dead-letter-error'
@@ -68,6 +69,7 @@ export function originsOf({ record }: GroupDelivery): string[] {
 function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: WireSlice): void {
   const { ctx, target } = outcome
   if (key === target.key) throw new ReplyError('ERR the stream is its own DEADLETTER target')
+  checkDeadLetterSlot(ctx, target.key, key)
   const existing = streamToWrite(ctx, key)
   const refusal = (existing && backlogRefusal(existing)) ?? ctx.server.durability.growthRefusal?.(entry.bytesOf(1))
   if (refusal !== undefined) throw new ReplyError(refusal)

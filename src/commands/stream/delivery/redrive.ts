@@ -16,6 +16,7 @@ import { groupToWrite, streamToWrite } from '../stream-arguments.js'
 import { originalOf, originsOf } from './dead-letters.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import type { KeyedGroup } from './policy-outcome.js'
+import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
 
 /** One call stops after so many bytes of letters. */
 const BYTES_MAX = 16 << 20
@@ -109,6 +110,7 @@ function runRedrive(ctx: CommandContext, { key, group, count }: RedriveOptions):
   const target = { key, ...groupToWrite(ctx, key, group) }
   const sourceKey = target.group.delivery?.policy.deadLetter
   if (sourceKey === undefined) throw new ReplyError('ERR the group has no DEADLETTER stream')
+  checkDeadLetterSlot(ctx, key, sourceKey)
   requireKeyAccess(ctx, 'XREDRIVE', sourceKey, 'RW')
   const source = streamToWrite(ctx, sourceKey)
   const letters = source === undefined ? [] : findLetters(ctx, target, source, count)
