@@ -19,7 +19,7 @@ const word = (initial: string, why: string, traits = {}) => option(text(), initi
 const RDB = 'There are no RDB files: checkpoints go to LMDB.'
 const AOF = 'The journal takes the place of the append-only file and has no rewrite of its own.'
 const FULL_SYNC = 'A full sync starts at once, is streamed, and keeps the old data until the new data has loaded.'
-const CLUSTER = 'There is no cluster mode.'
+const CLUSTER = 'There is no cluster bus: etcd holds the topology, and each shard fails over by itself.'
 const ALLOCATOR = 'Memory is managed by the JavaScript engine and the page cache.'
 const LAZY = 'Dropped objects are always reclaimed in background slices.'
 const THREADS = 'The threads are fixed: commands, journal, LMDB, prefetch.'
@@ -76,21 +76,12 @@ const replication = {
 }
 
 const cluster = {
-  'cluster-enabled': flag(false, CLUSTER, { immutable: true, ...onlyOff('cluster mode') }),
   'cluster-config-file': word('nodes.conf', CLUSTER, FIXED),
   'cluster-port': option(integer(0, PORT_MAX), 0, CLUSTER, FIXED),
   'cluster-allow-pubsubshard-when-down': flag(true, CLUSTER),
-  'cluster-allow-reads-when-down': flag(false, CLUSTER),
   'cluster-allow-replica-migration': flag(true, CLUSTER),
   'cluster-announce-bus-port': int(0, CLUSTER, 0, PORT_MAX),
-  'cluster-announce-hostname': word('', CLUSTER),
-  'cluster-announce-ip': word('', CLUSTER),
-  'cluster-announce-port': int(0, CLUSTER, 0, PORT_MAX),
-  'cluster-announce-tls-port': int(0, CLUSTER, 0, PORT_MAX),
-  'cluster-link-sendbuf-limit': option(memory(0, LONG_MAX), 0, CLUSTER),
   'cluster-migration-barrier': int(1, CLUSTER),
-  'cluster-node-timeout': option(count(), 15000, CLUSTER),
-  'cluster-preferred-endpoint-type': option(oneOf('ip', 'hostname', 'unknown-endpoint'), 'ip', CLUSTER),
   'cluster-replica-no-failover': flag(false, CLUSTER, { aliases: ['cluster-slave-no-failover'] }),
   'cluster-replica-validity-factor': option(integer(0, INT32_MAX), 10, CLUSTER, {
     aliases: ['cluster-slave-validity-factor'],

@@ -469,6 +469,47 @@ function clamp(value: number, min: number, max: number): number {
   return Math.min(Math.max(value, min), max)
 }
 
+const STARTUP_ONLY = { ...FIXED, hidden: true, documented: true } as const
+const announcedHost = text(host => (/^[\w.:%-]{0,255}$/.test(host) ? undefined : 'not a host name or address'))
+
+const cluster = {
+  'cluster-enabled': option(yesNo(), false, 'Runs as a node of a cluster; needs `cluster-etcd`.', FIXED),
+  'cluster-etcd': option(text(), '', "URLs of etcd's members, separated by commas.", STARTUP_ONLY),
+  'cluster-etcd-user': option(text(), '', 'User to log in to etcd as.', STARTUP_ONLY),
+  'cluster-etcd-password': option(text(), '', 'Password of `cluster-etcd-user`.', STARTUP_ONLY),
+  'cluster-etcd-ca-cert-file': option(path(), '', 'CA certificates that etcd is verified against.', STARTUP_ONLY),
+  'cluster-etcd-cert-file': option(path(), '', 'Client certificate for etcd.', STARTUP_ONLY),
+  'cluster-etcd-key-file': option(path(), '', 'Private key of `cluster-etcd-cert-file`.', STARTUP_ONLY),
+  'cluster-name': option(text(), 'default', 'The records in etcd are under `/millrace/<name>/`.', STARTUP_ONLY),
+  'cluster-node-timeout': option(count(), 3000, 'Milliseconds of silence after which a node has failed; at least 100.'),
+  'cluster-min-in-sync': option(
+    integer(0, INT32_MAX),
+    0,
+    'Copies that a write needs, counting the primary; 0 means 2 in shards of three or more nodes, otherwise 1.',
+  ),
+  'cluster-allow-reads-when-down': option(
+    yesNo(),
+    false,
+    'Whether a primary that reaches neither its replicas nor etcd serves reads, which may be stale.',
+  ),
+  'cluster-announce-ip': option(announcedHost, '', 'Address for clients and other nodes; empty derives it from `bind`.'),
+  'cluster-announce-hostname': option(announcedHost, '', 'Host name for clients.'),
+  'cluster-announce-port': option(integer(0, PORT_MAX), 0, 'Port for clients and other nodes; 0 uses `port`.'),
+  'cluster-announce-tls-port': option(integer(0, PORT_MAX), 0, 'The same for TLS; 0 uses `tls-port`.'),
+  'cluster-preferred-endpoint-type': option(
+    oneOf('ip', 'hostname', 'unknown-endpoint'),
+    'ip',
+    'How redirections and CLUSTER SLOTS name a node.',
+  ),
+  'cluster-link-sendbuf-limit': option(
+    memory(0, LONG_MAX),
+    0,
+    'Published messages that may wait for one other node; 0 means 8 MiB.',
+  ),
+  'cluster-test-link-map': option(text(), '', 'For tests: `announced=dialed` addresses.', { hidden: true }),
+  'cluster-test-fencing': option(yesNo(), true, 'For tests: `no` loses writes.', { ...FIXED, hidden: true }),
+}
+
 /** By part, for the documentation. */
 export const OPTION_PARTS = {
   Network: network,
@@ -476,6 +517,7 @@ export const OPTION_PARTS = {
   Memory: memoryOptions,
   Durability: durability,
   Replication: replication,
+  Cluster: cluster,
   'Data types': dataTypes,
   Users: users,
   Execution: execution,
@@ -488,6 +530,7 @@ export const OPTIONS = {
   ...memoryOptions,
   ...durability,
   ...replication,
+  ...cluster,
   ...dataTypes,
   ...users,
   ...execution,

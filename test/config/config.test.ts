@@ -99,7 +99,6 @@ t.test('what cannot work is refused with a reason', async t => {
   const config = new Config()
   t.throws(() => config.set([['activedefrag', 'yes']]), /Active defragmentation cannot be enabled/)
   for (const argv of [
-    ['--cluster-enabled', 'yes'],
     ['--loadmodule', 'x.so'],
   ]) {
     t.throws(() => Config.fromCommandLine(argv), { name: 'UsageError', message: /support/ }, argv.join(' '))

@@ -36,7 +36,7 @@ t.test('a later value overrides an earlier one before that is validated', async 
 })
 
 t.test('what is unsafe to ignore is refused', async t => {
-  for (const line of ['requirepas x', 'tls-prot 1', 'loadmodule ldap.so', 'cluster-enabled yes', 'import-mode yes']) {
+  for (const line of ['requirepas x', 'tls-prot 1', 'loadmodule ldap.so', 'import-mode yes']) {
     t.throws(() => parse(line), { name: 'UsageError', message: /^line 1/ }, line)
   }
 })

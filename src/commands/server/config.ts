@@ -25,6 +25,7 @@ const LISTENING = new Map([
 const SECRET = new Set([
   'requirepass',
   'masterauth',
+  'cluster-etcd-password',
   'masteruser',
   'primaryauth',
   'primaryuser',
