@@ -1,0 +1,131 @@
+// The node's id and incarnation, kept in the data directory. The incarnation survives a restart only if the directory
+// still holds everything that the node had journaled. See docs/format/cluster.md.
+
+import { randomBytes } from 'node:crypto'
+import { existsSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { writeFileAtomically } from '../../base/durable-file.js'
+import { UsageError } from '../../base/errors.js'
+import { DATA_FILE } from '../../storage/lmdb/store-files.js'
+import type { NodeRecord } from '../records.js'
+
+const FILE_NAME = 'cluster.json'
+const VERSION = 1
+const BOOT_ID_PATH = '/proc/sys/kernel/random/boot_id'
+
+interface Saved {
+  readonly version: number
+  readonly id: string
+  /** `<id of the data>.<power losses>` */
+  readonly incarnation: string
+  readonly starts: number
+  readonly bootId: string
+  /** Distinguishes the data files from copies of them. */
+  readonly files: string
+  /** The journal's position after an orderly shutdown. */
+  readonly stoppedAt?: string
+}
+
+/** Whether two incarnations differ by power losses at most. */
+export function isSameData(a: string, b: string): boolean {
+  return a.split('.')[0] === b.split('.')[0]
+}
+
+/** Methods that write throw the system's error. */
+export class Identity {
+  id: string
+  readonly #dir: string
+  readonly #bootId = existsSync(BOOT_ID_PATH) ? readFileSync(BOOT_ID_PATH, 'latin1').trim() : randomHex(16)
+  #saved: Saved | undefined
+  #started = false
+
+  /** @throws UsageError */
+  constructor(dir: string) {
+    this.#dir = dir
+    this.#saved = read(join(dir, FILE_NAME))
+    this.id = this.#saved?.id ?? randomHex(20)
+  }
+
+  get isNew(): boolean {
+    return this.#saved === undefined
+  }
+
+  get incarnation(): string {
+    return this.#saved?.incarnation ?? ''
+  }
+
+  get starts(): number {
+    return this.#saved?.starts ?? 0
+  }
+
+  /**
+   * Call before the node registers or journals anything. Returns why it is a new incarnation, if it is.
+   * @param known what etcd has recorded of this node
+   */
+  start(known: NodeRecord | undefined, position: string): string | undefined {
+    const saved = this.#saved
+    const replaced = this.#whyReplaced(known, position)
+    const lostPower = saved?.stoppedAt === undefined && saved?.bootId !== this.#bootId
+    const [data, losses] = this.incarnation.split('.')
+    this.#save({
+      version: VERSION,
+      id: known?.id ?? this.id,
+      incarnation: replaced === undefined ? `${data}.${Number(losses) + Number(lostPower)}` : `${randomHex(8)}.0`,
+      starts: Math.max(this.starts, known?.starts ?? 0) + 1,
+      bootId: this.#bootId,
+      files: this.#files(),
+    })
+    this.#started = true
+    return replaced ?? (lostPower ? 'the machine went down while the node was running' : undefined)
+  }
+
+  /** After a full sync. */
+  filesReplaced(): void {
+    this.#save({ ...this.#saved!, files: this.#files() })
+  }
+
+  /** Call once the journal is synced for the last time. */
+  stop(position: string): void {
+    if (this.#started) this.#save({ ...this.#saved!, stoppedAt: position })
+  }
+
+  #whyReplaced(known: NodeRecord | undefined, position: string): string | undefined {
+    const saved = this.#saved
+    if (saved === undefined) return 'its data directory is new'
+    if (saved.starts < (known?.starts ?? 0)) return 'its data directory is from an earlier run'
+    if (saved.stoppedAt === undefined) return saved.files === this.#files() ? undefined : 'its data files were replaced'
+    return saved.stoppedAt === position ? undefined : 'its data has changed since it was shut down'
+  }
+
+  /** Inode numbers are reused, hence the creation times. Without statx, Node reports the change time for those. */
+  #files(): string {
+    const [root, ...files] = ['.', 'journal', join('store', DATA_FILE)].map(name =>
+      statSync(join(this.#dir, name), { bigint: true }),
+    )
+    const hasBirthTimes = [root, ...files].some(({ birthtimeNs, ctimeNs }) => birthtimeNs !== ctimeNs)
+    return files.map(({ ino, birthtimeNs }) => `${ino}@${hasBirthTimes ? birthtimeNs : 0}`).join(' ')
+  }
+
+  #save(saved: Saved): void {
+    writeFileAtomically(join(this.#dir, FILE_NAME), Buffer.from(`${JSON.stringify(saved)}\n`))
+    this.#saved = saved
+    this.id = saved.id
+  }
+}
+
+function randomHex(bytes: number): string {
+  return randomBytes(bytes).toString('hex')
+}
+
+function read(path: string): Saved | undefined {
+  if (!existsSync(path)) return undefined
+  try {
+    const saved: Saved = JSON.parse(readFileSync(path, 'utf8'))
+    if (saved.version !== VERSION) throw new Error(`it is not of version ${VERSION}`)
+    const isValid = /^[\da-f]{40} [\da-f]{16}\.\d+$/.test(`${saved.id} ${saved.incarnation}`)
+    if (!isValid || !Number.isSafeInteger(saved.starts)) throw new Error('a field is malformed')
+    return saved
+  } catch (error) {
+    throw new UsageError(`Cannot use ${path}: ${(error as Error).message}. Delete it to rejoin as a wiped node.`)
+  }
+}

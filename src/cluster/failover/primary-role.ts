@@ -1,0 +1,163 @@
+// A primary during one epoch. It sends numbered rounds behind its journal records. A replica's answer proves that it
+// has journaled them and still follows this epoch. Its tickets are round numbers.
+
+import type { ConfigValues } from '../../config/config.js'
+import { encodeRound } from '../../replication/shard-hooks.js'
+import type { ShardRecord } from '../records.js'
+import { nodeTimeoutMs } from '../settings.js'
+import { nextEpoch } from './election.js'
+import { InSyncSet } from './in-sync-set.js'
+import type { Availability, Role } from './role.js'
+
+export interface PrimaryHost {
+  readonly values: ConfigValues
+  /** Of the last journal record. */
+  sequence(): number
+  reachesEtcd(): boolean
+  journalFails(): boolean
+  /** Causes beforeCommit() and afterCommit() to be called soon. */
+  scheduleCommit(): void
+}
+
+/** While so many are unanswered, further replies share the next round. */
+const ROUNDS_IN_FLIGHT = 2
+const ROUNDS_REMEMBERED = 64
+/** For removing a member: enough to give up on one etcd endpoint and use the next. */
+const ETCD_GRACE_MS = 3000
+/** If no other round tells the replicas what is confirmed, one is sent after this long. */
+const ANNOUNCE_MS = 10
+
+export class PrimaryRole implements Role {
+  readonly suspectedMs = -1
+  readonly set: InSyncSet
+  availability: Availability = 'waiting'
+  confirmedTicket = 0
+  confirmedSequence = -1
+  readonly #host: PrimaryHost
+  #round = 0
+  #wantedRound = 0
+  #flushedRound = 0
+  #isHeartbeatDue = true
+  readonly #inFlight: { readonly round: number; readonly sequence: number }[] = []
+  #announcedSequence = -1
+  #announceTimer: NodeJS.Timeout | undefined
+  /** Since a round last completed. */
+  #stalledMs = 0
+  #handoverMs = 0
+  #journalFailureMs = 0
+
+  constructor(host: PrimaryHost) {
+    this.#host = host
+    this.set = new InSyncSet(host.values)
+  }
+
+  get hasUnconfirmed(): boolean {
+    return this.confirmedSequence < this.#host.sequence()
+  }
+
+  get readRefusal(): string | undefined {
+    if (this.availability !== 'down') return undefined
+    if (this.hasUnconfirmed) return 'CLUSTERDOWN Not enough in-sync replicas to confirm the latest writes'
+    if (this.#host.reachesEtcd() || this.#host.values.clusterAllowReadsWhenDown) return undefined
+    return 'CLUSTERDOWN This node reaches neither its in-sync replicas nor etcd'
+  }
+
+  get writeRefusal(): string | undefined {
+    if (this.availability !== 'down') return undefined
+    const [copies, { minSize }] = [this.#copies, this.set]
+    if (copies >= minSize) return 'NOREPLICAS An in-sync replica does not answer, and etcd is needed to remove it.'
+    return `NOREPLICAS Not enough in-sync replicas to write: ${copies} of ${minSize} required copies are available.`
+  }
+
+  takeTicket(): number {
+    if (this.availability === 'down' && !this.hasUnconfirmed) return this.confirmedTicket
+    if (this.set.answeredRound === Infinity) return this.confirmedTicket
+    return (this.#wantedRound = this.#round + 1)
+  }
+
+  heartbeat(): void {
+    this.#isHeartbeatDue = true
+    this.#host.scheduleCommit()
+  }
+
+  beforeCommit(): void {
+    this.#confirm()
+    const hasRoom = this.#round - this.confirmedTicket < ROUNDS_IN_FLIGHT
+    if (this.#isHeartbeatDue || (hasRoom && this.#wantedRound > this.#round)) this.#startRound()
+  }
+
+  afterCommit(): void {
+    if (this.#flushedRound < this.#round) for (const { link } of this.set.replicas) link?.flush()
+    this.#flushedRound = this.#round
+    this.#confirm()
+    this.assess()
+  }
+
+  /** Updates `availability`. */
+  assess(): void {
+    const timeoutMs = nodeTimeoutMs(this.#host.values)
+    const overdueMs = this.#stalledMs - timeoutMs
+    const isHandingOver = this.set.shard.successor !== undefined && this.#handoverMs < timeoutMs
+    if (overdueMs > 0 && (overdueMs > ETCD_GRACE_MS || this.#copies < this.set.minSize)) this.availability = 'down'
+    else this.availability = this.set.isComplete && !isHandingOver ? 'up' : 'waiting'
+  }
+
+  elapse(ms: number): void {
+    this.#stalledMs += ms
+    this.#handoverMs = this.set.shard.successor === undefined ? 0 : this.#handoverMs + ms
+    this.#journalFailureMs = this.#host.journalFails() ? this.#journalFailureMs + ms : 0
+    this.set.elapse(ms, this.#round)
+    if (this.#host.reachesEtcd()) this.set.beginJoins(this.#round + 1)
+    this.heartbeat()
+  }
+
+  propose(): ShardRecord | undefined {
+    const { shard, responsiveMembers } = this.set
+    const { successor } = shard
+    const timeoutMs = nodeTimeoutMs(this.#host.values)
+    // Replicas cannot answer for records that were never written, so their silence is not held against them.
+    if (this.#journalFailureMs > 0) {
+      return this.#journalFailureMs < timeoutMs ? undefined : this.resignation(this.set.connectedMembers)
+    }
+    if (successor === undefined) return this.set.propose()
+    if (this.#handoverMs >= timeoutMs) return { ...shard, successor: undefined }
+    const isDrained = !this.hasUnconfirmed && this.confirmedTicket >= this.#wantedRound
+    if (!isDrained || !responsiveMembers.includes(successor)) return this.set.propose()
+    return { ...shard, epoch: shard.epoch + 1, primary: successor, successor: undefined }
+  }
+
+  /** The record that leaves the shard to `members`, if they are enough to take writes. */
+  resignation(members: readonly string[]): ShardRecord | undefined {
+    const { shard, minSize } = this.set
+    return members.length < minSize ? undefined : nextEpoch(shard, members, minSize)
+  }
+
+  get #copies(): number {
+    return 1 + this.set.responsiveMembers.length
+  }
+
+  #startRound(): void {
+    const round = ++this.#round
+    const sequence = this.#host.sequence()
+    this.#isHeartbeatDue = false
+    if (this.#inFlight.length === ROUNDS_REMEMBERED) this.#inFlight.shift()
+    this.#inFlight.push({ round, sequence })
+    this.#announcedSequence = this.confirmedSequence
+    const frame = encodeRound({ number: round, confirmedSequence: this.confirmedSequence })
+    for (const { link } of this.set.replicas) link?.enqueueRound(round, frame)
+  }
+
+  #confirm(): void {
+    const round = Math.min(this.set.answeredRound, this.#round)
+    if (round <= this.confirmedTicket) return
+    const inFlight = this.#inFlight
+    this.confirmedTicket = round
+    this.#stalledMs = 0
+    while (inFlight.length > 0 && inFlight[0].round <= round) this.confirmedSequence = inFlight.shift()!.sequence
+    if (this.#announcedSequence === this.confirmedSequence || this.set.replicas.length === 0) return
+    this.#announceTimer ??= setTimeout(() => {
+      this.#announceTimer = undefined
+      if (this.#announcedSequence < this.confirmedSequence) this.heartbeat()
+    }, ANNOUNCE_MS).unref()
+  }
+}

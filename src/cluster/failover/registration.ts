@@ -1,0 +1,118 @@
+// Keeps the node's own records in etcd current: its address and incarnation, and its presence with any election report.
+
+import { isDeepStrictEqual } from 'node:util'
+import type { Server } from '../../commands/table/server.js'
+import { nodeKey, presenceKey } from '../records.js'
+import type { ElectionReport, NodeRecord, ShardRecord } from '../records.js'
+import { announcement } from '../settings.js'
+import type { Announcement } from '../settings.js'
+import type { ClusterStore } from '../store.js'
+import type { Identity } from './identity.js'
+
+const LEASE_SECONDS = 5
+const RENEW_US = 1_000_000
+
+export class Registration {
+  report: ElectionReport | undefined
+  /** The node's shard as it was before this process registered. */
+  inherited: ShardRecord | undefined
+  /** Why the last attempt failed. */
+  failure: string | undefined
+  readonly #server: Server
+  readonly #store: ClusterStore
+  readonly #identity: Identity
+  readonly #position: () => string
+  #announced: Announcement | undefined
+  #registered = false
+  #lease: string | undefined
+  #renewedUs = -Infinity
+  #busy = false
+  #closed = false
+
+  constructor(server: Server, store: ClusterStore, identity: Identity, position: () => string) {
+    this.#server = server
+    this.#store = store
+    this.#identity = identity
+    this.#position = position
+  }
+
+  /** False again if another process has registered under this id since. */
+  get isValid(): boolean {
+    const { id, starts } = this.#identity
+    return this.#registered && (this.#store.topology.nodes.get(id)?.starts ?? starts) === starts
+  }
+
+  /** Writes whatever is out of date, unless an attempt is running. Calls `changed` after a write. */
+  maintain(changed: () => void): void {
+    if (this.#busy || this.#closed || this.#store.failure !== undefined) return
+    this.#busy = true
+    const ended = (failure: string | undefined, wrote: boolean): void => {
+      this.#busy = false
+      this.failure = failure
+      if (wrote) changed()
+    }
+    this.#maintain().then(
+      wrote => ended(undefined, wrote),
+      (error: Error) => ended(error.message, false),
+    )
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true
+    if (this.#lease === undefined || this.#store.failure !== undefined) return
+    // Otherwise it expires.
+    await this.#store.etcd.revokeLease(this.#lease).catch(() => undefined)
+  }
+
+  async #maintain(): Promise<boolean> {
+    const store = this.#store
+    if (!this.#registered) return this.#register()
+    if (!this.isValid) throw new Error("another process has registered under this node's id")
+    const { id } = this.#identity
+    if (!store.topology.nodes.has(id)) return false
+    if (this.#lease !== undefined) await this.#renew(this.#lease)
+    const { topology } = store
+    const record = this.#record
+    if (!this.isValid || !topology.nodes.has(id)) return false
+    if (!isDeepStrictEqual(topology.nodes.get(id), record)) {
+      return store.commit(topology, { write: { [nodeKey(id)]: record } })
+    }
+    const presence = { id, ...(this.report && { report: this.report }) }
+    if (this.#lease !== undefined && isDeepStrictEqual(topology.presence.get(id), presence)) return false
+    const lease = this.#lease ?? (await store.etcd.grantLease(LEASE_SECONDS))
+    // A record left by the previous process must move to this lease, so the lease counts only once it is used.
+    if (await store.commit(topology, { write: { [presenceKey(id)]: presence }, lease })) this.#lease = lease
+    return true
+  }
+
+  async #renew(lease: string): Promise<void> {
+    const nowUs = this.#server.clock.monotonicUs()
+    if (nowUs - this.#renewedUs < RENEW_US) return
+    if (!(await this.#store.etcd.renewLease(lease))) this.#lease = undefined
+    this.#renewedUs = nowUs
+    this.#announced = announcement(this.#server)
+  }
+
+  get #record(): NodeRecord {
+    const { id, incarnation, starts } = this.#identity
+    return { id, ...this.#announced!, incarnation, starts }
+  }
+
+  async #register(): Promise<boolean> {
+    const identity = this.#identity
+    const { topology } = this.#store
+    const { host, port, tlsPort } = (this.#announced = announcement(this.#server))
+    const isHere = (node: NodeRecord): boolean => node.host === host && node.port === port && node.tlsPort === tlsPort
+    const known = identity.isNew ? [...topology.nodes.values()].find(isHere) : topology.nodes.get(identity.id)
+    if (known !== undefined && topology.isOnline(known.id) && (identity.isNew || !isHere(known))) {
+      throw new Error(`waiting for node ${known.id} at ${known.host}:${known.port || known.tlsPort} to go offline`)
+    }
+    const reason = identity.start(known, this.#position())
+    this.inherited = topology.shardOfNode(identity.id)
+    if (reason !== undefined && this.inherited !== undefined) {
+      this.#server.log.warning(`This node is out of sync until it has caught up: ${reason}`)
+    }
+    this.#registered = await this.#store.commit(topology, { write: { [nodeKey(identity.id)]: this.#record } })
+    return true
+  }
+}

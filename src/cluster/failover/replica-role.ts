@@ -1,0 +1,73 @@
+// A replica during one epoch: watches the link for silence, and lets reads show only confirmed records. Its tickets
+// are journal sequence numbers.
+
+import type { ConfigValues } from '../../config/config.js'
+import type { LinkSocket } from '../../replication/link-socket.js'
+import type { ReplicationManager } from '../../replication/manager.js'
+import { nodeTimeoutMs } from '../settings.js'
+import type { Availability, Role } from './role.js'
+
+const NOT_CONFIRMED = "CLUSTERDOWN This replica's data is not confirmed by its primary"
+/** A primary that is preparing a full sync sends one keep-alive a second. */
+const RECONNECT_MS_MIN = 2000
+
+export class ReplicaRole implements Role {
+  readonly writeRefusal = "READONLY You can't write against a read only replica."
+  confirmedTicket = -1
+  readonly #values: ConfigValues
+  readonly #replication: ReplicationManager
+  #socket: LinkSocket | undefined
+  #receivedUs: number | undefined
+  #silentMs = 0
+  #socketAgeMs = 0
+  #unconfirmedMs = 0
+
+  constructor(values: ConfigValues, replication: ReplicationManager) {
+    this.#values = values
+    this.#replication = replication
+  }
+
+  get availability(): Availability {
+    if (this.#unconfirmedMs >= 2 * nodeTimeoutMs(this.#values)) return 'down'
+    return this.confirmedTicket < 0 ? 'waiting' : 'up'
+  }
+
+  get readRefusal(): string | undefined {
+    return this.availability === 'down' ? NOT_CONFIRMED : undefined
+  }
+
+  get suspectedMs(): number {
+    return this.#silentMs - nodeTimeoutMs(this.#values)
+  }
+
+  get hasUnconfirmed(): boolean {
+    return this.confirmedTicket < this.#replication.sequence
+  }
+
+  takeTicket(): number {
+    return this.#replication.sequence
+  }
+
+  confirm(sequence: number): void {
+    if (sequence <= this.confirmedTicket) return
+    this.confirmedTicket = sequence
+    this.#unconfirmedMs = 0
+  }
+
+  elapse(ms: number): void {
+    const { socket, state } = this.#replication.link ?? {}
+    const isSameSocket = socket !== undefined && socket === this.#socket
+    const hasReceived = socket?.receivedUs !== this.#receivedUs
+    // A node that refuses each handshake sends bytes too, but its connections do not last.
+    const isAccepted = state === 'sync' || state === 'connected'
+    const isHeard = isAccepted ? hasReceived || !socket?.isWaiting : hasReceived && isSameSocket
+    this.#socket = socket
+    this.#receivedUs = socket?.receivedUs
+    this.#silentMs = isHeard ? 0 : this.#silentMs + ms
+    this.#socketAgeMs = isSameSocket ? this.#socketAgeMs + ms : 0
+    this.#unconfirmedMs = this.hasUnconfirmed ? this.#unconfirmedMs + ms : 0
+    // After a partition, a new connection is up sooner than TCP retransmits. A full sync is worth repl-timeout.
+    const limitMs = Math.max(nodeTimeoutMs(this.#values), RECONNECT_MS_MIN)
+    if (state !== 'sync' && Math.min(this.#silentMs, this.#socketAgeMs) > limitMs) socket?.close('timeout')
+  }
+}
