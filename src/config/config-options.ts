@@ -504,7 +504,7 @@ const cluster = {
   'cluster-link-sendbuf-limit': option(
     memory(0, LONG_MAX),
     0,
-    'Published messages that may wait for one other node; 0 means 8 MiB.',
+    'Published messages that may wait for one other node; 0 means 32 MiB.',
   ),
   'cluster-test-link-map': option(text(), '', 'For tests: `announced=dialed` addresses.', { hidden: true }),
   'cluster-test-fencing': option(yesNo(), true, 'For tests: `no` loses writes.', { ...FIXED, hidden: true }),

@@ -14,11 +14,13 @@ import type { Pause } from './clients/pause.js'
 import type { ClientSession } from './clients/session.js'
 import { diskRefusal, transactionDiskRefusal } from './disk-admission.js'
 import { newKeyRefusal, transactionNewKeyRefusal } from './key-admission.js'
+import type { ReplyGate } from './reply-gate.js'
 
 /** What the checks depend on beside the client and the row. */
 export interface AdmissionState {
   readonly server: Server
   readonly pause: Pause
+  readonly tick?: { readonly gate: ReplyGate | undefined }
   readonly keyspace: Keyspace
   /** See Executor. */
   readonly loading: boolean
@@ -65,7 +67,7 @@ export class Admission {
     if (cluster !== undefined) {
       // Checked again after the handover, which may change every answer below.
       if (cluster.router.holds(session, row, request)) return undefined
-      const redirection = cluster.router.refusal(session, row, request)
+      const redirection = cluster.router.refusal(session, row, request) ?? state.tick?.gate?.refusal(row)
       if (redirection !== undefined) return redirection
     }
     const flags = multi !== undefined && row === this.#execRow ? row.flags | multi.flags : row.flags

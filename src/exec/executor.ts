@@ -161,7 +161,7 @@ export class Executor implements SessionHost, AdmissionState {
     }
     const refusal = this.#admission.refusal(session, row, request)
     if (refusal !== undefined) return this.refuse(session, row, refusal)
-    if (this.#admission.mustWait(session, row, request)) {
+    if (this.mustWait(session, row, request)) {
       session.postponed = request.detach()
       return
     }
@@ -179,7 +179,7 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   mustWait(session: ClientSession, row: TableRow, request: Request): boolean {
-    return this.#admission.mustWait(session, row, request)
+    return this.#admission.mustWait(session, row, request) || this.tick.gate?.admit(session, row) === false
   }
 
   /** For a client that is heard in the middle of a script. */

@@ -6,6 +6,7 @@
 
 import type { Clock } from '../base/clock.js'
 import type { ClientSession, SealedOutput } from './clients/session.js'
+import type { ReplyGate } from './reply-gate.js'
 
 /**
  * Writes what was executed until now; `done` is called when it is as durable as the policy says, at once when nothing
@@ -37,6 +38,7 @@ export class Tick {
   readonly #synced: () => Promise<void>
   /** False from the end of a tick to the first command of the next. */
   begun = false
+  gate: ReplyGate | undefined = undefined
 
   /** @param beforeOutput may add to it; called at the end of each tick */
   constructor(
@@ -122,6 +124,7 @@ export class Tick {
       except.enlisted = false
       this.enlist(except)
     }
+    this.gate?.beforeCommit(sessions)
     const clients = sessions.length
     const syncing = this.#syncing
     let held: Output[] | undefined
@@ -142,6 +145,7 @@ export class Tick {
       }
     }, clients)
     outputs ??= sealAll(sessions, false)
+    this.gate?.afterCommit()
   }
 
   #releaseAfterSync(outputs: readonly Output[], fault: string | undefined): void {

@@ -19,6 +19,7 @@ import { epochName, positionIn } from './position.js'
 import type { JournalPosition } from './position.js'
 import { fullSync, receiveFile } from './receiver.js'
 import type { Receiver, ReceiverHost } from './receiver.js'
+import { decodeRound } from './shard-hooks.js'
 
 export class JournalReceiver implements Receiver {
   readonly #parts: ReplicationParts
@@ -64,6 +65,7 @@ export class JournalReceiver implements Receiver {
     for (;;) {
       const { type, body } = await readFrame(host.socket)
       if (type === FrameType.Records) await this.#applyFrame(applier, body)
+      else if (type === FrameType.Round) host.answer(decodeRound(body))
       else if (type === FrameType.Epoch) this.#enterEpoch(body)
       else if (type === FrameType.Ping || type === FrameType.Sync) host.acknowledge(type === FrameType.Sync)
       else if (type === FrameType.Message && viewCommand(this.#request, body)) {

@@ -11,11 +11,16 @@ const QUEUE_ENTRY_BYTES = 160
 
 export class JournalSender extends Sender {
   readonly kind = 'journal'
+  /** The last confirmation round that the replica has answered. */
+  answeredRound = 0
   readonly #isPartial: boolean
   #cursor: JournalCursor
   /** Frames that must follow all records below their `sequence`. */
   readonly #queue: { readonly sequence: number; readonly frame: Buffer }[] = []
   #queuedBytes = 0
+  /** The oldest and the newest unsent round. An answer covers all earlier rounds. */
+  readonly #rounds: { readonly sequence: number; readonly round: number; readonly frame: Buffer }[] = []
+  #sentRound = 0
 
   /** @param sequence the first record to send; undefined for a full sync */
   constructor(parts: SenderParts, sequence: number | undefined) {
@@ -34,6 +39,17 @@ export class JournalSender extends Sender {
     if (this.#queuedBytes > QUEUE_BYTES_MAX) return this.close(new Error('too many messages are waiting for it'))
     this.#queue.push({ sequence: this.parts.dataset.store.sink.journal.nextSequence, frame })
     this.#queuedBytes += frame.length + QUEUE_ENTRY_BYTES
+  }
+
+  /** Sends a confirmation round after everything executed until now. */
+  enqueueRound(round: number, frame: Buffer): void {
+    if (this.isClosed) return
+    const sequence = this.parts.dataset.store.sink.journal.nextSequence
+    this.#rounds[Math.min(this.#rounds.length, 1)] = { sequence, round, frame }
+  }
+
+  roundAnswered(round: number): void {
+    if (round > this.answeredRound && round <= this.#sentRound) this.answeredRound = round
   }
 
   requestAcknowledgement(synced: boolean): void {
@@ -75,10 +91,24 @@ export class JournalSender extends Sender {
       this.send(bytes)
       return true
     }
-    if (cursor.atEnd) return false
-    const length = cursor.read()
-    if (length > 0) this.sendBuffer(sealFrame(this.buffer, FrameType.Records, length))
+    let end = this.#appendRound(0)
+    if (end === 0) {
+      if (cursor.atEnd) return false
+      const length = cursor.read()
+      if (length > 0) end = this.#appendRound(sealFrame(this.buffer, FrameType.Records, length))
+    }
+    if (end > 0) this.sendBuffer(end)
     return true
+  }
+
+  /** Copies the next round into the buffer if it is due and fits. Returns the new end. */
+  #appendRound(at: number): number {
+    if (this.#rounds.length === 0) return at
+    const { sequence, round, frame } = this.#rounds[0]
+    if (sequence > this.#cursor.sequence || at + frame.length > this.buffer.length) return at
+    this.#rounds.shift()
+    this.#sentRound = round
+    return at + frame.copy(this.buffer, at)
   }
 
   #cursorAt(sequence: number): JournalCursor {

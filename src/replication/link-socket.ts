@@ -33,6 +33,10 @@ export class LinkSocket {
     return this.#abort.signal
   }
 
+  get isWaiting(): boolean {
+    return this.#waitingSinceUs !== undefined
+  }
+
   /** How long the current read has been waiting. */
   get silentSeconds(): number {
     return this.#waitingSinceUs === undefined ? 0 : secondsSince(this.#parts.clock, this.#waitingSinceUs)

@@ -18,12 +18,14 @@ import type { ClientSession } from '../exec/clients/session.js'
 import type { Reply } from '../resp/reply.js'
 import type { Request } from '../resp/request.js'
 import { Failover } from './failover.js'
+import { JournalSender } from './journal-sender.js'
 import { INITIAL_STATS, secondsSince } from './parts.js'
 import type { DatasetObserver, LinkParts, ReplicationParts } from './parts.js'
 import { PrimaryLink } from './primary-link.js'
 import type { Handover } from './primary-link.js'
 import { Replicas } from './replicas.js'
 import { Sender } from './sender.js'
+import type { ShardHooks } from './shard-hooks.js'
 import { infoFields, writeRole } from './status.js'
 import type { Status } from './status.js'
 import { Waits } from './waits.js'
@@ -38,6 +40,8 @@ export class ReplicationManager implements Replication, DatasetObserver {
   readonly stats = { ...INITIAL_STATS }
   promotedAtMs = 0
   holdsExpiry = false
+  /** Set in cluster mode. */
+  shard: ShardHooks | undefined = undefined
   readonly #parts: LinkParts
   readonly #values: ConfigValues
   readonly #replicas: Replicas
@@ -117,6 +121,25 @@ export class ReplicationManager implements Replication, DatasetObserver {
     this.#replicas.snapshotPoint()
   }
 
+  // --- cluster mode
+
+  get link(): PrimaryLink | undefined {
+    return this.#link
+  }
+
+  /** Of the last journal record. */
+  get sequence(): number {
+    return this.#replicas.offsets.journal
+  }
+
+  /** Drops all links and follows `primary`, or nobody. Resolves when the earlier link can no longer change the data. */
+  assign(primary: Address | undefined): Promise<void> {
+    const ended = this.#linksEnded
+    this.#replicas.close()
+    this.#setLink(primary)
+    return ended
+  }
+
   // --- what commands see
 
   get isReplica(): boolean {
@@ -129,6 +152,8 @@ export class ReplicationManager implements Replication, DatasetObserver {
 
   admitWrite(): string | undefined {
     const values = this.#values
+    const refusal = this.shard?.writeRefusal
+    if (refusal !== undefined) return refusal
     if (this.#link === undefined) {
       if (values.minReplicasToWrite === 0 || values.minReplicasMaxLag === 0) return undefined
       return this.#replicas.goodCount < values.minReplicasToWrite ? NO_REPLICAS : undefined
@@ -164,6 +189,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
     if (session.isScript) throw new ReplyError('ERR a script cannot be a replica')
     if (this.#failover.active) throw new ReplyError("NOMASTERLINK Can't SYNC while failing over")
     if (request?.failover === true) {
+      if (this.shard !== undefined) throw new ReplyError('ERR PSYNC FAILOVER not allowed in cluster mode.')
       if (this.#link === undefined) throw new ReplyError("ERR PSYNC FAILOVER can't be sent to a master.")
       if (request.id.slice(0, HISTORY_ID_LENGTH) !== this.info().master_replid) {
         throw new ReplyError('ERR PSYNC FAILOVER replid must match my replid.')
@@ -173,13 +199,19 @@ export class ReplicationManager implements Replication, DatasetObserver {
     if (this.#link !== undefined && this.#link.state !== 'connected') {
       throw new ReplyError("NOMASTERLINK Can't SYNC while not connected with my master")
     }
-    this.#replicas.add(session, this.handshakeOf(session), request)
+    const handshake = this.handshakeOf(session)
+    const add = (): Sender => this.#replicas.add(session, handshake, request)
+    if (handshake.membership === undefined) add()
+    else if (this.shard === undefined) throw new ReplyError('ERR This instance has cluster support disabled')
+    else if (request === undefined || handshake.format === undefined) throw new ReplyError('ERR Incomplete handshake')
+    else this.shard.accept(handshake.membership, () => add() as JournalSender)
     this.#startTimer()
   }
 
-  acknowledged({ link }: ClientSession, offset: number, syncedOffset: number): void {
+  acknowledged({ link }: ClientSession, offset: number, syncedOffset: number, round?: number): void {
     if (!(link instanceof Sender)) return
     link.acknowledge(offset, syncedOffset)
+    if (round !== undefined && link instanceof JournalSender) link.roundAnswered(round)
     this.#waits.check()
     if (this.#failover.active) setImmediate(() => this.#failover.check())
   }
@@ -239,10 +271,11 @@ export class ReplicationManager implements Replication, DatasetObserver {
 
   #setLink(address: Address | undefined, handover?: Handover): void {
     this.#link?.stop()
-    const link = address && new PrimaryLink({ ...this.#parts, install: () => this.#install() }, address, handover)
+    const parts = { ...this.#parts, install: () => this.#install(), shard: this.shard }
+    const link = address && new PrimaryLink(parts, address, handover)
     if (link === undefined && this.isReplica) this.promotedAtMs = this.#parts.clock.nowMs()
     this.#link = link
-    this.holdsExpiry = link !== undefined
+    this.holdsExpiry = link !== undefined || this.shard?.writable === false
     if (link === undefined || !this.#running) return
     this.#linksEnded = this.#linksEnded.then(() => link.run())
     this.#startTimer()
@@ -253,6 +286,7 @@ export class ReplicationManager implements Replication, DatasetObserver {
     const { runner } = executor
     this.#replicas.close()
     await dataset.replace()
+    this.shard?.dataReplaced()
     this.holdsExpiry = true
     runner.background(() => {
       for (const db of runner.keyspace.databases) runner.context.touchedAll(db)

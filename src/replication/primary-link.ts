@@ -12,10 +12,12 @@ import type { LinkSocket } from './link-socket.js'
 import { secondsSince } from './parts.js'
 import type { LinkParts } from './parts.js'
 import type { Receiver } from './receiver.js'
+import type { Round, ShardHooks } from './shard-hooks.js'
 
 export interface PrimaryLinkParts extends LinkParts {
   /** Replaces the data with the incoming store. */
   install(): Promise<void>
+  readonly shard?: ShardHooks
 }
 
 /** Makes the first PSYNC ask the other server to promote itself. */
@@ -97,6 +99,9 @@ export class PrimaryLink {
     const socket = (this.socket = openSocket(parts, this.address))
     socket.socket.once('connect', () => (this.state = 'handshake'))
     const receiver = (this.receiver = this.#receiverFor(await handshake(parts, socket)))
+    if (parts.shard !== undefined && (await socket.call(['REPLCONF', 'cluster', parts.shard.membership])) !== '+OK') {
+      throw new Error('the server at that address is not a cluster node')
+    }
     const psync = ['PSYNC', receiver.id, receiver.id === '?' ? -1 : receiver.offset + 1]
     const reply = await socket.call(this.#handover === undefined ? psync : [...psync, 'FAILOVER'])
     if (!reply.startsWith('+')) throw new Error(`the primary answered: ${reply}`)
@@ -111,6 +116,7 @@ export class PrimaryLink {
       install: () => parts.install(),
       beginStreaming: () => this.#beginStreaming(socket),
       acknowledge: (synced = false) => this.#acknowledge(synced),
+      answer: (round: Round) => this.#answer(socket, round),
     }
     return receiver.follow(host, reply)
   }
@@ -168,6 +174,21 @@ export class PrimaryLink {
       this.#acknowledge(false)
     }
     store.synced().then(report, () => undefined)
+  }
+
+  /** Answers once the records before the round are as durable as appendfsync asks. */
+  #answer(socket: LinkSocket, { number, confirmedSequence }: Round): void {
+    socket.signal.throwIfAborted()
+    const { dataset, executor, shard } = this.#parts
+    const { journal } = dataset.store.sink
+    const { offset } = this.receiver!
+    executor.tick.endIfDue()
+    if (journal.nextSequence !== offset + 1) throw new DivergedError('the journal has records that the primary lacks')
+    dataset.store.commit(fault => {
+      if (fault !== undefined || journal.writeFault !== undefined || socket.signal.aborted) return
+      socket.send(['REPLCONF', 'ACK', offset, 'FACK', this.#syncedOffset, 'ROUND', number])
+    })
+    shard?.confirmedUpTo(confirmedSequence)
   }
 
   #disconnected(error: Error): void {

@@ -7,6 +7,7 @@ import { volumeOf } from '../storage/disk/volume.js'
 import { incomingPaths } from '../storage/store-swap.js'
 import type { Applier } from './applier.js'
 import type { LinkSocket } from './link-socket.js'
+import type { Round } from './shard-hooks.js'
 
 /** One connection, as a receiver sees it. */
 export interface ReceiverHost {
@@ -18,6 +19,7 @@ export interface ReceiverHost {
   /** Marks the link as up. */
   beginStreaming(): Applier
   acknowledge(synced?: boolean): void
+  answer(round: Round): void
 }
 
 /** Keeps its position from one connection to the next. */

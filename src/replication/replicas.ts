@@ -83,7 +83,7 @@ export class Replicas {
   }
 
   /** @throws ReplyError */
-  add(session: ClientSession, handshake: Handshake, request: SyncRequest | undefined): void {
+  add(session: ClientSession, handshake: Handshake, request: SyncRequest | undefined): Sender {
     const parts: SenderParts = { ...this.#parts, session, handshake, closed: (one, why) => this.#closed(one, why) }
     const isMillrace = request !== undefined && handshake.format !== undefined
     const sender = isMillrace ? this.#newJournalSender(parts, request) : this.#newCommandSender(parts, request)
@@ -91,6 +91,7 @@ export class Replicas {
     if (sender.acknowledges) session.replyMode = 'off'
     this.senders = [...this.senders, sender]
     void sender.start()
+    return sender
   }
 
   published(database: number, { buffer, from, to }: Request): void {

@@ -64,6 +64,10 @@ export abstract class Sender {
   /** Sends one chunk of changes; false when there are none. */
   protected abstract sendSome(): boolean
 
+  get isClosed(): boolean {
+    return this.#closed
+  }
+
   get lagSeconds(): number {
     return secondsSince(this.parts.clock, this.#acknowledgedUs)
   }

@@ -198,7 +198,7 @@ export class Dataset {
       { ...parts, budget: this.#parts.memory.budget, onReplay: replay => this.applyState.restore(this.store, replay) },
       this.loading,
     )
-    this.applyState.recovered(config.values.replicaof !== '')
+    this.applyState.recovered(config.values.replicaof !== '' || config.values.clusterEnabled)
     this.nodeLimits.makeDue()
   }
 }

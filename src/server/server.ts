@@ -8,6 +8,8 @@ import type { Clock } from '../base/clock.js'
 import { systemClock } from '../base/clock.js'
 import type { Config } from '../config/config.js'
 import type { Log } from '../base/log.js'
+import { agentSetup, ClusterAgent } from '../cluster/agent.js'
+import { ClusterFrontend } from '../cluster/clients/frontend.js'
 import { AclUsers } from '../commands/acl/acl-users.js'
 import { authenticateByCertificate } from '../commands/acl/authentication.js'
 import { commandTable } from '../commands/all-commands.js'
@@ -33,6 +35,7 @@ import { Listener } from '../net/listener.js'
 import type { Reply } from '../resp/reply.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { ReplicationManager } from '../replication/manager.js'
+import type { ReplicationParts } from '../replication/parts.js'
 import { Dataset } from './dataset.js'
 import type { StoreOverrides } from './dataset.js'
 import { connectionPolicy, listenOptions, publicAddress } from './endpoints.js'
@@ -69,6 +72,8 @@ export class MillraceServer implements Server {
   readonly scripts: ScriptHost
   readonly timers: TimerDriver
   readonly replication: ReplicationManager
+  readonly clusterNode: ClusterAgent | undefined
+  readonly cluster: ClusterFrontend | undefined
   readonly startedAtMs: number
   activeExpire = true
 
@@ -96,6 +101,7 @@ export class MillraceServer implements Server {
         await server.#listener.listen()
         await options.onListening?.(server)
       })
+      server.clusterNode?.start()
     } catch (error) {
       await server.#shutdown.startupFailed()
       throw error
@@ -132,6 +138,7 @@ export class MillraceServer implements Server {
     this.startedAtMs = this.clock.nowMs()
     if (config.ignored.size > 0) log.notice(`These directives have no effect: ${[...config.ignored].join(', ')}`)
     this.table.rename(config.renames)
+    const clusterSetup = values.clusterEnabled ? agentSetup(values) : undefined
     this.tls = new TlsControl(values, log)
     this.users = new AclUsers(this.table, config)
     this.users.loadAtStart()
@@ -150,15 +157,10 @@ export class MillraceServer implements Server {
     this.#outputLimits = new OutputLimits(values.clientOutputBufferLimit, message => log.warning(message))
     this.#damages = new Damages(this.table, log)
     this.#executor = this.#newExecutor()
-    this.replication = new ReplicationManager({
-      config,
-      log,
-      clock: this.clock,
-      dataset: this.#dataset,
-      executor: this.#executor,
-      sessions: this.#sessions,
-      budget: this.#memory.budget,
-    })
+    const parts = this.#replicationParts()
+    this.replication = new ReplicationManager(parts)
+    this.clusterNode = clusterSetup && new ClusterAgent({ ...parts, replication: this.replication }, clusterSetup)
+    this.cluster = this.clusterNode && new ClusterFrontend({ ...parts, node: this.clusterNode })
     this.scripts = new ScriptHost({
       executor: this.#executor,
       table: this.table,
@@ -185,6 +187,8 @@ export class MillraceServer implements Server {
       tasks: [this.tls, this.loopDelay, this.#expireCycle, this.timers, this.#memory, this.#outputLimits],
       onStopping: options.onStopping,
       replication: this.replication,
+      clusterNode: this.clusterNode,
+      cluster: this.cluster,
       onStopped: options.onStopped,
     })
     this.#outputLimits.watch(this.#sessions, () => this.clock.nowMs())
@@ -302,6 +306,18 @@ export class MillraceServer implements Server {
 
   // --- parts
 
+  #replicationParts(): ReplicationParts {
+    return {
+      config: this.config,
+      log: this.log,
+      clock: this.clock,
+      dataset: this.#dataset,
+      executor: this.#executor,
+      sessions: this.#sessions,
+      budget: this.#memory.budget,
+    }
+  }
+
   #newExecutor(): Executor {
     const { log } = this
     const { values } = this.config
@@ -397,6 +413,7 @@ export class MillraceServer implements Server {
 
   /** Nothing is loading, paused, or in the way of the journal. */
   get #mayWrite(): boolean {
+    if (this.clusterNode?.writable === false) return false
     const { held, loading, pause } = this.#executor
     return !held && !loading && pause.mode === undefined && this.#dataset.store.writeFault === undefined
   }

@@ -19,6 +19,8 @@ export interface ShutdownParts {
   readonly scripts: Pick<ScriptHost, 'busyText' | 'end' | 'close'>
   readonly listener: Pick<Listener, 'stopAccepting' | 'close'>
   readonly replication: { drain(): Promise<void>; stop(): Promise<void> }
+  readonly clusterNode?: { leave(): Promise<void>; stop(): void; closed(): void }
+  readonly cluster?: { stop(): void }
   /** Background tasks. */
   readonly tasks: readonly { stop(): void }[]
   /** See ServerOptions. */
@@ -88,6 +90,7 @@ export class Shutdown {
     listener.stopAccepting()
     executor.hold(true)
     await new Promise(resolve => setImmediate(resolve))
+    if (!now) await this.#parts.clusterNode?.leave()
     if (!now) await this.#parts.replication.drain()
     for (const session of Array.from(sessions)) session.close('after-reply')
     const untilMs = clock.monotonicUs() / 1000 + DRAIN_MS_MAX
@@ -95,6 +98,7 @@ export class Shutdown {
       await new Promise(resolve => setTimeout(resolve, DRAIN_POLL_MS))
     }
     await this.#release(save)
+    this.#parts.clusterNode?.closed()
     log.notice('Millrace is now ready to exit, bye bye...')
     onStopped?.(0)
   }
@@ -102,6 +106,8 @@ export class Shutdown {
   async #release(save: boolean): Promise<void> {
     const { tasks, listener, executor, dataset } = this.#parts
     for (const task of tasks) task.stop()
+    this.#parts.cluster?.stop()
+    this.#parts.clusterNode?.stop()
     await this.#parts.replication.stop()
     await listener.close()
     executor.deadlines.close()

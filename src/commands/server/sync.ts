@@ -13,6 +13,7 @@ const COMMON = { categories: [], keys: [], group: 'server' } as const
 const SYNC_FLAGS = Flag.Admin | Flag.NoScript | Flag.NoAsyncLoading | Flag.NoMulti
 const CAPABILITIES_MAX = 16
 const WORD_BYTES_MAX = 64
+const MEMBERSHIP_BYTES_MAX = 256
 
 function replconf({ request, reply, session, server: { replication } }: CommandContext): void {
   const args = new Args(request, 1)
@@ -24,8 +25,9 @@ function replconf({ request, reply, session, server: { replication } }: CommandC
       if (session.inMulti || session.isScript) break
       const offset = Number(args.text())
       const synced = args.remaining > 0 && args.take('FACK') ? Number(args.text()) : -1
+      const round = args.remaining > 0 && args.take('ROUND') ? Number(args.text()) : undefined
       if (isAck && Number.isSafeInteger(offset) && Number.isSafeInteger(synced)) {
-        replication.acknowledged(session, offset, synced)
+        replication.acknowledged(session, offset, synced, round)
       }
       return
     }
@@ -37,6 +39,7 @@ function replconf({ request, reply, session, server: { replication } }: CommandC
 function readOption(args: Args, handshake: Handshake): void {
   if (args.take('LISTENING-PORT')) handshake.port = args.integer()
   else if (args.take('MILLRACE')) handshake.format = args.integer()
+  else if (args.take('CLUSTER')) handshake.membership = args.text().slice(0, MEMBERSHIP_BYTES_MAX)
   else if (args.take('RDB-ONLY')) handshake.snapshotOnly = args.integer() !== 0
   else if (args.take('VERSION')) handshake.version = args.text().slice(0, WORD_BYTES_MAX)
   else if (args.take('CAPA')) {

@@ -73,7 +73,8 @@ const pfadd = defineCommand({
 /** The cache is part of the value, so it is journaled. A server that takes no writes counts anew each time. */
 function cacheCount(ctx: CommandContext, entry: KeyEntry, count: bigint): void {
   const { server } = ctx
-  if (!ctx.replaying && (server.replication.isReplica || server.durability.writeFault !== undefined)) return
+  const { isReplica, holdsExpiry } = server.replication
+  if (!ctx.replaying && (isReplica || holdsExpiry || server.durability.writeFault !== undefined)) return
   const bytes = Buffer.allocUnsafe(8)
   bytes.writeBigInt64LE(count)
   ctx.reserveEffects(entry.name.length + 128)

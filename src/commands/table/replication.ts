@@ -20,6 +20,8 @@ export interface Handshake {
   /** The data directory version of a Millrace replica. Others get Redis' formats. */
   format?: number
   version?: string
+  /** Identifies a replica in a cluster. */
+  membership?: string
   readonly capabilities: Set<string>
   snapshotOnly: boolean
   functionsOnly: boolean
@@ -72,7 +74,7 @@ export interface Replication {
   handshakeOf(session: Session): Handshake
   /** PSYNC, or SYNC without `request`. Writes no reply: the stream does. */
   sync(session: Session, request?: SyncRequest): void
-  acknowledged(session: Session, offset: number, syncedOffset: number): void
+  acknowledged(session: Session, offset: number, syncedOffset: number, round?: number): void
   /** Replies or blocks. */
   wait(ctx: CommandContext, request: WaitRequest): void
   failover(request: FailoverRequest | 'abort'): void

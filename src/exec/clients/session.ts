@@ -124,6 +124,8 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   /** What ClientMemory counts for it. */
   notedBytes = 0
   notedEvictableBytes = 0
+  /** In a cluster: its next output answers a command that used data. */
+  showsData = false
   /** Already in the tick's list. */
   enlisted = false
   closing = false
@@ -406,6 +408,27 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     const sealed = { chunks: this.reply.take(), released: false, last, starts }
     this.#sealed.push(sealed)
     return sealed
+  }
+
+  /** Keeps back all output that is not sealed yet, until the result is released. */
+  barrier(): SealedOutput {
+    const barrier = { chunks: [], released: false, last: false, starts: undefined }
+    this.#sealed.push(barrier)
+    return barrier
+  }
+
+  /** Sends `error`, if any, in place of everything behind `barrier`, and disconnects. False if that was done before. */
+  abortAt(barrier: SealedOutput, error: string | undefined): boolean {
+    const at = this.#sealed.indexOf(barrier)
+    if (at < 0 || this.closed) return false
+    const chunks = error === undefined ? [] : [Buffer.from(`-${error}\r\n`)]
+    const last = { chunks, released: false, last: true, starts: undefined }
+    this.#sealed.splice(at, Infinity, last)
+    this.#sealedBytes = this.#sealed.flatMap(output => output.chunks).reduce((sum, { length }) => sum + length, 0)
+    this.reply.take()
+    this.close('after-reply')
+    this.release(last)
+    return true
   }
 
   /** `output` may leave as soon as everything sealed before it has. */
