@@ -7,9 +7,9 @@ import type { JournalSender } from '../../replication/journal-sender.js'
 import type { ShardRecord } from '../records.js'
 import { minInSync, nodeTimeoutMs } from '../settings.js'
 
-export type ReplicaLink = Pick<JournalSender, 'answeredRound' | 'isClosed' | 'close' | 'flush' | 'enqueueRound'>
+export type ReplicaLink = Pick<JournalSender, 'answeredRound' | 'isClosed' | 'lagSeconds' | 'close' | 'flush' | 'enqueueRound'>
 
-/** A closed connection is better evidence than silence, so this part of the timeout is enough. */
+/** A missing connection is better evidence than silence, so this part of the timeout is enough. */
 const DISCONNECTED_SHARE = 1 / 4
 /** A replica may begin to join when it lags by fewer heartbeats. */
 const JOIN_LAG_BEATS = 3
@@ -66,6 +66,11 @@ export class InSyncSet {
   /** A round that starts now can be expected to complete. */
   get isComplete(): boolean {
     return this.#size >= this.minSize && this.replicas.every(one => one.isConnected || !this.#isAwaited(one))
+  }
+
+  /** A replica that its checkpoints throttle answers no rounds, but still reports its offset every second. */
+  get isAlive(): boolean {
+    return this.isComplete && this.replicas.every(one => !this.#isAwaited(one) || one.link!.lagSeconds <= 1)
   }
 
   get responsiveMembers(): string[] {
@@ -146,7 +151,7 @@ export class InSyncSet {
   }
 
   #hasFailed({ link, silentMs }: Replica): boolean {
-    return silentMs >= nodeTimeoutMs(this.#values) * (link?.isClosed === true ? DISCONNECTED_SHARE : 1)
+    return silentMs >= nodeTimeoutMs(this.#values) * (link?.isClosed === false ? 1 : DISCONNECTED_SHARE)
   }
 
   #find(id: string, incarnation: string): Replica {

@@ -24,6 +24,9 @@ const ROUNDS_IN_FLIGHT = 2
 const ROUNDS_REMEMBERED = 64
 /** For removing a member: enough to give up on one etcd endpoint and use the next. */
 const ETCD_GRACE_MS = 3000
+const SLOW_REPLICA_GRACE_MS = 30_000
+/** Commands wait while a round takes this part of the timeout, or clients that never await replies would outrun it. */
+const BACKPRESSURE_SHARE = 1 / 4
 /** If no other round tells the replicas what is confirmed, one is sent after this long. */
 const ANNOUNCE_MS = 10
 
@@ -96,10 +99,11 @@ export class PrimaryRole implements Role {
   /** Updates `availability`. */
   assess(): void {
     const timeoutMs = nodeTimeoutMs(this.#host.values)
-    const overdueMs = this.#stalledMs - timeoutMs
+    const stalledMs = this.#stalledMs
     const isHandingOver = this.set.shard.successor !== undefined && this.#handoverMs < timeoutMs
-    if (overdueMs > 0 && (overdueMs > ETCD_GRACE_MS || this.#copies < this.set.minSize)) this.availability = 'down'
-    else this.availability = this.set.isComplete && !isHandingOver ? 'up' : 'waiting'
+    if (stalledMs > timeoutMs && stalledMs > this.#stallLimitMs(timeoutMs)) this.availability = 'down'
+    else if (stalledMs > timeoutMs * BACKPRESSURE_SHARE || isHandingOver) this.availability = 'waiting'
+    else this.availability = this.set.isComplete ? 'up' : 'waiting'
   }
 
   elapse(ms: number): void {
@@ -134,6 +138,11 @@ export class PrimaryRole implements Role {
 
   get #copies(): number {
     return 1 + this.set.responsiveMembers.length
+  }
+
+  #stallLimitMs(timeoutMs: number): number {
+    if (this.set.isAlive) return timeoutMs + SLOW_REPLICA_GRACE_MS
+    return this.#copies < this.set.minSize ? timeoutMs : timeoutMs + ETCD_GRACE_MS
   }
 
   #startRound(): void {

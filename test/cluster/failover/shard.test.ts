@@ -1,0 +1,163 @@
+// One shard of three real nodes. No timeout fires unless a case shortens it on the nodes that are to act.
+
+import t from 'tap'
+import { NodeClient } from '../client.js'
+import type { Argument } from '../client.js'
+import { needsEtcd, startCluster, until } from '../harness.js'
+import type { ClusterNode } from '../harness.js'
+
+const NEVER = 3_600_000
+const SOON = 500
+
+const setTimeouts = (nodes: readonly ClusterNode[], ms: number) =>
+  Promise.all(nodes.map(node => node.call('CONFIG', 'SET', 'cluster-node-timeout', ms)))
+const shows = (node: ClusterNode, field: string, value: unknown) =>
+  until(`${node.name} shows ${field}:${value}`, async () => (await node.info())[field] === String(value))
+const offsetOf = async (node: ClusterNode) => Number((await node.info()).cluster_journal_offset)
+const hasRun = (node: ClusterNode, command: string) =>
+  until(`${command} has run`, async () => (await node.call<string>('CLIENT', 'LIST')).includes(`cmd=${command} `))
+
+/** Sends commands on a connection of their own. `reply` is the last one's result or error text. */
+function begin(node: ClusterNode, ...commands: Argument[][]) {
+  const client = new NodeClient(node.port)
+  const replies = commands.map(command => client.call(...command).catch((error: Error) => error.message))
+  const reply = replies.at(-1)!.finally(() => {
+    call.isAnswered = true
+    client.close()
+  })
+  const call = { reply, isAnswered: false }
+  return call
+}
+
+t.test('a shard', { ...needsEtcd, timeout: 600_000 }, async t => {
+  const cluster = await startCluster(t, { replicas: 2, proxied: true, args: ['--cluster-node-timeout', String(NEVER)] })
+  const { network, nodes, etcd } = cluster
+  const acknowledged: string[] = []
+  const write = async () => acknowledged.push(await cluster.call<string>('log', 'XADD', 'log', '*', 'f', 'v'))
+  const epoch = async () => (await cluster.shardOf('log')).epoch
+  const replaced = (node: ClusterNode) => until('it is replaced', async () => (await cluster.primaryOf('log')) !== node)
+  const scenario = (name: string, run: (test: typeof t, roles: ClusterNode[]) => Promise<void>) =>
+    t.test(name, { timeout: 300_000 }, async t => {
+      await write()
+      await run(t, cluster.nodesOf(await cluster.shardOf('log')))
+      await setTimeouts(nodes, NEVER)
+      await cluster.healthy()
+      const entries = await cluster.call<string[][]>('log', 'XRANGE', 'log', '-', '+')
+      t.same(
+        entries.map(([id]) => id),
+        acknowledged,
+      )
+    })
+
+  await scenario('shows nothing that one member lacks', async (t, [primary, near, far]) => {
+    await primary.call('XGROUP', 'CREATE', 's', 'g', '0', 'MKSTREAM')
+    await primary.call('CONFIG', 'SET', 'notify-keyspace-events', 'Kt')
+    const subscriber = await primary.connect()
+    t.teardown(() => subscriber.close())
+    await subscriber.command('SUBSCRIBE', '__keyspace@0__:s')
+    const delivery = begin(primary, ['XREADGROUP', 'GROUP', 'g', 'c', 'BLOCK', 0, 'STREAMS', 's', '>'])
+    await shows(primary, 'blocked_clients', 1)
+    await primary.call('EXISTS', 's')
+    await subscriber.command('PING')
+    await subscriber.reply()
+    const heardBytes = subscriber.socket.bytesRead
+    const heal = network.block([primary], [far])
+    const added = begin(primary, ['XADD', 's', '1-1', 'f', 'v'])
+    await shows(primary, 'blocked_clients', 0)
+    await shows(near, 'cluster_journal_offset', await offsetOf(primary))
+    const reads = [
+      begin(primary, ['XLEN', 's']),
+      begin(primary, ['EVAL', "return redis.call('XLEN', KEYS[1])", 1, 's']),
+      begin(primary, ['MULTI'], ['XLEN', 's'], ['EXEC']),
+      begin(near, ['READONLY'], ['XLEN', 's']),
+    ]
+    for (const command of ['xlen', 'eval', 'exec']) await hasRun(primary, command)
+    await hasRun(near, 'xlen')
+    t.equal(await primary.call('PING'), 'PONG')
+    t.notOk([delivery, added, ...reads].some(({ isAnswered }) => isAnswered))
+    t.equal(subscriber.socket.bytesRead, heardBytes)
+    heal()
+    t.same(await Promise.all([added, ...reads].map(({ reply }) => reply)), ['1-1', 1, 1, [1], 1])
+    t.same(await delivery.reply, [['s', [['1-1', ['f', 'v']]]]])
+    t.match(String(await subscriber.reply()), /xadd/)
+  })
+
+  await scenario('hands over without an error or a full sync', async (t, [primary, successor]) => {
+    const fullSyncs = (await successor.info()).sync_full
+    const blocked = begin(primary, ['XREAD', 'BLOCK', 0, 'STREAMS', 'idle', '$'])
+    await shows(primary, 'blocked_clients', 1)
+    await successor.call('CLUSTER', 'FAILOVER')
+    while (!blocked.isAnswered) await write()
+    t.match(await blocked.reply, new RegExp(`^MOVED \\d+ ${successor.address}$`))
+    await cluster.healthy()
+    t.equal((await successor.info()).sync_full, fullSyncs)
+  })
+
+  await scenario('serves while etcd is down', async (t, [primary]) => {
+    const before = await epoch()
+    await etcd.members[0].kill()
+    await shows(primary, 'cluster_etcd_status', 'down')
+    acknowledged.push(await primary.call('XADD', 'log', '*', 'f', 'v'))
+    await etcd.members[0].start()
+    for (const node of nodes) await shows(node, 'cluster_etcd_status', 'up')
+    t.equal(await epoch(), before)
+  })
+
+  await scenario('fences a primary that keeps one replica', async (t, [primary, loyal, other]) => {
+    const healLoyal = network.partition([loyal], [other, ...etcd.members])
+    const heal = network.partition([primary], [other, ...etcd.members])
+    const stale = [begin(primary, ['XLEN', 'log']), begin(primary, ['XADD', 'log', '*', 'never', 'acknowledged'])]
+    for (const command of ['xlen', 'xadd']) await hasRun(primary, command)
+    await setTimeouts([other], SOON)
+    await shows(other, 'cluster_role', 'primary')
+    healLoyal()
+    await until('the old primary is out', async () => Object.keys((await cluster.shardOf('log')).inSync).length === 2)
+    await setTimeouts([other], NEVER)
+    await write()
+    t.notOk(stale.some(({ isAnswered }) => isAnswered))
+    heal()
+    for (const { reply } of stale) t.match(await reply, /^UNCONFIRMED /)
+  })
+
+  await scenario('refuses writes below the minimum', async (t, [primary, ...replicas]) => {
+    const heal = network.partition([primary], replicas)
+    const inFlight = begin(primary, ['SET', 'unknown', 1])
+    await hasRun(primary, 'set')
+    await setTimeouts([primary], SOON)
+    t.match(await inFlight.reply, /^UNCONFIRMED /)
+    await t.rejects(primary.call('XADD', 'log', '*', 'f', 'v'), /^NOREPLICAS .* 1 of 2 /)
+    await t.rejects(primary.call('GET', 'unknown'), /^CLUSTERDOWN /)
+    await setTimeouts([primary], NEVER)
+    heal()
+  })
+
+  await scenario('replaces a primary that comes back empty', async (t, [primary]) => {
+    const id = await primary.call('CLUSTER', 'MYID')
+    await primary.wipe()
+    await primary.start()
+    await replaced(primary)
+    t.equal(await primary.call('CLUSTER', 'MYID'), id)
+  })
+
+  await scenario('hands over at shutdown, and keeps its incarnation', async (t, [primary, ...replicas]) => {
+    const { primary: id, inSync } = await cluster.shardOf('log')
+    await primary.kill('SIGTERM')
+    await primary.start()
+    await until('it has registered', async () => (await primary.info()).cluster_role !== 'none')
+    t.equal((await cluster.topology()).nodes.get(id)?.incarnation, inSync[id])
+    t.ok(replicas.includes(await cluster.primaryOf('log')))
+  })
+
+  await scenario('waits for all members after all lost power', async (t, [primary, ...replicas]) => {
+    const before = await epoch()
+    await Promise.all(nodes.map(node => node.cutPower()))
+    await Promise.all(replicas.map(node => node.start()))
+    await setTimeouts(replicas, SOON)
+    for (const node of replicas) {
+      await until('it gives up', async () => /not confirmed/.test((await node.info()).cluster_last_error))
+    }
+    t.equal(await epoch(), before)
+    await setTimeouts(replicas, NEVER)
+    await primary.start()
+  })
+})
