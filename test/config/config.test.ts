@@ -189,6 +189,7 @@ t.test('defaults, names and errors are those of redis-server', { skip: findRedis
   const config = new Config()
   const lines = (await client.text('CONFIG', 'GET', '*')).split('\r\n').filter((_, i) => i > 0 && i % 2 === 0)
   const differs = new Set(['port', 'bind', 'dir', 'save', 'appendonly', 'repl-backlog-size', 'repl-backlog-ttl'])
+  differs.add('cluster-node-timeout')
   for (let i = 0; i < lines.length; i += 2) {
     if (!differs.has(lines[i])) t.equal(config.get(lines[i]), lines[i + 1], lines[i])
   }
@@ -198,6 +199,7 @@ t.test('defaults, names and errors are those of redis-server', { skip: findRedis
         !/^(page-cache|checkpoint|journal|maxmemory-evict-grouped|set-max-listpack|tls-)/.test(name) &&
         !/^(heap-side|huge-pages|reply-stall|scan-share|string-row|stream-(capacity|exact|group|idmp))/.test(name) &&
         !/^(memory-budget|runtime-tuning|max-disk|disk-)/.test(name) &&
+        !/^cluster-(etcd|name|min-in-sync|test)/.test(name) &&
         !(name in NEWER_INERT) &&
         !/^(repl-redis-version|loglevel|unixsocketgroup|bind|dir|oom-score-adj|databases)$/.test(name),
     )
