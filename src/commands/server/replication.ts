@@ -32,6 +32,7 @@ function replicaOf(name: string, since: string): CommandSpec<never> {
     summary: 'Follows a Millrace, Redis or Valkey primary; NO ONE promotes this server.',
     parse: parsePrimary,
     run({ reply, server, session }, primary) {
+      if (server.cluster !== undefined) throw new ReplyError('ERR REPLICAOF not allowed in cluster mode.')
       if (session.following) throw new ReplyError('ERR Command is not valid when client is a replica.')
       if (server.replication.replicaOf(primary) || primary === undefined) reply.ok()
       else reply.status('OK Already connected to specified master')
@@ -77,6 +78,9 @@ export const replicationCommands: readonly CommandSpec<never>[] = [
     summary: 'Pauses writes until a replica has caught up, then swaps roles with it.',
     parse: parseFailover,
     run({ reply, server }, request) {
+      if (server.cluster !== undefined) {
+        throw new ReplyError('ERR FAILOVER not allowed in cluster mode. Use CLUSTER FAILOVER command instead.')
+      }
       server.replication.failover(request)
       reply.ok()
     },
