@@ -13,6 +13,7 @@ export type Rule =
   | 'entry never sent'
   | 'unexpected error'
   | 'copies differ'
+  | 'node crashed'
 
 export interface Violation {
   readonly rule: Rule

@@ -1,0 +1,174 @@
+// `millrace cluster create`, `status`, `failover` and `dev`, against real nodes and etcd.
+
+import { execFile, spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import t from 'tap'
+import { MAIN } from '../../bench/programs.js'
+import { placeNodes } from '../../src/cli/cluster/create.js'
+import { LocalProcess } from '../../src/cli/cluster/local-process.js'
+import type { ClusterStatus } from '../../src/cli/cluster/status.js'
+import { Gateway } from '../../src/cluster/etcd/gateway.js'
+import { makeCertificates, NEEDS_OPENSSL } from '../net/tls/fixture.js'
+import { startServer } from '../support/start-server.js'
+import { tempDir } from '../support/temp-dir.js'
+import { ClusterNode, needsEtcd, runCli, startCluster, startEtcd, until } from './harness.js'
+import { reservePort } from './network.js'
+
+const PATIENT = ['--cluster-node-timeout', '600000']
+const refused = (err: RegExp) => ({ status: 1, out: /^$/, err })
+const redisCli = async (...args: string[]) => (await promisify(execFile)('redis-cli', args)).stdout.trim()
+
+t.test('copies and primaries are spread over the hosts', async t => {
+  const place = (hosts: string, shards: number): string[] => {
+    const nodes = Array.from(hosts, host => ({ host }))
+    return placeNodes(nodes, shards).map(group => group.map(({ host }) => host).join(''))
+  }
+  t.same(place('aaabbbccc', 3), ['abc', 'bca', 'cab'])
+  t.same(place('abcabcabc', 3), ['abc', 'bca', 'cab'])
+  t.same(place('aabbcc', 3), ['ab', 'ca', 'bc'])
+  t.same(place('abcdef', 2), ['ace', 'bdf'])
+})
+
+t.test('mistakes that need no cluster', async t => {
+  const etcd = `--etcd http://127.0.0.1:${await reservePort()}`
+  const cases: [string, RegExp][] = [
+    ['', /expected create\|status/],
+    ['status', /required option '--etcd/],
+    ['status --etcd ftp://127.0.0.1', /An etcd URL must be/],
+    [`status ${etcd}`, /etcd at http:\S+ connect ECONNREFUSED/],
+    [`status ${etcd} --timeout soon`, /--timeout is a whole number/],
+    [`create ${etcd}`, /missing required argument/],
+    [`create ${etcd} --replicas -1 x`, /--replicas is a whole number/],
+    [`create ${etcd} --replicas 2 x y`, /needs a multiple of 3 nodes, not 2/],
+    ['dev --shards 0', /1 to 64 nodes/],
+  ]
+  for (const [line, error] of cases) t.match(await runCli(line.split(' ')), refused(error), line)
+  const bare = spawnSync(process.execPath, [MAIN, 'cluster', 'dev'], { env: { PATH: tempDir(t) }, encoding: 'utf8' })
+  t.match(bare, { status: 1, stderr: /^millrace: cluster dev: etcd is not on the PATH.*etcd-server\n$/ })
+})
+
+t.test('one shard', needsEtcd, async t => {
+  const cluster = await startCluster(t, { replicas: 1, create: false, args: PATIENT })
+  const [a, b] = cluster.nodes
+  const create = (...args: string[]) => cluster.cli('create', '--replicas', '1', a.address, ...args)
+  const status = async (): Promise<ClusterStatus> => JSON.parse((await cluster.cli('status', '--json')).out)
+
+  await t.test('create refuses unfit nodes and changes nothing', async t => {
+    t.match(await create(a.address), refused(/are the same node/))
+    t.match(await create('redis://:secret@host'), refused(/HOST:PORT, not '...@host'/))
+    t.match(await create(`127.0.0.1:${await reservePort()}`), refused(/cannot connect.*ECONNREFUSED/))
+    t.match(await create(b.address, '--name', 'other', '--timeout', '0'), refused(/has not registered in this etcd/))
+    const single = await startServer({ dir: tempDir(t) })
+    t.teardown(() => single.kill9())
+    t.match(await create(`127.0.0.1:${single.port}`), refused(/is not in cluster mode/))
+    await redisCli('-p', String(single.port), 'SET', 'k', 'v')
+    await single.stop()
+    const used = await cluster.addNode(['--dir', single.dir])
+    t.match(await create(used.address), refused(/is not empty/))
+    await used.kill()
+    t.match(await cluster.cli('status'), refused(/etcd holds no cluster named 'default'/))
+  })
+
+  await t.test('of two creates one wins, and returns once the cluster serves', async t => {
+    const [won, lost] = (await Promise.all([create(b.address), create(b.address)])).sort((x, y) => x.status - y.status)
+    t.equal(await a.call('XADD', 's', '1-1', 'f', 'v'), '1-1')
+    t.match(won, { status: 0, out: /slots 0-16383\n.*primary +in sync.*\n.*replica +in sync/ })
+    t.match(lost, refused(/already/))
+    t.match(await create(b.address), refused(/a cluster named 'default' already exists/))
+    const nodes = [
+      { address: a.address, role: 'primary', keys: 1 },
+      { address: b.address, role: 'replica', inSync: true, lag: 0 },
+    ]
+    t.match(await status(), { slotsServed: 16384, shards: [{ slots: [[0, 16383]], nodes }] })
+  })
+
+  await t.test('failover takes the replica or the primary', async t => {
+    t.match(await cluster.cli('failover', b.address), { status: 0, out: `${b.address} is the primary` })
+    t.equal(await b.call('XADD', 's', '1-*', 'f', 'v'), '1-2')
+    await cluster.healthy()
+    t.match(await cluster.cli('failover', b.address), { status: 0, out: `${a.address} is the primary` })
+    t.equal(await a.call('XLEN', 's'), 2)
+    t.match(await cluster.cli('failover', cluster.spares[0].address), refused(/is in no shard/))
+  })
+
+  await t.test('a replica that is not in sync is promoted only by force', async t => {
+    await cluster.healthy()
+    const id = await b.call<string>('CLUSTER', 'MYID')
+    await b.kill()
+    t.match((await status()).shards[0].nodes[1], { error: /ECONNREFUSED/ })
+    await a.call('CONFIG', 'SET', 'cluster-node-timeout', 1000)
+    await until('the replica is dropped', async () => !(await cluster.topology()).isInSync(id))
+    await until('the shard serves with one copy', async () => (await status()).state === 'degraded')
+    await a.kill()
+    await b.start()
+    await until('it has registered', async () => (await b.info()).role === 'slave')
+    t.match(await cluster.cli('status'), { status: 2, out: 'Cluster down: 0 of 16384' })
+    t.match(await cluster.cli('failover', b.address), refused(/is not in sync/))
+    t.match(await cluster.cli('failover', a.address), refused(/has no replica that is online and in sync/))
+    t.match(await cluster.cli('failover', '--force', b.address), { status: 0 })
+    t.equal(await b.call('XADD', 's', '1-*', 'f', 'v'), '1-3')
+  })
+})
+
+t.test('passwords and TLS on every link', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => {
+  const dir = tempDir(t)
+  makeCertificates(dir)
+  const [ca, cert, key] = ['ca.crt', 'server.crt', 'server.key'].map(name => join(dir, name))
+  const { urls } = await startEtcd(t, {
+    scheme: 'https',
+    args: ['--cert-file', cert, '--key-file', key, '--bcrypt-cost', '4'],
+  })
+  const gateway = new Gateway({ urls, caCertFile: ca, timeoutMs: 60_000 })
+  t.teardown(() => gateway.close())
+  await until('etcd serves', () => gateway.call('auth/user/list', {}, true))
+  await gateway.call('auth/user/add', { name: 'root', password: 'etcd-secret' }, false)
+  await gateway.call('auth/role/add', { name: 'root' }, false)
+  await gateway.call('auth/user/grant', { user: 'root', role: 'root' }, false)
+  await gateway.call('auth/enable', {}, false)
+  const directives = [
+    ['--cluster-enabled', 'yes', '--cluster-etcd', urls, '--cluster-etcd-ca-cert-file', ca, ...PATIENT],
+    ['--cluster-etcd-user', 'root', '--cluster-etcd-password', 'etcd-secret'],
+    ['--tls-cert-file', cert, '--tls-key-file', key, '--tls-ca-cert-file', ca, '--tls-replication', 'yes'],
+    ['--requirepass', 'secret', '--masterauth', 'secret', '--port', '0'],
+  ].flat()
+  const [a, b] = await Promise.all(
+    ['a', 'b'].map(async name => {
+      const port = await reservePort()
+      const node = new ClusterNode(name, port, join(dir, name), [...directives, '--tls-port', String(port)])
+      t.teardown(() => node.kill())
+      return node.start().then(() => node)
+    }),
+  )
+  const tls = ['--tls', '--cacert', ca, '--cert', cert, '--pass', 'secret']
+  const etcd = ['--etcd', urls, '--etcd-user', 'root', '--etcd-pass', 'etcd-secret']
+  const cli = (name: string, ...args: string[]) =>
+    runCli([name, ...etcd, '--etcd-cacert', ca, ...tls, '--cert-key', key, ...args])
+  const viaA = (...args: string[]) => redisCli(...tls, '--key', key, '-c', '-p', String(a.port), ...args)
+
+  t.match(await cli('create', '--replicas', '1', a.address, b.address), { status: 0 })
+  t.equal(await viaA('SET', 'k', 'v'), 'OK')
+  t.match(await cli('failover', b.address), { status: 0 })
+  t.equal(await viaA('GET', 'k'), 'v')
+  t.match(await cli('status', '--pass', 'wrong'), refused(/WRONGPASS/))
+  t.match(await cli('status', '--etcd-pass', 'wrong'), refused(/authentication failed/))
+  t.match(await runCli(['status', ...etcd]), refused(/certificate/))
+  t.notMatch(a.log + b.log, 'secret')
+})
+
+t.test('dev serves, keeps its data with --dir, and leaves no process', needsEtcd, async t => {
+  const port = String(await reservePort(4))
+  const args = ['dev', '--shards', '2', '--replicas', '0', '--port', port, '--dir', tempDir(t)]
+  const dev = new LocalProcess('dev', [process.execPath, MAIN, 'cluster', ...args], /The cluster is ready/)
+  t.teardown(() => dev.kill())
+  for (const count of ['1', '2']) {
+    dev.log = ''
+    await dev.start()
+    for (const key of ['a', 'b']) t.equal(await redisCli('-c', '-p', port, 'INCR', key), count)
+    t.match(await runCli(args), refused(/EADDRINUSE/))
+    await dev.kill('SIGINT')
+    const running = Array.from(dev.log.matchAll(/=(\d+)/g), ([, pid]) => existsSync(`/proc/${pid}`))
+    t.same(running, [false, false, false])
+  }
+})
