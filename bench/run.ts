@@ -19,6 +19,7 @@ const BENCHMARKS: readonly [name: string, summary: string, file?: string][] = [
   ['worker', 'millrace/worker, end to end'],
   ['delivery', 'delivery policies and scheduled entries'],
   ['replication', 'full sync, catch-up and the cost of a replica'],
+  ['cluster', 'failover time, XADD with three copies, and the cost of a node'],
   ['import', 'importing and exporting an RDB file'],
   ['floor', 'unpipelined commands against a server that makes only the system calls'],
   ['pending', 'claims and acknowledgements by number of pending entries'],

@@ -108,6 +108,7 @@ async function part(name, args) {
 
 await requirePackages(CONFORMANCE_TOOLS, 'to run the Redis suite').catch(exitOnInstallError)
 await part('tests, long forms', ['scripts/test.mjs'])
+await part('cluster history checker', ['--import', 'tsx', 'test/cluster/checker/run.ts'])
 await part('conformance', ['test/conformance/run.mjs', ...CONFORMANCE])
 await part('conformance, servers started by the suite', ['test/conformance/run.mjs', '--spawn', ...CONFORMANCE])
 console.log(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`)
