@@ -208,6 +208,7 @@ export class ClusterAgent implements LocalNode, ShardHooks {
       if (this.#stopping) return
       this.#gate.role.elapse(ms)
       this.#step()
+      if (this.#availability === 'down') this.#refuseBlocked()
       this.#parts.executor.tick.schedule()
       this.#logProblem()
     }, ms)
@@ -317,6 +318,16 @@ export class ClusterAgent implements LocalNode, ShardHooks {
     this.writable = availability === 'up' && this.role === 'primary'
     this.#parts.replication.holdsExpiry = !this.writable
     this.#parts.executor.releasePostponed()
+  }
+
+  /** They would otherwise wait here while another primary serves. */
+  #refuseBlocked(): void {
+    for (const session of this.#parts.sessions) {
+      const refusal = session.waiter && this.#gate.refusal(session.waiter.command.row)
+      if (refusal === undefined || session.reply.position > 0) continue
+      session.showsData = false
+      this.#parts.executor.runner.waits.unblock(session, 'error', refusal)
+    }
   }
 
   // --- changing the records

@@ -37,6 +37,7 @@ export class ClusterStore {
   readonly #closing = new AbortController()
   #reading: Promise<unknown> = Promise.resolve()
   #nextRead: Promise<Topology> | undefined
+  #readRevision = 0
   #wentBack = false
 
   /** Does not connect yet. @throws UsageError */
@@ -112,7 +113,9 @@ export class ClusterStore {
 
   async #refresh(): Promise<Topology> {
     this.#nextRead = undefined
-    const topology = await this.#read(this.topology)
+    // etcd reads every key of a range, so idle polls would cost it the square of the number of nodes.
+    const isIdle = this.failure === undefined && (await this.etcd.revision(this.#prefix)) === this.#readRevision
+    const topology = isIdle ? this.topology : await this.#read(this.topology)
     this.failure = undefined
     if (topology === this.topology) return topology
     this.topology = topology
@@ -122,7 +125,8 @@ export class ClusterStore {
 
   async #read(known: Topology): Promise<Topology> {
     const { revision, count, changed } = await this.etcd.range(this.#prefix, known.revision)
-    this.#wentBack ||= revision < this.topology.revision
+    this.#wentBack ||= revision < this.#readRevision
+    this.#readRevision = revision
     this.#checkHistory()
     if (known.revision > 0 && changed.length === 0 && count === known.records.size) return known
     const records = new Map([...known.records, ...changed.map(one => this.#decode(one))])

@@ -60,6 +60,12 @@ export class EtcdClient {
     return { revision: Number(header.revision), count: Number(count), changed }
   }
 
+  /** The revision of all of etcd, by a linearizable read of one key. */
+  async revision(key: string): Promise<number> {
+    const { header } = await this.#gateway.call<RangeReply>('kv/range', { key: encode(key), count_only: true }, true)
+    return Number(header.revision)
+  }
+
   /** Writes if each key has the expected revision, 0 for absent. After a rejection it may still commit, at any time. */
   async transact(expected: readonly Omit<KeyValue, 'value'>[], writes: readonly Write[]): Promise<boolean> {
     const compare = expected.map(({ key, revision }) => ({

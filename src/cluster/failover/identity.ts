@@ -22,6 +22,8 @@ interface Saved {
   readonly bootId: string
   /** Distinguishes the data files from copies of them. */
   readonly files: string
+  /** Of the last change to the node's shard or slots that it has seen. */
+  readonly revision?: number
   /** The journal's position after an orderly shutdown. */
   readonly stoppedAt?: string
 }
@@ -74,9 +76,18 @@ export class Identity {
       starts: Math.max(this.starts, known?.starts ?? 0) + 1,
       bootId: this.#bootId,
       files: this.#files(),
+      revision: saved?.revision,
     })
     this.#started = true
     return replaced ?? (lostPower ? 'the machine went down while the node was running' : undefined)
+  }
+
+  get revision(): number {
+    return this.#saved?.revision ?? 0
+  }
+
+  set revision(revision: number) {
+    if (revision !== this.revision) this.#save({ ...this.#saved!, revision })
   }
 
   /** After a full sync. */

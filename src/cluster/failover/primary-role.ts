@@ -125,7 +125,8 @@ export class PrimaryRole implements Role {
     }
     if (successor === undefined) return this.set.propose()
     if (this.#handoverMs >= timeoutMs) return { ...shard, successor: undefined }
-    const isDrained = !this.hasUnconfirmed && this.confirmedTicket >= this.#wantedRound
+    // The replicas hold replies too, until they are told what is confirmed.
+    const isDrained = this.#announcedSequence === this.#host.sequence() && this.confirmedTicket >= this.#wantedRound
     if (!isDrained || !responsiveMembers.includes(successor)) return this.set.propose()
     return { ...shard, epoch: shard.epoch + 1, primary: successor, successor: undefined }
   }

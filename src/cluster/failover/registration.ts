@@ -2,15 +2,21 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Server } from '../../commands/table/server.js'
-import { nodeKey, presenceKey } from '../records.js'
+import { nodeKey, presenceKey, shardKey, SLOTS_KEY } from '../records.js'
 import type { ElectionReport, NodeRecord, ShardRecord } from '../records.js'
 import { announcement } from '../settings.js'
 import type { Announcement } from '../settings.js'
 import type { ClusterStore } from '../store.js'
+import type { Topology } from '../topology.js'
 import type { Identity } from './identity.js'
 
 const LEASE_SECONDS = 5
 const RENEW_US = 1_000_000
+const OUTDATED = 'etcd has older records than this node has seen; to accept them, remove "revision" from cluster.json'
+
+function revisionFor(topology: Topology, shard: ShardRecord): number {
+  return Math.max(topology.revisionOf(shardKey(shard.id)), topology.revisionOf(SLOTS_KEY))
+}
 
 export class Registration {
   report: ElectionReport | undefined
@@ -23,6 +29,7 @@ export class Registration {
   readonly #identity: Identity
   readonly #position: () => string
   #announced: Announcement | undefined
+  #remembered = ''
   #registered = false
   #lease: string | undefined
   #renewedUs = -Infinity
@@ -91,6 +98,17 @@ export class Registration {
     if (!(await this.#store.etcd.renewLease(lease))) this.#lease = undefined
     this.#renewedUs = nowUs
     this.#announced = announcement(this.#server)
+    this.#rememberRevision()
+  }
+
+  /** Lets the next start notice an etcd that was restored from an old snapshot. Other shards' changes cost no sync. */
+  #rememberRevision(): void {
+    const { topology } = this.#store
+    const shard = topology.shardOfNode(this.#identity.id)
+    const state = JSON.stringify([shard, shard && topology.rangesOf(shard.id)])
+    if (state === this.#remembered || this.#closed) return
+    this.#remembered = state
+    this.#identity.revision = shard === undefined ? 0 : revisionFor(topology, shard)
   }
 
   get #record(): NodeRecord {
@@ -107,8 +125,9 @@ export class Registration {
     if (known !== undefined && topology.isOnline(known.id) && (identity.isNew || !isHere(known))) {
       throw new Error(`waiting for node ${known.id} at ${known.host}:${known.port || known.tlsPort} to go offline`)
     }
+    this.inherited = known && topology.shardOfNode(known.id)
+    if (this.inherited && revisionFor(topology, this.inherited) < identity.revision) throw new Error(OUTDATED)
     const reason = identity.start(known, this.#position())
-    this.inherited = topology.shardOfNode(identity.id)
     if (reason !== undefined && this.inherited !== undefined) {
       this.#server.log.warning(`This node is out of sync until it has caught up: ${reason}`)
     }

@@ -169,7 +169,7 @@ t.test('a handover waits for the last reply, and is given up after the timeout',
   rig.command()
   rig.read({ ...shardWith('pab'), successor: 'a' })
   t.same([rig.role.availability, rig.role.propose()], ['waiting', undefined])
-  rig.answer('ab')
+  rig.pass(200, 'ab')
   t.has(rig.role.propose(), { epoch: 2, primary: 'a' })
   rig.pass(3000, 'ab')
   t.strictSame([rig.role.availability, rig.role.propose()], ['up', { ...shardWith('pab'), successor: undefined }])

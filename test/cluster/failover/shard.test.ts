@@ -1,5 +1,7 @@
 // One shard of three real nodes. No timeout fires unless a case shortens it on the nodes that are to act.
 
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
 import { NodeClient } from '../client.js'
 import type { Argument } from '../client.js'
@@ -120,11 +122,14 @@ t.test('a shard', { ...needsEtcd, timeout: 600_000 }, async t => {
   })
 
   await scenario('refuses writes below the minimum', async (t, [primary, ...replicas]) => {
+    const blocked = begin(primary, ['BLPOP', 'idle', 0])
+    await shows(primary, 'blocked_clients', 1)
     const heal = network.partition([primary], replicas)
     const inFlight = begin(primary, ['SET', 'unknown', 1])
     await hasRun(primary, 'set')
     await setTimeouts([primary], SOON)
     t.match(await inFlight.reply, /^UNCONFIRMED /)
+    t.match(await blocked.reply, /^NOREPLICAS /)
     await t.rejects(primary.call('XADD', 'log', '*', 'f', 'v'), /^NOREPLICAS .* 1 of 2 /)
     await t.rejects(primary.call('GET', 'unknown'), /^CLUSTERDOWN /)
     await setTimeouts([primary], NEVER)
@@ -159,5 +164,18 @@ t.test('a shard', { ...needsEtcd, timeout: 600_000 }, async t => {
     t.equal(await epoch(), before)
     await setTimeouts(replicas, NEVER)
     await primary.start()
+  })
+
+  await t.test('refuses older records than it has seen', async t => {
+    const [node] = await cluster.replicasOf('log')
+    const path = join(node.dir, 'cluster.json')
+    const saved = () => JSON.parse(readFileSync(path, 'utf8'))
+    const revision = cluster.store.topology.revisionOf(`shards/${(await cluster.shardOf('log')).id}`)
+    await until('it has saved the revision', () => saved().revision >= revision)
+    await node.kill()
+    writeFileSync(path, JSON.stringify({ ...saved(), revision: revision + 1000 }))
+    await node.start()
+    await until('it says why', async () => /older records/.test((await node.info()).cluster_last_error))
+    t.equal((await node.info()).cluster_role, 'none')
   })
 })
