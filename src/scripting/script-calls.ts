@@ -255,7 +255,7 @@ export class ScriptCalls {
     // What has begun to write may finish, so that nothing is left half done.
     const mayGrow = !rules.outOfMemory || this.wrote || ((rules.flags ?? 0) & ScriptFlag.AllowOom) !== 0
     if (!mayGrow && (flags & Flag.DenyOom) !== 0) return OUT_OF_MEMORY
-    return undefined
+    return host.executor.server.cluster?.router.scriptRefusal(row, this.#request)
   }
 
   #diskRefusal(row: TableRow): string | undefined {

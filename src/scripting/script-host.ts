@@ -274,6 +274,7 @@ export class ScriptHost implements Scripts {
     if (this.#run !== undefined) throw new ReplyError('ERR a script cannot run inside another')
     const { flags } = code
     const { executor } = this.#parts
+    executor.server.cluster?.router.beginScript(ctx.session, ctx.request, keys, flags)
     if (executor.server.replication.refusesStale && ((flags ?? 0) & ScriptFlag.AllowStale) === 0) {
       throw new ReplyError(MASTER_DOWN)
     }
