@@ -21,12 +21,12 @@ export interface PlanOptions {
   readonly scale?: number
 }
 
-const WORKLOAD_SECONDS: Record<WorkloadName, number> = { queue: 20, drain: 25, inboxes: 25, jobs: 25, capped: 15 }
-const KVROCKS_SECONDS: Partial<Record<string, number>> = { inboxes: 100, jobs: 60 }
-const QUEUE_SECONDS: Record<QueueMode, number> = { batched: 12, each: 20, work: 50, single: 60 }
+const WORKLOAD_SECONDS: Record<WorkloadName, number> = { queue: 20, drain: 33, inboxes: 38, jobs: 42, capped: 18 }
+const KVROCKS_SECONDS: Partial<Record<string, number>> = { drain: 55, inboxes: 120, jobs: 110 }
+const QUEUE_SECONDS: Record<QueueMode, number> = { batched: 26, each: 36, work: 60, single: 70 }
 const LIBRARY_SECONDS = {
-  'mailbox-materialize': 20,
-  'mailbox-materialize-streams': 20,
+  'mailbox-materialize': 45,
+  'mailbox-materialize-streams': 40,
   ...Object.fromEntries(Object.entries(QUEUE_SECONDS).map(([mode, seconds]) => [`queue-${mode}`, seconds])),
   'bullmq-add': 12,
   'bullmq-move': 25,
@@ -47,7 +47,7 @@ const COMMAND_SECONDS = {
 /** Starting and stopping processes, whatever the size. */
 const OVERHEAD_SECONDS = 2
 /** The workloads shrink only if they would take more than this share of the budget. */
-const WORKLOAD_SHARE = 0.6
+const WORKLOAD_SHARE = 0.65
 
 function allSteps(servers: readonly Server[]): Step[] {
   const [millrace] = servers
@@ -64,7 +64,7 @@ function allSteps(servers: readonly Server[]): Step[] {
   return [
     ...cross('workloads', WORKLOAD_SECONDS, servers),
     ...cross('latency', { latency: 36 }, [millrace, ...peers]),
-    ...cross('restart', { restart: 35 }, [millrace, ...inMemory]),
+    ...cross('restart', { restart: 62 }, [millrace, ...inMemory]),
     ...cross('mailbox', { buckets: 28, stream: 28 }, [millrace, ...reference]),
     ...cross('libraries', LIBRARY_SECONDS, reference),
     ...cross('commands', COMMAND_SECONDS, reference),

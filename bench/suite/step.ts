@@ -18,6 +18,8 @@ const RESTART_ENTRIES = 10_000_000
 const MAILBOX_RATES = [5000, 10_000]
 const MAILBOX_SECONDS = 10
 const QUEUE_MESSAGES = 20_000
+/** The modes with one caller take twenty times as long per message. */
+const QUEUE_SHARES: Record<QueueMode, number> = { batched: 1, each: 1, work: 0.15, single: 0.15 }
 const QUEUE_PREFIX = 'queue-'
 const ROW_ROUNDS = 5
 /** At these fractions of a row's size, each turn is still a whole number of read batches. */
@@ -45,8 +47,9 @@ async function compareRow(): Promise<Figures[]> {
 async function compareQueueLibrary(): Promise<Figures[]> {
   const { measureQueueLibrary } = await import('../queue-library.js')
   const mode = name.slice(QUEUE_PREFIX.length) as QueueMode
-  const count = Math.ceil(QUEUE_MESSAGES * scale)
-  const of = await alternate(scale < 1 ? 1 : 3, peer => measureQueueLibrary(peer, mode, count, warmUp))
+  const share = QUEUE_SHARES[mode]
+  const count = Math.ceil(QUEUE_MESSAGES * share * scale)
+  const of = await alternate(scale < 1 ? 1 : 3, peer => measureQueueLibrary(peer, mode, count, warmUp * share))
   const ours = { perS: of('millrace', 'perS'), cpuUs: of('millrace', 'serverUs') }
   return [{ ...ours, peerPerS: of('redis', 'perS'), peerCpuUs: of('redis', 'serverUs') }]
 }
