@@ -42,6 +42,7 @@ t.test('mistakes that need no cluster', async t => {
     [`create ${etcd}`, /missing required argument/],
     [`create ${etcd} --replicas -1 x`, /--replicas is a whole number/],
     [`create ${etcd} --replicas 2 x y`, /needs a multiple of 3 nodes, not 2/],
+    [`create ${etcd} --replicas 0 --keep-data x y`, /forms one shard/],
     ['dev --shards 0', /1 to 64 nodes/],
   ]
   for (const [line, error] of cases) t.match(await runCli(line.split(' ')), refused(error), line)
@@ -50,6 +51,7 @@ t.test('mistakes that need no cluster', async t => {
 })
 
 t.test('one shard', needsEtcd, async t => {
+  const usedDir = tempDir(t)
   const cluster = await startCluster(t, { replicas: 1, create: false, args: PATIENT })
   const [a, b] = cluster.nodes
   const create = (...args: string[]) => cluster.cli('create', '--replicas', '1', a.address, ...args)
@@ -60,13 +62,14 @@ t.test('one shard', needsEtcd, async t => {
     t.match(await create('redis://:secret@host'), refused(/HOST:PORT, not '...@host'/))
     t.match(await create(`127.0.0.1:${await reservePort()}`), refused(/cannot connect.*ECONNREFUSED/))
     t.match(await create(b.address, '--name', 'other', '--timeout', '0'), refused(/has not registered in this etcd/))
-    const single = await startServer({ dir: tempDir(t) })
+    const single = await startServer({ dir: usedDir })
     t.teardown(() => single.kill9())
     t.match(await create(`127.0.0.1:${single.port}`), refused(/is not in cluster mode/))
     await redisCli('-p', String(single.port), 'SET', 'k', 'v')
     await single.stop()
-    const used = await cluster.addNode(['--dir', single.dir])
+    const used = await cluster.addNode(['--dir', usedDir])
     t.match(await create(used.address), refused(/is not empty/))
+    t.match(await create(used.address, '--keep-data'), refused(/is not empty/))
     await used.kill()
     t.match(await cluster.cli('status'), refused(/etcd holds no cluster named 'default'/))
   })
@@ -109,6 +112,15 @@ t.test('one shard', needsEtcd, async t => {
     t.match(await cluster.cli('failover', a.address), refused(/has no replica that is online and in sync/))
     t.match(await cluster.cli('failover', '--force', b.address), { status: 0 })
     t.equal(await b.call('XADD', 's', '1-*', 'f', 'v'), '1-3')
+  })
+
+  await t.test("create --keep-data replicates a single server's data", async t => {
+    const name = ['--cluster-name', 'kept']
+    const [first, second] = await Promise.all([cluster.addNode([...name, '--dir', usedDir]), cluster.addNode(name)])
+    const args = ['--name', 'kept', '--keep-data', '--replicas', '1', first.address, second.address]
+    t.match(await cluster.cli('create', ...args), { status: 0 })
+    await second.call('READONLY')
+    t.equal(await second.call('GET', 'k'), 'v')
   })
 })
 

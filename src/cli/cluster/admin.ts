@@ -126,8 +126,8 @@ export class ClusterAdmin {
     return node
   }
 
-  /** The nodes at these addresses, which must be distinct, empty and in no shard. */
-  async emptySpares(addresses: readonly string[]): Promise<NodeRecord[]> {
+  /** The nodes at these addresses, which must be distinct, in no shard and, except for `mayHaveData`, empty. */
+  async emptySpares(addresses: readonly string[], mayHaveData?: string): Promise<NodeRecord[]> {
     addresses.forEach(parseAddress)
     const nodes: NodeRecord[] = []
     for (const address of addresses) {
@@ -141,7 +141,8 @@ export class ClusterAdmin {
       if (twin >= 0) throw new UsageError(`${addresses[twin]} and ${address} are the same node`)
       if (topology.shardOfNode(id) !== undefined) throw new UsageError(`${address} already belongs to a shard`)
       const info = await this.fields(address, ['INFO', 'keyspace', 'memory'])
-      if (Object.keys(info).some(name => /^db\d+$/.test(name)) || Number(info.number_of_libraries) > 0) {
+      const hasData = Object.keys(info).some(name => /^db\d+$/.test(name)) || Number(info.number_of_libraries) > 0
+      if (hasData && address !== mayHaveData) {
         throw new UsageError(`${address} is not empty; start it with a new data directory`)
       }
       nodes.push(topology.nodes.get(id)!)

@@ -18,15 +18,17 @@ export const createCommand: Subcommand = {
   configure: command =>
     command
       .argument('<host:port...>', 'nodes started with --cluster-enabled yes and --cluster-etcd')
-      .option('--replicas <n>', 'replicas per shard', '2'),
+      .option('--replicas <n>', 'replicas per shard', '2')
+      .option('--keep-data', 'form one shard around the data of the first node'),
   async run(admin, command) {
-    await createCluster(admin, command.args, wholeNumber('--replicas', command.opts().replicas, REPLICAS_MAX))
+    const { replicas, keepData } = command.opts<{ replicas: string; keepData?: boolean }>()
+    await createCluster(admin, command.args, wholeNumber('--replicas', replicas, REPLICAS_MAX), keepData)
     admin.output.out(formatStatus(await readStatus(admin)))
     return 0
   },
 }
 
-export async function createCluster(admin: ClusterAdmin, addresses: readonly string[], replicas: number): Promise<void> {
+export async function createCluster(admin: ClusterAdmin, addresses: readonly string[], replicas: number, keepData = false): Promise<void> {
   const count = addresses.length / (replicas + 1)
   if (!Number.isInteger(count)) {
     throw new UsageError(`--replicas ${replicas} needs a multiple of ${replicas + 1} nodes, not ${addresses.length}`)
@@ -34,12 +36,13 @@ export async function createCluster(admin: ClusterAdmin, addresses: readonly str
   if (count > INITIAL_SHARDS_MAX) {
     throw new UsageError(`a new cluster has at most ${INITIAL_SHARDS_MAX} shards; add the others afterwards`)
   }
+  if (keepData && count > 1) throw new UsageError('--keep-data forms one shard; add the others afterwards')
   const refuseExisting = ({ shards, ranges }: Topology): void => {
     if (shards.size + ranges.length === 0) return
     throw new UsageError(`a cluster named '${admin.flags.name}' already exists. See: millrace cluster add --help`)
   }
   refuseExisting(await admin.store.refresh())
-  const groups = placeNodes(await admin.emptySpares(addresses), count)
+  const groups = placeNodes(await admin.emptySpares(addresses, keepData ? addresses[0] : undefined), count)
   const shards = groups.map(([primary, ...others]) => newShard(primary, others))
   const firstSlot = (index: number): number => Math.round((index * SLOT_COUNT) / count)
   const ranges = shards.map(({ id }, i) => ({ from: firstSlot(i), to: firstSlot(i + 1) - 1, shard: id }))
@@ -52,7 +55,10 @@ export async function createCluster(admin: ClusterAdmin, addresses: readonly str
   })
 }
 
-/** Groups nodes into shards, primary first. Each shard, and the set of primaries, spans as many hosts as it can. */
+/**
+ * Groups nodes into shards, primary first, spreading each shard and the primaries over the hosts. The first node is
+ * always a primary.
+ */
 export function placeNodes<T extends { readonly host: string }>(nodes: readonly T[], shards: number): T[][] {
   const groups = Array.from({ length: shards }, (): T[] => [])
   const hosts = [...new Set(nodes.map(({ host }) => host))]
