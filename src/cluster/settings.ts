@@ -23,7 +23,8 @@ export function storeOptions(values: ConfigValues): StoreOptions {
   if (!values.tlsReplication && (values.tlsCluster || isTlsOnly(values))) {
     throw new UsageError('TLS between the nodes of a cluster needs tls-replication yes')
   }
-  if (values.tlsReplication && values.tlsPort === 0) throw new UsageError('In a cluster, tls-replication needs tls-port')
+  if (values.tlsReplication && values.tlsPort === 0)
+    throw new UsageError('In a cluster, tls-replication needs tls-port')
   const file = (path: string): string => path && tlsPath(values, path)
   const utf8 = (text: string): string => Buffer.from(text, 'latin1').toString()
   return {

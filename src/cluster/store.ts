@@ -43,7 +43,8 @@ export class ClusterStore {
   /** Does not connect yet. @throws UsageError */
   constructor(options: StoreOptions) {
     const { name = DEFAULT_CLUSTER_NAME } = options
-    if (!/^[\w.-]{1,64}$/.test(name)) throw new UsageError("A cluster name has 1 to 64 letters, digits, '_', '.' or '-'")
+    if (!/^[\w.-]{1,64}$/.test(name))
+      throw new UsageError("A cluster name has 1 to 64 letters, digits, '_', '.' or '-'")
     this.#prefix = `/millrace/${name}/`
     this.etcd = new EtcdClient(options)
   }

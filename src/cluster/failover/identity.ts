@@ -104,17 +104,21 @@ export class Identity {
     const saved = this.#saved
     if (saved === undefined) return 'its data directory is new'
     if (saved.starts < (known?.starts ?? 0)) return 'its data directory is from an earlier run'
-    if (saved.stoppedAt === undefined) return saved.files === this.#files() ? undefined : 'its data files were replaced'
+    if (saved.stoppedAt === undefined) return this.#hasFiles(saved.files) ? undefined : 'its data files were replaced'
     return saved.stoppedAt === position ? undefined : 'its data has changed since it was shut down'
   }
 
-  /** Inode numbers are reused, hence the creation times. Without statx, Node reports the change time for those. */
+  /** Inode numbers are reused, hence the creation times. */
   #files(): string {
-    const [root, ...files] = ['.', 'journal', join('store', DATA_FILE)].map(name =>
-      statSync(join(this.#dir, name), { bigint: true }),
-    )
-    const hasBirthTimes = [root, ...files].some(({ birthtimeNs, ctimeNs }) => birthtimeNs !== ctimeNs)
-    return files.map(({ ino, birthtimeNs }) => `${ino}@${hasBirthTimes ? birthtimeNs : 0}`).join(' ')
+    const files = ['journal', join('store', DATA_FILE)].map(name => statSync(join(this.#dir, name), { bigint: true }))
+    return files.map(({ ino, birthtimeNs }) => `${ino}@${birthtimeNs}`).join(' ')
+  }
+
+  #hasFiles(files: string): boolean {
+    const { birthtimeNs, ctimeNs } = statSync(this.#dir, { bigint: true })
+    // Without statx, Node reports the change time as the creation time.
+    const comparable = (text: string): string => (birthtimeNs === ctimeNs ? text.replaceAll(/@\d+/g, '') : text)
+    return comparable(files) === comparable(this.#files())
   }
 
   #save(saved: Saved): void {

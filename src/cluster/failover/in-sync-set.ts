@@ -7,7 +7,10 @@ import type { JournalSender } from '../../replication/journal-sender.js'
 import type { ShardRecord } from '../records.js'
 import { minInSync, nodeTimeoutMs } from '../settings.js'
 
-export type ReplicaLink = Pick<JournalSender, 'answeredRound' | 'isClosed' | 'lagSeconds' | 'close' | 'flush' | 'enqueueRound'>
+export type ReplicaLink = Pick<
+  JournalSender,
+  'answeredRound' | 'isClosed' | 'lagSeconds' | 'close' | 'flush' | 'enqueueRound'
+>
 
 /** A missing connection is better evidence than silence, so this part of the timeout is enough. */
 const DISCONNECTED_SHARE = 1 / 4

@@ -235,7 +235,8 @@ t.test('unusable identity files and directives are refused', async t => {
     writeFileSync(join(dir, 'cluster.json'), text)
     t.throws(() => new Identity(dir), /Cannot use .*cluster\.json/)
   }
-  const check = (values: object) => () => storeOptions({ ...new Config().values, clusterEtcd: '127.0.0.1:1', ...values })
+  const check = (values: object) => () =>
+    storeOptions({ ...new Config().values, clusterEtcd: '127.0.0.1:1', ...values })
   t.throws(check({ clusterEtcd: '' }), /needs cluster-etcd/)
   t.throws(check({ replicaof: '127.0.0.1 1' }), /replicaof/)
   t.throws(check({ tlsCluster: true }), /needs tls-replication/)

@@ -16,8 +16,10 @@ const setTimeouts = (nodes: readonly ClusterNode[], ms: number) =>
 const shows = (node: ClusterNode, field: string, value: unknown) =>
   until(`${node.name} shows ${field}:${value}`, async () => (await node.info())[field] === String(value))
 const offsetOf = async (node: ClusterNode) => Number((await node.info()).cluster_journal_offset)
-const hasRun = (node: ClusterNode, command: string) =>
-  until(`${command} has run`, async () => (await node.call<string>('CLIENT', 'LIST')).includes(`cmd=${command} `))
+const hasRun = (node: ClusterNode, command: string, calls = 1) =>
+  until(`${command} has run`, async () =>
+    (await node.call<string>('INFO', 'commandstats')).includes(`_${command}:calls=${calls},`),
+  )
 
 /** Sends commands on a connection of their own. `reply` is the last one's result or error text. */
 function begin(node: ClusterNode, ...commands: Argument[][]) {
@@ -41,6 +43,7 @@ t.test('a shard', { ...needsEtcd, timeout: 600_000 }, async t => {
   const scenario = (name: string, run: (test: typeof t, roles: ClusterNode[]) => Promise<void>) =>
     t.test(name, { timeout: 300_000 }, async t => {
       await write()
+      for (const node of nodes) await node.call('CONFIG', 'RESETSTAT')
       await run(t, cluster.nodesOf(await cluster.shardOf('log')))
       await setTimeouts(nodes, NEVER)
       await cluster.healthy()
@@ -73,7 +76,7 @@ t.test('a shard', { ...needsEtcd, timeout: 600_000 }, async t => {
       begin(primary, ['MULTI'], ['XLEN', 's'], ['EXEC']),
       begin(near, ['READONLY'], ['XLEN', 's']),
     ]
-    for (const command of ['xlen', 'eval', 'exec']) await hasRun(primary, command)
+    await hasRun(primary, 'xlen', 3)
     await hasRun(near, 'xlen')
     t.equal(await primary.call('PING'), 'PONG')
     t.notOk([delivery, added, ...reads].some(({ isAnswered }) => isAnswered))
