@@ -73,7 +73,7 @@ export class ClusterAgent implements LocalNode, ShardHooks {
     this.#values = parts.config.values
     this.store = store
     this.#identity = identity
-    this.#registration = new Registration(parts.executor.server, store, identity, () => this.#position)
+    this.#registration = new Registration(parts.executor.server, parts.log, store, identity, () => this.#position)
     this.#gate = new HeldReplies(new Pending(this.#values, UNREGISTERED), () => this.#committed())
     parts.executor.tick.gate = this.#gate
     parts.replication.shard = this

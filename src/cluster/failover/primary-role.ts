@@ -165,7 +165,8 @@ export class PrimaryRole implements Role {
     this.#stalledMs = 0
     while (inFlight.length > 0 && inFlight[0].round <= round) this.confirmedSequence = inFlight.shift()!.sequence
     if (this.#announcedSequence === this.confirmedSequence || this.set.replicas.length === 0) return
-    this.#announceTimer ??= setTimeout(() => {
+    if (this.#announceTimer !== undefined) return
+    this.#announceTimer = setTimeout(() => {
       this.#announceTimer = undefined
       if (this.#announcedSequence < this.confirmedSequence) this.heartbeat()
     }, ANNOUNCE_MS).unref()

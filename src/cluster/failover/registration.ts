@@ -1,6 +1,7 @@
 // Keeps the node's own records in etcd current: its address and incarnation, and its presence with any election report.
 
 import { isDeepStrictEqual } from 'node:util'
+import type { Log } from '../../base/log.js'
 import type { Server } from '../../commands/table/server.js'
 import { nodeKey, presenceKey, shardKey, SLOTS_KEY } from '../records.js'
 import type { ElectionReport, NodeRecord, ShardRecord } from '../records.js'
@@ -25,6 +26,7 @@ export class Registration {
   /** Why the last attempt failed. */
   failure: string | undefined
   readonly #server: Server
+  readonly #log: Log
   readonly #store: ClusterStore
   readonly #identity: Identity
   readonly #position: () => string
@@ -36,8 +38,9 @@ export class Registration {
   #busy = false
   #closed = false
 
-  constructor(server: Server, store: ClusterStore, identity: Identity, position: () => string) {
+  constructor(server: Server, log: Log, store: ClusterStore, identity: Identity, position: () => string) {
     this.#server = server
+    this.#log = log
     this.#store = store
     this.#identity = identity
     this.#position = position
@@ -129,7 +132,7 @@ export class Registration {
     if (this.inherited && revisionFor(topology, this.inherited) < identity.revision) throw new Error(OUTDATED)
     const reason = identity.start(known, this.#position())
     if (reason !== undefined && this.inherited !== undefined) {
-      this.#server.log.warning(`This node is out of sync until it has caught up: ${reason}`)
+      this.#log.warning(`This node is out of sync until it has caught up: ${reason}`)
     }
     this.#registered = await this.#store.commit(topology, { write: { [nodeKey(identity.id)]: this.#record } })
     return true
