@@ -1,0 +1,67 @@
+// The byte stream of a slot move: effects, each after its length and its clock. It may be cut anywhere.
+
+import { viewCommand } from '../../recovery/replay.js'
+import { Request } from '../../resp/request.js'
+
+const HEADER = { LENGTH: 0, NOW_MS: 4, BYTES: 10 } as const
+const TIME_BYTES = HEADER.BYTES - HEADER.NOW_MS
+/** Twice this is still below the least `proto-max-bulk-len`. */
+export const CHUNK_BYTES = 256 * 1024
+
+export class FrameWriter {
+  bytes = 0
+  #pieces: Buffer[] = []
+
+  /** `effect` must not change before take(). */
+  add(nowMs: number, effect: Buffer): void {
+    const header = Buffer.allocUnsafe(HEADER.BYTES)
+    header.writeUInt32LE(effect.length, HEADER.LENGTH)
+    header.writeUIntLE(nowMs, HEADER.NOW_MS, TIME_BYTES)
+    this.#pieces.push(header, effect)
+    this.bytes += HEADER.BYTES + effect.length
+  }
+
+  take(): Buffer {
+    const frames = Buffer.concat(this.#pieces, this.bytes)
+    this.#pieces = []
+    this.bytes = 0
+    return frames
+  }
+}
+
+export class FrameReader {
+  readonly #chunks: Buffer[] = []
+  #bytes = 0
+  #header: Buffer | undefined
+
+  /** Takes `chunk` over. */
+  feed(chunk: Buffer): void {
+    if (chunk.length > 0) this.#chunks.push(chunk)
+    this.#bytes += chunk.length
+  }
+
+  /** Undefined until a whole frame has arrived. @throws when it holds no command */
+  next(): { nowMs: number; effect: Request } | undefined {
+    const header = (this.#header ??= this.#take(HEADER.BYTES))
+    const body = header && this.#take(header.readUInt32LE(HEADER.LENGTH))
+    if (header === undefined || body === undefined) return undefined
+    this.#header = undefined
+    const effect = new Request()
+    if (!viewCommand(effect, body)) throw new Error('a frame holds no command')
+    return { nowMs: header.readUIntLE(HEADER.NOW_MS, TIME_BYTES), effect }
+  }
+
+  #take(length: number): Buffer | undefined {
+    if (length > this.#bytes) return undefined
+    this.#bytes -= length
+    const pieces: Buffer[] = []
+    for (let left = length; left > 0;) {
+      const [chunk] = this.#chunks
+      pieces.push(chunk.subarray(0, left))
+      if (chunk.length > left) this.#chunks[0] = chunk.subarray(left)
+      else this.#chunks.shift()
+      left -= chunk.length
+    }
+    return pieces.length === 1 ? pieces[0] : Buffer.concat(pieces)
+  }
+}

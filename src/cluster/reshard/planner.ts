@@ -1,0 +1,51 @@
+// Chooses slot moves. It balances the number of slots, not their size or load.
+
+import { UsageError } from '../../base/errors.js'
+import type { Topology } from '../topology.js'
+import { slotsIn, spansOf } from './plan.js'
+import type { Move } from './plan.js'
+
+/** A move that is interrupted starts over, and each one costs the source a checkpoint and a scan of its key names. */
+const SLOTS_PER_MOVE = 1024
+
+/** The fewest moves of slots after which all shards but `drained` have equally many, give or take one. */
+export function balancingMoves(topology: Topology, drained?: string): Move[] {
+  const owned = (id: string): number[] => slotsIn(topology.rangesOf(id).map(({ from, to }) => [from, to]))
+  const shards = Array.from(topology.shards.keys(), id => ({ id, slots: owned(id), share: 0 }))
+  const total = shards.reduce((sum, { slots }) => sum + slots.length, 0)
+  const staying = shards.filter(({ id }) => id !== drained).sort((a, b) => b.slots.length - a.slots.length)
+  for (const [rank, shard] of staying.entries()) shard.share = Math.ceil((total - rank) / staying.length)
+  const moves: Move[] = []
+  // Draining one shard takes nothing from the others.
+  for (const source of shards.filter(({ id }) => drained === undefined || id === drained)) {
+    for (const target of staying.toReversed()) {
+      const count = Math.min(source.slots.length - source.share, target.share - target.slots.length)
+      if (count <= 0) continue
+      const slots = source.slots.splice(-count)
+      target.slots = target.slots.concat(slots)
+      for (const move of batches(source.id, target.id, slots)) moves.push(move)
+    }
+  }
+  return moves
+}
+
+/** @throws UsageError */
+export function movesTo(topology: Topology, target: string, slots: readonly number[]): Move[] {
+  const bySource = new Map<string, number[]>()
+  for (const slot of new Set(slots)) {
+    const source = topology.shardOfSlot(slot)?.id
+    if (source === undefined) throw new UsageError(`Slot ${slot} belongs to no shard.`)
+    if (!bySource.has(source)) bySource.set(source, [])
+    bySource.get(source)!.push(slot)
+  }
+  bySource.delete(target)
+  return Array.from(bySource).flatMap(([source, taken]) => batches(source, target, taken))
+}
+
+function batches(source: string, target: string, slots: readonly number[]): Move[] {
+  return Array.from({ length: Math.ceil(slots.length / SLOTS_PER_MOVE) }, (_, i) => ({
+    source,
+    target,
+    slots: spansOf(slots.slice(i * SLOTS_PER_MOVE, (i + 1) * SLOTS_PER_MOVE)),
+  }))
+}

@@ -1,0 +1,228 @@
+// One attempt at a move, on the source's primary: copy a checkpoint, catch up, hold the slots, switch their owner.
+
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { SLOT_MOVE_VERSION } from '../../commands/table/slot-moves.js'
+import { settingsEffect } from '../../replication/apply-state.js'
+import { requestOf } from '../../resp/request.js'
+import type { StoreSnapshot } from '../../storage/lmdb/store-snapshot.js'
+import type { Topology } from '../topology.js'
+import { ChangeBacklog } from './change-backlog.js'
+import { CHUNK_BYTES, FrameWriter } from './frames.js'
+import { switchOwner } from './ownership-switch.js'
+import type { MoveProgress, ReshardParts } from './parts.js'
+import { PeerLink } from './peer-link.js'
+import { formatSpans, PLAN_KEY, planOf, slotsIn } from './plan.js'
+import type { Move } from './plan.js'
+import { exportSlots } from './snapshot-export.js'
+
+const SLICE_US = 2000
+/** A long scan that finds nothing to send must not look like an idle client. */
+const SILENCE_US_MAX = 500_000
+const HOLD_MS_MAX = 1000
+/** Writers are slowed down once the backlog has not reached a new low for this long. */
+const PATIENCE_US = 3_000_000
+const ROUND_US = 50_000
+
+export interface Attempt {
+  /** A view in which this node has just rewritten the plan. */
+  readonly start: Topology
+  readonly progress: MoveProgress
+  /** Ends the attempt, unless the switch has begun. */
+  readonly signal: AbortSignal
+  readonly closing: AbortSignal
+}
+
+export class SlotSender {
+  readonly #parts: ReshardParts
+  readonly #attempt: Attempt
+  readonly #move: Move
+  readonly #slots: ReadonlySet<number>
+  readonly #link: PeerLink
+  #snapshot: StoreSnapshot | undefined
+  /** The reply to the last chunk. */
+  #sent: Promise<void> = Promise.resolve()
+  #failure: Error | undefined
+
+  constructor(parts: ReshardParts, attempt: Attempt) {
+    const { start } = attempt
+    const move = (this.#move = planOf(start)!.moves[0])
+    const slots = slotsIn(move.slots)
+    const target = start.shards.get(move.target)
+    if (target === undefined || slots.some(slot => start.shardOfSlot(slot)?.id !== move.source)) {
+      throw new Error('the plan contradicts the slot map')
+    }
+    this.#parts = parts
+    this.#attempt = attempt
+    this.#slots = new Set(slots)
+    this.#link = new PeerLink(parts, target.primary)
+  }
+
+  /** Resolves when the target owns the slots. */
+  async run(): Promise<void> {
+    const { start, signal } = this.#attempt
+    const abort = (): void => this.#fail(signal.reason as Error)
+    signal.addEventListener('abort', abort)
+    let backlog: ChangeBacklog | undefined
+    try {
+      await this.#link.call(['BEGIN', SLOT_MOVE_VERSION, start.revisionOf(PLAN_KEY)])
+      this.#check()
+      backlog = new ChangeBacklog(this.#parts, this.#slots, error => this.#fail(error))
+      await this.#copy(backlog)
+      this.#attempt.progress.state = 'catching-up'
+      // A slow link or disk gets more time with each try.
+      for (let holdMs = HOLD_MS_MAX; ; holdMs += HOLD_MS_MAX) {
+        await this.#catchUp(backlog)
+        if (await this.#handOver(backlog, holdMs)) return
+      }
+    } catch (error) {
+      throw this.#failure ?? error
+    } finally {
+      signal.removeEventListener('abort', abort)
+      backlog?.close()
+      this.#snapshot?.close()
+      this.#link.close()
+    }
+  }
+
+  #fail(error: Error): void {
+    if (this.#attempt.progress.state === 'switching') return
+    this.#failure ??= error
+    this.#snapshot?.close()
+    this.#link.close()
+  }
+
+  #check(): void {
+    if (this.#failure !== undefined) throw this.#failure
+  }
+
+  async #copy(backlog: ChangeBacklog): Promise<void> {
+    const { clock, config, dataset, executor } = this.#parts
+    const { progress } = this.#attempt
+    const db = executor.keyspace.database(0)
+    for (const slot of this.#slots) progress.keys += db.countInHashSlot(slot)
+    if (progress.keys === 0) return backlog.startNow()
+    const snapshot = (this.#snapshot = await dataset.store.snapshot())
+    this.#check()
+    backlog.startAfter(snapshot)
+    const frames = new FrameWriter()
+    frames.add(clock.nowMs(), settingsEffect(config.values).buffer)
+    let sentUs = clock.monotonicUs()
+    let sliceStartUs = sentUs
+    for (const effect of exportSlots(snapshot, this.#slots, () => progress.copiedKeys++)) {
+      if (effect !== undefined) frames.add(clock.nowMs(), requestOf(effect).buffer)
+      const nowUs = clock.monotonicUs()
+      if (frames.bytes >= CHUNK_BYTES || nowUs - sentUs > SILENCE_US_MAX) {
+        await this.#send(frames.take(), backlog)
+        sentUs = clock.monotonicUs()
+      } else if (nowUs - sliceStartUs < SLICE_US) continue
+      await nextTurn()
+      this.#check()
+      sliceStartUs = clock.monotonicUs()
+    }
+    snapshot.close()
+    await this.#send(frames.take(), backlog)
+  }
+
+  /** Resolves while the target still works on the last chunk. */
+  async #send(bytes: Buffer, backlog: ChangeBacklog): Promise<void> {
+    const { progress } = this.#attempt
+    let rest = bytes
+    do {
+      const chunk = rest.subarray(0, 2 * CHUNK_BYTES)
+      rest = rest.subarray(chunk.length)
+      await this.#sent
+      this.#sent = this.#link.call(['DATA', chunk])
+      this.#sent.catch((error: Error) => this.#fail(error))
+      progress.sentBytes += chunk.length
+      progress.backlogBytes = backlog.bytes
+    } while (rest.length > 0)
+  }
+
+  async #sendWhile(backlog: ChangeBacklog, condition: () => boolean): Promise<void> {
+    while (backlog.bytes > 0 && condition()) await this.#send(backlog.read(), backlog)
+  }
+
+  /** Until little is left. */
+  async #catchUp(backlog: ChangeBacklog): Promise<void> {
+    const { clock } = this.#parts
+    let lowest = { bytes: Infinity, atUs: 0 }
+    let throttled = false
+    while (backlog.bytes > CHUNK_BYTES) {
+      const { bytes } = backlog
+      const atUs = clock.monotonicUs()
+      if (bytes < lowest.bytes) lowest = { bytes, atUs }
+      throttled ||= atUs - lowest.atUs > PATIENCE_US
+      await this.#sendWhile(backlog, () => backlog.bytes > CHUNK_BYTES && clock.monotonicUs() - atUs < ROUND_US)
+      if (!throttled) continue
+      const goal = bytes - Math.max(backlog.bytes - bytes, CHUNK_BYTES)
+      const hold = new TimedHold(this.#parts, this.#slots, HOLD_MS_MAX)
+      await this.#sendWhile(backlog, () => hold.active && backlog.bytes > goal).finally(() => hold.release())
+    }
+  }
+
+  /** False when the target did not get everything within `holdMs`. */
+  async #handOver(backlog: ChangeBacklog, holdMs: number): Promise<boolean> {
+    const { node, clock, log } = this.#parts
+    const { start, progress, closing } = this.#attempt
+    // The slow part of the sync, and an etcd outage, should be met before clients have to wait.
+    await this.#sent
+    await Promise.all([this.#link.call(['SYNC']), node.store.refresh()])
+    await this.#catchUp(backlog)
+    const startUs = clock.monotonicUs()
+    const hold = new TimedHold(this.#parts, this.#slots, holdMs)
+    try {
+      this.#addFunctions(backlog)
+      await this.#sendWhile(backlog, () => hold.active)
+      const { changes } = backlog
+      await this.#sent
+      await Promise.all([this.#link.call(['SYNC']), node.confirmed()])
+      this.#check()
+      if (!hold.active || backlog.changes !== changes) return false
+      hold.keep()
+      progress.state = 'switching'
+      await switchOwner(node.store, start, closing)
+      // Otherwise the target would redirect the waiting clients back here.
+      await this.#link.refreshAndClose()
+    } finally {
+      if (!closing.aborted) hold.release()
+    }
+    const [slot] = this.#slots
+    if (node.topology.shardOfSlot(slot)?.id === this.#move.source) throw new Error('the cluster changed during the copy')
+    const heldMs = Math.round((clock.monotonicUs() - startUs) / 1000)
+    const what = `${progress.copiedKeys} keys, ${progress.sentBytes} bytes, held for ${heldMs} ms`
+    log.notice(`Moved slots ${formatSpans(this.#move.slots)} to shard ${this.#move.target}: ${what}`)
+    return true
+  }
+
+  /** Clients load functions on the shards that have slots, so a new shard lacks them. */
+  #addFunctions(backlog: ChangeBacklog): void {
+    if (this.#attempt.start.rangesOf(this.#move.target).length > 0) return
+    for (const code of this.#parts.executor.keyspace.libraries.codes.values()) {
+      backlog.add(this.#parts.clock.nowMs(), requestOf(['FUNCTION', 'LOAD', 'REPLACE', code]))
+    }
+  }
+}
+
+/** A hold that ends by itself, so that a stalled target cannot stall the source's clients. */
+class TimedHold {
+  active = true
+  readonly #release: () => void
+  readonly #timeout: NodeJS.Timeout
+
+  constructor({ router }: ReshardParts, slots: Iterable<number>, ms: number) {
+    this.#release = router.hold(slots)
+    this.#timeout = setTimeout(() => this.release(), ms).unref()
+  }
+
+  /** From now on only release() ends it. */
+  keep(): void {
+    clearTimeout(this.#timeout)
+  }
+
+  release(): void {
+    if (!this.active) return
+    this.active = false
+    clearTimeout(this.#timeout)
+    this.#release()
+  }
+}

@@ -1,0 +1,120 @@
+// Changes the keys of slots that this primary does not own: imports them or deletes them. Every change is journaled, so
+// it reaches the replicas, and waits for checkpoints like a client's write.
+
+import { NODE_LIMITS_COMMAND } from '../../commands/stream/node-limits.js'
+import { NO_TRANSPORT } from '../../exec/clients/no-transport.js'
+import { ClientSession } from '../../exec/clients/session.js'
+import { newKeyRefusal } from '../../exec/key-admission.js'
+import type { Database } from '../../keyspace/keyspace.js'
+import { Applier } from '../../replication/applier.js'
+import { requestOf } from '../../resp/request.js'
+import type { Request } from '../../resp/request.js'
+import { keysInSlots } from './change-backlog.js'
+import { FrameReader } from './frames.js'
+import type { ReshardParts } from './parts.js'
+
+/** Waiting for the replicas after so many keeps clients' writes from queuing behind a long cleanup. */
+const DELETIONS_PER_ROUND = 1024
+
+/** One call at a time, and none after one has failed. */
+export class SlotWriter {
+  readonly #parts: ReshardParts
+  readonly #slots: ReadonlySet<number>
+  readonly #signal: AbortSignal
+  readonly #applier: Applier
+  readonly #frames = new FrameReader()
+  readonly #db: Database
+  /** Changes when the database is flushed. */
+  readonly #generation: number
+
+  /** @param signal must abort before the shard can own any of the slots */
+  constructor(parts: ReshardParts, slots: readonly number[], signal: AbortSignal) {
+    if (slots.some(slot => parts.router.owns(slot))) throw new Error('the plan contradicts the slot map')
+    const { executor } = parts
+    this.#parts = parts
+    this.#slots = new Set(slots)
+    this.#signal = signal
+    this.#applier = new Applier(parts, new ClientSession(0, NO_TRANSPORT, executor), signal)
+    this.#applier.strict = true
+    this.#db = executor.keyspace.database(0)
+    this.#generation = this.#db.slotNumber
+  }
+
+  async deleteAll(): Promise<void> {
+    const keys = this.#keys()
+    try {
+      for (let more = true; more;) {
+        let left = DELETIONS_PER_ROUND
+        await this.#run(() => {
+          const next = keys.next()
+          if (next.done === true) return (more = false)
+          this.#write(this.#parts.clock.nowMs(), requestOf(['UNLINK', next.value]))
+          return --left > 0
+        })
+      }
+    } finally {
+      keys.return()
+    }
+  }
+
+  /** Takes the next bytes of a move's stream. */
+  async import(chunk: Buffer): Promise<void> {
+    const { dataset, executor } = this.#parts
+    const refusal = dataset.store.growthRefusal(chunk.length)
+    if (refusal !== undefined) throw new Error(refusal)
+    if (executor.memory.bytesMax > 0 && executor.memory.makeRoom()) throw new Error("OOM 'maxmemory' is reached")
+    this.#frames.feed(chunk)
+    await this.#run(() => {
+      const frame = this.#frames.next()
+      if (frame === undefined) return false
+      this.#admit(frame.effect)
+      this.#write(frame.nowMs, frame.effect)
+      return true
+    })
+  }
+
+  /** The source is about to delete data that may have been durable for long, so `appendfsync` does not apply. */
+  async sync(): Promise<void> {
+    this.#check()
+    await Promise.all([this.#parts.dataset.store.synced(), this.#parts.node.confirmed()])
+    this.#check()
+  }
+
+  *#keys(): Generator<string, void> {
+    for (const slot of this.#slots) for (const { name } of this.#db.keysInHashSlot(slot)) yield name
+  }
+
+  async #run(step: () => boolean): Promise<void> {
+    await this.#applier.run(() => {
+      this.#check()
+      return step()
+    })
+    await this.#parts.node.confirmed()
+  }
+
+  #check(): void {
+    const { node, executor } = this.#parts
+    this.#signal.throwIfAborted()
+    if (!node.writable) throw new Error('the node does not accept writes')
+    if (executor.keyspace.database(0) !== this.#db || this.#db.slotNumber !== this.#generation) {
+      throw new Error('the data was flushed or reloaded')
+    }
+  }
+
+  #admit(effect: Request): void {
+    const { table, keyspace } = this.#parts.executor
+    const row = table.lookup(effect)
+    if (effect.is(0, NODE_LIMITS_COMMAND) || row?.name === 'function|load') return
+    if (row?.takes(effect.argc) !== true || keysInSlots(row, effect, this.#slots) !== 'all') {
+      throw new Error('a command is not confined to the moving slots')
+    }
+    const refusal = newKeyRefusal(keyspace, 0, row, effect)
+    if (refusal !== undefined) throw new Error(refusal)
+  }
+
+  #write(nowMs: number, effect: Request): void {
+    this.#applier.begin(nowMs)
+    this.#applier.effect(0, effect)
+    this.#applier.end()
+  }
+}

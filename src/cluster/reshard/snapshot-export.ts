@@ -1,0 +1,119 @@
+// Turns the keys of some hash slots, as a checkpoint has them, into effects that rebuild them elsewhere.
+
+import { CorruptionError } from '../../base/errors.js'
+import { hashSlot } from '../../base/hash-slot.js'
+import { formatDouble } from '../../base/numbers.js'
+import { wholeMs } from '../../commands/shared/expire-time.js'
+import { DatabaseMap } from '../../keyspace/database-map.js'
+import { decodeDirectoryRow, directoryPrefix } from '../../keyspace/directory-row.js'
+import type { DirectoryRow } from '../../keyspace/directory-row.js'
+import { quotedName } from '../../rdb/rdb-loader.js'
+import { ReadRows } from '../../storage/read-rows.js'
+import { Table } from '../../storage/row.js'
+import type { Rows } from '../../storage/rows.js'
+import { HashValue } from '../../types/hash/hash-value.js'
+import type { Content } from '../../types/hashed/fields.js'
+import type { KeyValue } from '../../types/key-value.js'
+import { ListValue } from '../../types/list/list-value.js'
+import { SetValue } from '../../types/set/set-value.js'
+import { streamType } from '../../types/stream/stream.js'
+import { PiecedString } from '../../types/string/pieced-string.js'
+import type { StringValue } from '../../types/string/string-value.js'
+import { typeByCode } from '../../types/types.js'
+import { ZsetValue } from '../../types/zset/zset-value.js'
+import { batched, EFFECT_BYTES } from './effect-batches.js'
+import type { Effect } from './effect-batches.js'
+import { exportStream } from './stream-export.js'
+
+const CACHE_BYTES = 2 * 1024 * 1024
+
+/** Each step is short. One that has nothing to send yields undefined. @throws CorruptionError naming the key */
+export function* exportSlots(
+  snapshot: Pick<Rows, 'read' | 'scan'>,
+  slots: ReadonlySet<number>,
+  onKey: () => void,
+): Generator<Effect | undefined> {
+  const rows = new ReadRows(snapshot)
+  rows.cache.bytesMax = CACHE_BYTES
+  const map = new DatabaseMap(rows, 1)
+  map.load(1)
+  for (const { key, value } of rows.scan(Table.Directory, directoryPrefix(map.slotOf(0)))) {
+    const row = decodeDirectoryRow(key, value)
+    if (!slots.has(hashSlot(row.name))) {
+      yield undefined
+      continue
+    }
+    try {
+      for (const effect of exportKey(rows, row)) {
+        yield effect
+        rows.cache.advance()
+      }
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error
+      throw new CorruptionError(`key ${quotedName(row.name)} cannot be read: ${error.message}`)
+    }
+    onKey()
+  }
+}
+
+function* exportKey(rows: Rows, row: DirectoryRow): Generator<Effect | undefined> {
+  if (row.quarantined) throw new CorruptionError('it is quarantined')
+  if (row.typeCode === streamType.code) yield* exportStream(rows, row.name, row.objectId)
+  else {
+    const value = typeByCode(row.typeCode)!.load(rows, row.objectId)
+    yield* exportValue(row.name, value)
+    value.unload()
+  }
+  if (row.expireAtMs !== 0) yield ['PEXPIREAT', row.name, wholeMs(row.expireAtMs)]
+}
+
+function exportValue(key: string, value: KeyValue): Iterable<Effect | undefined> {
+  if (value instanceof HashValue) return exportHash(key, value)
+  if (value instanceof SetValue) return batched(['SADD', key], members(value))
+  if (value instanceof ListValue) return batched(['RPUSH', key], elements(value))
+  if (value instanceof ZsetValue) return batched(['ZADD', key], scoredMembers(value))
+  if (value instanceof PiecedString) return exportChunks(key, value)
+  return [['SET', key, (value as StringValue).bytes()]]
+}
+
+function* exportChunks(key: string, string: PiecedString): Generator<Effect> {
+  yield ['SET', key, '']
+  for (let at = 0; at < string.length; at += EFFECT_BYTES) {
+    yield ['APPEND', key, string.bytes(at, Math.min(at + EFFECT_BYTES, string.length))]
+  }
+}
+
+function* exportHash(key: string, hash: HashValue): Generator<Effect | undefined> {
+  yield* batched(['HSET', key], fields(hash))
+  if (hash.soonestExpiryMs === 0) return
+  for (const [field] of fields(hash)) {
+    const atMs = hash.expiryOf(field)
+    yield atMs === 0 ? undefined : ['HPEXPIREAT', key, atMs, 'FIELDS', 1, field]
+  }
+}
+
+/** Items are read one by one, because each may be very large. */
+function* fields(value: HashValue | SetValue): Generator<[string, Content]> {
+  let cursor = 0
+  do {
+    const found: [string, Content][] = []
+    cursor = value.scan(cursor, 1, (field, content) => found.push([field, content]))
+    yield* found
+  } while (cursor !== 0)
+}
+
+function* members(set: SetValue): Generator<Effect> {
+  for (const [member] of fields(set)) yield [member]
+}
+
+function* elements(list: ListValue): Generator<Effect> {
+  for (let index = 0; index < list.count; index++) yield [list.at(index)]
+}
+
+function* scoredMembers(zset: ZsetValue): Generator<Effect> {
+  for (let rank = 0; rank < zset.count; rank++) {
+    let item: Effect = []
+    zset.each((member, score) => (item = [formatDouble(score), member]), rank, rank + 1)
+    yield item
+  }
+}

@@ -1,0 +1,120 @@
+// Turns a stored stream into XIMPORT effects. It reads the records directly, one at a time, so that memory does not
+// grow with the number of entries, groups, consumers or producers.
+
+import { CorruptionError } from '../../base/errors.js'
+import { formatId } from '../../base/stream-id.js'
+import { IMPORT_COMMAND } from '../../commands/stream/stream-import.js'
+import { OrderedPages } from '../../storage/btree/ordered-pages.js'
+import type { Page, PageCodec } from '../../storage/pages/page.js'
+import { wireCodec } from '../../storage/pages/wire-page.js'
+import { getU48, idKey, StoreObject, Table } from '../../storage/row.js'
+import type { Rows } from '../../storage/rows.js'
+import { getCount } from '../../types/stream/count.js'
+import { Consumer } from '../../types/stream/groups/consumer.js'
+import { DroppedReferences } from '../../types/stream/groups/dropped-references.js'
+import { decodeGroupRow } from '../../types/stream/groups/group-row.js'
+import type { GroupRow } from '../../types/stream/groups/group-row.js'
+import { IDEMPOTENCE } from '../../types/stream/idempotence.js'
+import { PART, PART_PREFIX_BYTES, partPrefix } from '../../types/stream/part-key.js'
+import { pelCodec } from '../../types/stream/pel/pel-record.js'
+import { ItemTree } from '../../types/stream/policy/item-tree.js'
+import type { TreeOwner } from '../../types/stream/policy/item-tree.js'
+import { decodePolicy, encodePolicy } from '../../types/stream/policy/policy-codec.js'
+import { Producer } from '../../types/stream/producer.js'
+import { decodeHead } from '../../types/stream/stream-head.js'
+import { batched } from './effect-batches.js'
+import type { Effect } from './effect-batches.js'
+
+/** @throws CorruptionError */
+export function* exportStream(rows: Rows, key: string, objectId: number): Generator<Effect> {
+  for (const part of streamParts(ownerOf(rows, objectId))) yield [IMPORT_COMMAND, key, ...part]
+}
+
+function ownerOf(rows: Rows, objectId: number): TreeOwner {
+  return { rows, object: new StoreObject(objectId), touch: () => undefined }
+}
+
+function* streamParts(stream: TreeOwner): Generator<Effect> {
+  const { rows, object } = stream
+  const what = `stream ${object.id}`
+  const record = rows.read(Table.Heads, idKey(object.id))
+  if (record === undefined) throw new CorruptionError(`${what} is missing`)
+  const head = decodeHead(record, what)
+  yield ['CREATE']
+  for (const entries of pageBodies(stream, wireCodec, head.entriesRoot)) yield ['ENTRIES', entries]
+  yield ['COUNTERS', formatId(head.lastId), head.entriesAdded, formatId(head.maxDeletedId)]
+  if (head.policy !== undefined) yield* policyParts(stream, [], head.policy)
+  for (const { key, value } of records(stream, 'group', head.groupCount)) {
+    yield* groupParts(ownerOf(rows, getU48(key, PART_PREFIX_BYTES)), decodeGroupRow(value, `a group of ${what}`))
+  }
+  if (head.dropped !== undefined) {
+    const { ranges, ids } = DroppedReferences.decode(head.dropped, what).since(0)
+    for (const { first, last } of ranges) yield ['DROPPED', formatId(first), formatId(last)]
+    for (const id of ids) yield ['DROPPED', formatId(id), formatId(id)]
+  }
+  if (head.idempotence !== undefined) yield* idempotenceParts(stream, head.idempotence)
+}
+
+function* groupParts(group: TreeOwner, row: GroupRow): Generator<Effect> {
+  const { name, entriesRead = '', position = '' } = row
+  yield ['GROUP', name, formatId(row.lastDeliveredId), entriesRead, position, row.nextConsumer, row.nextRelease]
+  for (const { key, value } of records(group, 'consumer', row.consumers)) {
+    const consumer = Consumer.decode(group, key, value)
+    yield ['CONSUMER', name, consumer.number, consumer.name, consumer.seenMs, consumer.activeMs ?? '']
+  }
+  for (const pending of pageBodies(group, pelCodec, row.pelRoot)) yield ['PENDING', name, pending]
+  if (row.policy !== undefined) yield* policyParts(group, ['GROUP', name], row.policy)
+}
+
+function* policyParts(owner: TreeOwner, selector: Effect, section: Buffer): Generator<Effect> {
+  const policy = decodePolicy(section, `object ${owner.object.id}`)
+  yield ['POLICY', ...selector, encodePolicy({ ...policy, roots: [] })]
+  for (const [number, root] of policy.roots.entries()) {
+    yield* batched(['ITEMS', ...selector, number], treeItems(new ItemTree(owner, root)))
+  }
+}
+
+function* treeItems(tree: ItemTree): Generator<Effect> {
+  for (const { key, value } of tree.from()) yield [key, value]
+  tree.release()
+}
+
+function* idempotenceParts(stream: TreeOwner, section: Buffer): Generator<Effect> {
+  for (const { key, value } of records(stream, 'producer', section.readUInt32BE(IDEMPOTENCE.PRODUCERS))) {
+    const producer = Producer.decode(stream.rows, stream.object, key, value)
+    const window = Array.from(producer.contents(), ({ digest, id, addedMs }) => [digest, formatId(id), addedMs])
+    yield* batched(['PRODUCER', producer.name], window)
+  }
+  yield [
+    'IDMP',
+    section.readUInt32BE(IDEMPOTENCE.DURATION),
+    section.readUInt32BE(IDEMPOTENCE.SIZE_MAX),
+    getCount(section, IDEMPOTENCE.ADDED),
+    getCount(section, IDEMPOTENCE.DUPLICATES),
+  ]
+}
+
+function* records(
+  { rows, object }: TreeOwner,
+  kind: keyof typeof PART,
+  expected: number,
+): Generator<{ key: Buffer; value: Buffer }> {
+  if (expected === 0) return
+  let found = 0
+  for (const record of rows.scan(Table.Parts, partPrefix(object, PART[kind]))) {
+    found++
+    yield record
+  }
+  if (found !== expected) throw new CorruptionError(`object ${object.id} has ${found} ${kind}s instead of ${expected}`)
+}
+
+function* pageBodies<K, P extends Page<K>>(
+  { rows, object, touch }: TreeOwner,
+  codec: PageCodec<K, P>,
+  root: Buffer | undefined,
+): Generator<Buffer> {
+  if (root === undefined || root.length === 0) return
+  const tree = new OrderedPages(rows, object, codec, touch, root)
+  for (let node = tree.first(); node !== undefined; node = tree.next(node)) yield tree.page(node).encodeBody()
+  tree.release()
+}
