@@ -18,7 +18,7 @@ const HEAP_ARITY = 4
 
 /** Finds due keys in an expiry heap whose earliest ones may have to stay. */
 export class DueSearch {
-  /** Heap positions that a depth-first pass has yet to visit. What it misses as the heap changes, the next pass finds. */
+  /** Heap positions that a depth-first pass has yet to visit. The next pass finds what has moved meanwhile. */
   readonly #stack: number[] = []
 
   /** NO_RECORD when a bounded number of steps finds none. */

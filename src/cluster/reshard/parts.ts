@@ -9,7 +9,7 @@ export interface ReshardParts extends ReplicationParts {
     /** Postpones all client commands on the slots until the result is called. */
     hold(slots: Iterable<number>): () => void
     owns(slot: number): boolean
-    mayChange(key: string): boolean
+    isHeld(slot: number): boolean
   }
 }
 

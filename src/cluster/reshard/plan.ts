@@ -1,5 +1,6 @@
 // The etcd record that lists the slot moves still to be made. Nodes work on the first. See docs/format/resharding.md.
 
+import { UsageError } from '../../base/errors.js'
 import { SLOT_COUNT } from '../../base/hash-slot.js'
 import type { SlotRange, SlotsRecord } from '../records.js'
 import type { Topology } from '../topology.js'
@@ -28,14 +29,14 @@ export interface Plan {
   readonly movedSlots: number
 }
 
-/** @throws Error when it is malformed */
+/** @throws UsageError when it is malformed */
 export function planOf(topology: Topology): Plan | undefined {
   const plan = topology.get<Plan>(PLAN_KEY)
   if (plan === undefined) return undefined
   const { phase, moves, movedSlots } = plan
   const hasMoves = Array.isArray(moves) && moves.length > 0 && moves.every(isMove)
   if (hasMoves && PHASES.includes(phase) && Number.isInteger(movedSlots)) return plan
-  throw new Error(`the cluster record '${PLAN_KEY}' is malformed`)
+  throw new UsageError(`the cluster record '${PLAN_KEY}' is malformed`)
 }
 
 function isMove(move: Partial<Move> | null): boolean {

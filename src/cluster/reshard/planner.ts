@@ -9,15 +9,15 @@ import type { Move } from './plan.js'
 const SLOTS_PER_MOVE = 1024
 
 /** The fewest moves of slots after which all shards but `drained` have equally many, give or take one. */
-export function balancingMoves(topology: Topology, drained?: string): Move[] {
+export function balancingMoves(topology: Topology, drained: readonly string[] = []): Move[] {
   const owned = (id: string): number[] => slotsIn(topology.rangesOf(id).map(({ from, to }) => [from, to]))
   const shards = Array.from(topology.shards.keys(), id => ({ id, slots: owned(id), share: 0 }))
   const total = shards.reduce((sum, { slots }) => sum + slots.length, 0)
-  const staying = shards.filter(({ id }) => id !== drained).sort((a, b) => b.slots.length - a.slots.length)
+  const staying = shards.filter(({ id }) => !drained.includes(id)).sort((a, b) => b.slots.length - a.slots.length)
   for (const [rank, shard] of staying.entries()) shard.share = Math.ceil((total - rank) / staying.length)
   const moves: Move[] = []
-  // Draining one shard takes nothing from the others.
-  for (const source of shards.filter(({ id }) => drained === undefined || id === drained)) {
+  // Draining takes nothing from the shards that stay.
+  for (const source of shards.filter(({ id }) => drained.length === 0 || drained.includes(id))) {
     for (const target of staying.toReversed()) {
       const count = Math.min(source.slots.length - source.share, target.share - target.slots.length)
       if (count <= 0) continue
@@ -34,7 +34,7 @@ export function movesTo(topology: Topology, target: string, slots: readonly numb
   const bySource = new Map<string, number[]>()
   for (const slot of new Set(slots)) {
     const source = topology.shardOfSlot(slot)?.id
-    if (source === undefined) throw new UsageError(`Slot ${slot} belongs to no shard.`)
+    if (source === undefined) throw new UsageError(`slot ${slot} belongs to no shard`)
     if (!bySource.has(source)) bySource.set(source, [])
     bySource.get(source)!.push(slot)
   }

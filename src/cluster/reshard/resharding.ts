@@ -1,7 +1,8 @@
-// A node's part in slot moves. It follows the plan in etcd and keeps no state of its own, so whichever node is a shard's
-// primary carries on after a crash. See docs/design/resharding.md.
+// A node's part in slot moves. It follows the plan in etcd and keeps no state of its own, so whichever node is a
+// shard's primary carries on after a crash. See docs/design/resharding.md.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { hashSlot } from '../../base/hash-slot.js'
 import type { SlotMoves } from '../../commands/table/slot-moves.js'
 import type { KeyScope } from '../../keyspace/key-scope.js'
 import { shardKey } from '../records.js'
@@ -54,7 +55,8 @@ export class Resharding implements SlotMoves, KeyScope {
   }
 
   mayChange(key: string): boolean {
-    return this.#parts.router.mayChange(key)
+    const slot = hashSlot(key)
+    return this.#parts.router.owns(slot) && !this.#parts.router.isHeld(slot)
   }
 
   status(): Record<string, string | number> {

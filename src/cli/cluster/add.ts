@@ -1,0 +1,73 @@
+// `millrace cluster add`: makes empty nodes into new shards, or into replicas of an existing one.
+
+import { Option } from 'commander'
+import { UsageError } from '../../base/errors.js'
+import { nodeKey, shardKey } from '../../cluster/records.js'
+import type { NodeRecord, ShardRecord } from '../../cluster/records.js'
+import { newShard, withReplica } from '../../cluster/shard-changes.js'
+import { wholeNumber } from '../../sdk/client/tool-connection.js'
+import type { ClusterAdmin, Subcommand } from './admin.js'
+import { placeNodes, REPLICAS_MAX } from './create.js'
+import { existingShard, findShard } from './shard-names.js'
+
+export const addCommand: Subcommand = {
+  name: 'add',
+  summary: 'Adds empty nodes as a new shard without slots, or as replicas.',
+  configure: command =>
+    command
+      .argument('<host:port...>', 'nodes started with --cluster-enabled yes and --cluster-etcd')
+      .option('--shard <shard>', 'add them as replicas of this shard, given by its id or one of its nodes')
+      .addOption(new Option('--replicas <n>', 'form several shards with so many replicas each').conflicts('shard')),
+  async run(admin, command) {
+    const { shard, replicas } = command.opts<{ shard?: string; replicas?: string }>()
+    const { length } = command.args
+    const size = replicas === undefined ? length : wholeNumber('--replicas', replicas, REPLICAS_MAX) + 1
+    if (length % size !== 0) {
+      throw new UsageError(`--replicas ${replicas} needs a multiple of ${size} nodes, not ${length}`)
+    }
+    await admin.topology()
+    const shardId = shard === undefined ? undefined : await findShard(admin, shard)
+    const nodes = await admin.emptySpares(command.args)
+    for (const group of placeNodes(nodes, length / size)) await join(admin, group, shardId)
+    await untilInSync(admin, nodes).catch((error: Error) => {
+      throw new UsageError(`${error.message}. The nodes are added and keep trying; see: millrace cluster status`)
+    })
+    if (shardId === undefined) admin.output.out('To move slots to new shards, run: millrace cluster rebalance\n')
+    return 0
+  },
+}
+
+/** @param shardId undefined for a new shard */
+async function join(admin: ClusterAdmin, group: readonly NodeRecord[], shardId: string | undefined): Promise<void> {
+  let shard!: ShardRecord
+  await admin.update(topology => {
+    const nodes = group.map(node => {
+      const current = topology.nodes.get(node.id)
+      if (current !== undefined && topology.shardOfNode(node.id) === undefined) return current
+      throw new UsageError(`${admin.addressOf(node)} was added or removed meanwhile`)
+    })
+    shard = shardId === undefined ? newShard(nodes[0], []) : existingShard(topology, shardId)
+    for (const { id } of nodes) shard = withReplica(shard, id)
+    if (shard.nodes.length > REPLICAS_MAX + 1) throw new UsageError(`a shard has at most ${REPLICAS_MAX} replicas`)
+    // Rewriting the nodes' records keeps two concurrent commands from putting one node into two shards.
+    const claims = Object.fromEntries(nodes.map(node => [nodeKey(node.id), node]))
+    return { write: { ...claims, [shardKey(shard.id)]: shard } }
+  })
+  admin.output.out(`Added ${group.map(node => admin.addressOf(node)).join(', ')} to shard ${shard.id}\n`)
+}
+
+function untilInSync(admin: ClusterAdmin, nodes: readonly NodeRecord[]): Promise<void> {
+  return admin.until(async topology => {
+    for (const node of nodes) {
+      const address = admin.addressOf(node)
+      if (topology.isInSync(node.id)) continue
+      const cause = (await admin.fields(address, ['INFO', 'replication'])).master_link_last_error
+      return `${address} is not in sync${cause ? ` (${cause})` : ''}`
+    }
+    for (const node of nodes.filter(({ id }) => topology.shardOfNode(id)?.primary === id)) {
+      const info = await admin.fields(admin.addressOf(node), ['CLUSTER', 'INFO'])
+      if (info.cluster_writable !== '1') return `${admin.addressOf(node)} does not accept writes`
+    }
+    return undefined
+  })
+}

@@ -1,0 +1,73 @@
+// `millrace cluster rebalance`: evens out the shards' slots, moves chosen ones, or cancels the moves in progress.
+
+import { Option } from 'commander'
+import { UsageError } from '../../base/errors.js'
+import { SLOT_COUNT } from '../../base/hash-slot.js'
+import { cancelled, isSpan, PLAN_KEY, planOf, slotsIn } from '../../cluster/reshard/plan.js'
+import type { Move } from '../../cluster/reshard/plan.js'
+import { balancingMoves, movesTo } from '../../cluster/reshard/planner.js'
+import type { Topology } from '../../cluster/topology.js'
+import type { ClusterAdmin, Subcommand } from './admin.js'
+import { existingShard, findShard } from './shard-names.js'
+import { countSlots, describeMove, makeMoves, startMoves, untilMade } from './slot-moves.js'
+
+interface Options {
+  readonly slots?: string
+  readonly to?: string
+  readonly dryRun?: boolean
+  readonly cancel?: boolean
+  readonly wait: boolean
+}
+
+export const rebalanceCommand: Subcommand = {
+  name: 'rebalance',
+  summary: 'Moves slots online until all shards have equally many.',
+  configure: command =>
+    command
+      .option('--slots <list>', 'move only these, such as 0-99,512')
+      .option('--to <shard>', 'their new shard, given by its id or one of its nodes')
+      .option('--dry-run', 'only print the moves')
+      .option('--no-wait', 'return as soon as the nodes have the plan')
+      .addOption(new Option('--cancel', 'stop the moves in progress').conflicts(['slots', 'to', 'dryRun'])),
+  async run(admin, command) {
+    const options = command.opts<Options>()
+    admin.output.out(`${await (options.cancel === true ? cancel : rebalance)(admin, options)}\n`)
+    return 0
+  },
+}
+
+async function rebalance(admin: ClusterAdmin, { slots, to, dryRun, wait }: Options): Promise<string> {
+  if ((slots === undefined) !== (to === undefined)) throw new UsageError('--slots and --to go together')
+  const chosen = slots === undefined ? [] : parseSlots(slots)
+  const target = to === undefined ? undefined : await findShard(admin, to)
+  const choose = (view: Topology): Move[] =>
+    target === undefined ? balancingMoves(view) : movesTo(view, existingShard(view, target).id, chosen)
+  const topology = await admin.topology()
+  if (dryRun === true) {
+    const moves = choose(topology)
+    return [...moves.map(move => describeMove(admin, topology, move)), `Would move ${countSlots(moves)} slots`].join('\n')
+  }
+  const count = wait ? await makeMoves(admin, choose) : countSlots(await startMoves(admin, choose))
+  return count === 0 ? 'No slots are left to move' : `${wait ? 'Moved' : 'Moving'} ${count} slots`
+}
+
+async function cancel(admin: ClusterAdmin, { wait }: Options): Promise<string> {
+  if (planOf(await admin.topology()) === undefined) return 'No slots are being moved'
+  await admin.update(topology => {
+    const plan = planOf(topology)
+    return plan && { write: { [PLAN_KEY]: cancelled(plan) } }
+  })
+  if (wait) await untilMade(admin, [])
+  return 'Cancelled; slots that have moved stay with their new shards'
+}
+
+function parseSlots(list: string): number[] {
+  const slots = new Set<number>()
+  for (const item of list.split(',')) {
+    const [, from, to = from] = /^(\d+)(?:-(\d+))?$/.exec(item) ?? []
+    const span = [Number(from), Number(to)]
+    if (!isSpan(span)) throw new UsageError(`--slots takes slots and ranges within 0-${SLOT_COUNT - 1}, not '${item}'`)
+    for (const slot of slotsIn([span])) slots.add(slot)
+  }
+  return [...slots]
+}

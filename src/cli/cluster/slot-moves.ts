@@ -1,0 +1,115 @@
+// Hands a plan of slot moves to the nodes, and shows their progress. They carry it out with or without this process.
+
+import { randomUUID } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { systemClock } from '../../base/clock.js'
+import { UsageError } from '../../base/errors.js'
+import { SLOTS_KEY } from '../../cluster/records.js'
+import { actorOf, formatSpans, PLAN_KEY, planOf, slotsIn } from '../../cluster/reshard/plan.js'
+import type { Move, Plan } from '../../cluster/reshard/plan.js'
+import type { Topology } from '../../cluster/topology.js'
+import type { ClusterAdmin } from './admin.js'
+import { shardName } from './shard-names.js'
+
+const POLL_MS = 100
+const LINE_PAUSE_US = 1_000_000
+const MIB = 1024 * 1024
+
+export interface ReshardingStatus {
+  readonly movedSlots: number
+  readonly totalSlots: number
+  /** The current move, in words. */
+  readonly move: string
+  readonly state: string
+  readonly keys: number
+  readonly copiedKeys: number
+  readonly sentBytes: number
+  readonly backlogBytes: number
+  /** Why the move's last attempt failed. */
+  readonly error?: string
+}
+
+export function countSlots(moves: readonly Move[]): number {
+  return moves.reduce((sum, { slots }) => sum + slotsIn(slots).length, 0)
+}
+
+export function describeMove(admin: ClusterAdmin, topology: Topology, { slots, source, target }: Move): string {
+  return `${formatSpans(slots)} from ${shardName(admin, topology, source)} to ${shardName(admin, topology, target)}`
+}
+
+/** Undefined when no slots are being moved. */
+export async function readResharding(admin: ClusterAdmin, topology: Topology): Promise<ReshardingStatus | undefined> {
+  const plan = planOf(topology)
+  if (plan === undefined) return undefined
+  const reply = await admin
+    .call<unknown[]>(shardName(admin, topology, actorOf(plan)), ['SLOTMOVE', 'STATUS'])
+    .catch((error: Error): unknown[] => ['state', 'unreachable', 'last-error', error.message])
+  const field = (name: string): unknown => reply.find((_, i) => i % 2 === 1 && reply[i - 1] === name)
+  return {
+    movedSlots: plan.movedSlots,
+    totalSlots: plan.movedSlots + countSlots(plan.moves),
+    move: describeMove(admin, topology, plan.moves[0]),
+    state: field('state') === 'idle' ? 'waiting' : String(field('state')),
+    keys: Number(field('keys') ?? 0),
+    copiedKeys: Number(field('copied-keys') ?? 0),
+    sentBytes: Number(field('sent-bytes') ?? 0),
+    backlogBytes: Number(field('backlog-bytes') ?? 0),
+    error: String(field('last-error')) || undefined,
+  }
+}
+
+export function formatResharding(status: ReshardingStatus): string {
+  const { keys, copiedKeys, sentBytes, backlogBytes, error } = status
+  const facts = [
+    status.state,
+    keys > 0 && `${copiedKeys} of ${Math.max(keys, copiedKeys)} keys`,
+    sentBytes > 0 && `${(sentBytes / MIB).toFixed(1)} MiB sent, ${(backlogBytes / MIB).toFixed(1)} MiB behind`,
+    error !== undefined && `last error: ${error}`,
+  ]
+  return `${status.movedSlots} of ${status.totalSlots} slots moved; ${status.move}: ${facts.filter(Boolean).join(', ')}`
+}
+
+/** @throws UsageError while there is another plan */
+export async function startMoves(admin: ClusterAdmin, choose: (topology: Topology) => Move[]): Promise<Move[]> {
+  let moves: Move[] = []
+  await admin.update(topology => {
+    if (planOf(topology) !== undefined) throw new UsageError('slots are being moved; see: millrace cluster status')
+    moves = choose(topology)
+    const plan: Plan = { id: randomUUID(), phase: 'copy', moves, movedSlots: 0 }
+    return moves.length === 0 ? undefined : { write: { [PLAN_KEY]: plan }, unchanged: [SLOTS_KEY] }
+  })
+  return moves
+}
+
+/** Waits for an earlier plan, makes the moves, and resolves with the number of their slots. */
+export async function makeMoves(admin: ClusterAdmin, choose: (topology: Topology) => Move[]): Promise<number> {
+  const earlier = planOf(await admin.topology())
+  await untilMade(admin, earlier?.phase === 'undo' ? [] : (earlier?.moves ?? []))
+  const moves = await startMoves(admin, choose)
+  await untilMade(admin, moves)
+  return countSlots(moves)
+}
+
+/** Until there is no plan. Gives up when the nodes have been stuck for --timeout, or the moves were cancelled. */
+export async function untilMade(admin: ClusterAdmin, moves: readonly Move[]): Promise<void> {
+  let status: ReshardingStatus | undefined
+  let printedUs = -Infinity
+  const obstacle = async (topology: Topology): Promise<string | undefined> => {
+    const sentBefore = status?.sentBytes || Infinity
+    status = await readResharding(admin, topology)
+    if (status === undefined || status.sentBytes > sentBefore) return undefined
+    const stuck = status.state === 'waiting' || (status.error !== undefined && status.state !== 'cleaning')
+    return stuck ? formatResharding(status) : undefined
+  }
+  for (; ; await sleep(POLL_MS)) {
+    await admin.until(obstacle).catch((error: Error) => {
+      throw new UsageError(`${error.message}. The nodes keep trying; to stop them: millrace cluster rebalance --cancel`)
+    })
+    if (status === undefined) break
+    if (systemClock.monotonicUs() - printedUs < LINE_PAUSE_US) continue
+    printedUs = systemClock.monotonicUs()
+    admin.output.err(`${formatResharding(status)}\n`)
+  }
+  const left = moves.filter(({ slots, target }) => admin.store.topology.shardOfSlot(slots[0][0])?.id !== target)
+  if (left.length > 0) throw new UsageError(`the moves were cancelled with ${countSlots(left)} slots left`)
+}

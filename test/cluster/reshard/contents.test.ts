@@ -1,0 +1,193 @@
+// What a move carries and what it hides, between two servers in this process with a controlled wall clock.
+
+import t from 'tap'
+import { systemClock } from '../../../src/base/clock.js'
+import { hashSlot } from '../../../src/base/hash-slot.js'
+import { digestOfKey } from '../../../src/commands/server/debug-digest.js'
+import { Workload } from '../../simulation/workload.js'
+import { startInProcess } from '../../support/in-process.js'
+import { Seeded, seeded } from '../../support/seeded.js'
+import { tempDir } from '../../support/temp-dir.js'
+import { NodeClient } from '../client.js'
+import { needsEtcd, runCli, startEtcd, until } from '../harness.js'
+
+const ROUNDS = Number(process.env.RESHARD_ROUNDS ?? 6)
+const SLOT = hashSlot('{b}')
+const KEY = /^((stream|string|hash|list|set|zset)\d|dead|hll2?|lex|(long)+)$/
+
+let nowMs = Date.now()
+const clock = { nowMs: () => nowMs, monotonicUs: () => systemClock.monotonicUs() }
+
+async function startNode(etcd: string) {
+  const values = { clusterEnabled: true, clusterEtcd: etcd, enableDebugCommand: 'yes' } as const
+  const running = await startInProcess(t, tempDir(t), values, { clock })
+  const client = new NodeClient(running.port)
+  t.teardown(() => client.close())
+  running.server.timers.manual = true
+  const run = async (...lines: string[]) => (await Promise.all(lines.map(one => client.call(...one.split(' '))))).at(-1)
+  const db = () => running.server.executor.keyspace.database(0)
+  return { ...running, address: `127.0.0.1:${running.port}`, raw: await running.connect(), client, run, db }
+}
+
+type Node = Awaited<ReturnType<typeof startNode>>
+
+function contentsOf({ server, db }: Node): Record<string, string> {
+  // Expired keys and fields are compared too.
+  server.executor.keyspace.replaying = true
+  const keys = Array.from(db().keysInHashSlot(SLOT), key => [key.name, `${digestOfKey(db(), key.name)} ${key.expireAtMs}`])
+  server.executor.keyspace.replaying = false
+  return Object.fromEntries(keys)
+}
+
+t.test('slot moves', needsEtcd, async t => {
+  const { urls } = await startEtcd(t)
+  let [source, target] = [await startNode(urls), await startNode(urls)]
+  const cli = (name: string, ...args: string[]) => runCli([name, '--etcd', urls, ...args])
+  t.match(await cli('create', '--replicas', '0', source.address, target.address), { status: 0 })
+
+  /** Runs `during` after the copy and before the hold. Resolves with both sides' keys at the switch. */
+  async function move(during: () => Promise<unknown> = async () => undefined) {
+    const moves = target.server.slotMoves!
+    const { store } = source.server.clusterNode!
+    const [{ sync }, { commit }] = [moves, store]
+    const seen = { attempts: 0, sent: {}, received: {} }
+    let ran: Promise<unknown> | undefined
+    moves.sync = client => (ran ??= during()).catch(() => undefined).then(() => sync.call(moves, client))
+    store.commit = (basis, change) => {
+      if ('slots' in change.write) [seen.sent, seen.received] = [contentsOf(source), contentsOf(target)]
+      else if (change.write.reshard !== undefined) seen.attempts++
+      return commit.call(store, basis, change)
+    }
+    const { status, err } = await cli('rebalance', '--slots', String(SLOT), '--to', target.address)
+    ;[moves.sync, store.commit] = [sync, commit]
+    await ran
+    if (status !== 0) throw new Error(err)
+    await moves.refresh()
+    ;[source, target] = [target, source]
+    return seen
+  }
+
+  t.beforeEach(() => Promise.all([source.run('FLUSHALL'), target.run('FLUSHALL')]))
+
+  await t.test('random data and random writes during the copy arrive exactly, and survive a replay', async t => {
+    for (let round = 0, { seed } = seeded(); round < ROUNDS; round++, seed++) {
+      const workload = new Workload(new Seeded(seed), { nowMs: () => nowMs, port: () => source.port })
+      const send = async (commands: (readonly string[])[]): Promise<void> => {
+        for (const command of commands.filter(([name]) => !/^(FLUSH|MULTI|EXEC|DISCARD|DEBUG|MIGRATE)/.test(name))) {
+          const tagged = command.map(word => (KEY.test(word) ? `{b}${word}` : word))
+          // Nothing blocks inside a transaction.
+          const replies = await Promise.all([['MULTI'], tagged, ['EXEC']].map(args => source.raw.text(...args)))
+          workload.observe(command, replies[2].slice('*1\r\n'.length))
+        }
+      }
+      const work = async (): Promise<void> => {
+        await send(workload.fill())
+        for (let i = 0; i < 80; i++) await send(workload.next())
+      }
+      const passTime = (): void => {
+        nowMs += 700
+        for (const { server } of [source, target]) server.timers.runDue()
+      }
+      await work()
+      const { sent, received, attempts } = await move(() => work().then(passTime))
+      t.same({ received, attempts }, { received: sent, attempts: 1 }, `seed ${seed}`)
+      t.same(contentsOf(target), {})
+      source.server.activeExpire = false
+      const before = contentsOf(source)
+      await source.run('DEBUG LOADAOF')
+      t.same(contentsOf(source), before)
+      source.server.activeExpire = true
+      if (round % 8 === 7) await source.run('FLUSHALL')
+    }
+  })
+
+  await t.test('values of many pages, and every part of a stream', async t => {
+    const fill = `for i = 1, 1500 do
+      local m = string.rep('m', 30) .. i
+      redis.call('HSET', '{b}hash', m, i) redis.call('SADD', '{b}set', m) redis.call('RPUSH', '{b}list', m)
+      redis.call('ZADD', '{b}zset', i / 7, m) redis.call('XADD', '{b}s', 'IDMP', i % 20, m, '*', 'f', m)
+      if i % 3 == 0 then redis.call('HEXPIRE', '{b}hash', 1000 + i, 'FIELDS', 1, m) end
+      if i <= 200 then
+        redis.call('XGROUP', 'CREATE', '{b}s', i, 0)
+        redis.call('XREADGROUP', 'GROUP', i, m, 'COUNT', 3, 'STREAMS', '{b}s', '>')
+      end
+    end`
+    await source.client.call('EVAL', fill, 1, '{b}')
+    await source.run(
+      'SETRANGE {b}long 1500000 end',
+      'ZADD {b}zset -inf low inf high -0 zero',
+      'PEXPIREAT {b}list 9223372036854775807',
+      'XREADGROUP GROUP 1 all STREAMS {b}s >',
+      `XNACK {b}s 1 FAIL IDS 2 ${nowMs}-9 ${nowMs}-5`,
+      `XDEL {b}s ${nowMs}-7`,
+      `XDELEX {b}s DELREF IDS 1 ${nowMs}-1`,
+      'XGROUP CREATE {b}empty g 5 MKSTREAM',
+    )
+    const { sent, received } = await move(() => source.client.call('XADD', '{b}s', '*', 'f', Buffer.alloc(3 << 20)))
+    t.equal(Object.keys(sent).length, 7)
+    t.same(received, sent)
+    t.equal(await source.run(`XADD {b}s IDMP 1 ${'m'.repeat(30)}1 * f v`), `${nowMs}-0`)
+  })
+
+  await t.test('policies go on where they were', async t => {
+    await source.run(
+      ...['1 k a', '2 k b', '3 k b'].map(entry => `XADD {b}s ${entry}`),
+      'XGROUP CREATE {b}s g 0',
+      'XCFGSET {b}s GROUP g MAXDELIVER 5 DEADLETTER {b}dead ORDERBY k',
+      'XSCHEDULE {b}s IN 5000 k later',
+      'XREADGROUP GROUP g c STREAMS {b}s >',
+      'XNACK {b}s g FATAL IDS 1 1',
+      'XNACK {b}s g FAIL IDS 1 2 DELAY 5000',
+      'XREDRIVE {b}s g',
+    )
+    const { sent, received } = await move()
+    t.same(received, sent)
+    const read = async () => String(await source.run('XREADGROUP GROUP g c STREAMS {b}s >'))
+    t.equal(await read(), '{b}s,1-0,k,a')
+    nowMs += 5000
+    source.server.timers.runDue()
+    t.equal(await read(), `{b}s,2-0,k,b,${nowMs}-0,k,later`)
+  })
+
+  await t.test('a partial copy is hidden, and left alone by expiry, timers and eviction', async t => {
+    const own = target.server.cluster!.router.owns(hashSlot('a')) ? '{a}' : '{c}'
+    await source.run(
+      ...Array.from({ length: 500 }, (_, i) => `SET {b}${i} v PX 100`),
+      'HSETEX {b}h PX 100 FIELDS 1 f v',
+      'XADD {b}s 1 f v',
+      'XSCHEDULE {b}s IN 100 f v',
+    )
+    await target.run(`SET ${own} v`, `SET ${own}s v PX 200`, `HSETEX ${own}h PX 200 FIELDS 1 f v`)
+    const listener = await target.connect()
+    await listener.lines(['CONFIG SET notify-keyspace-events KAn', 'PSUBSCRIBE *{b}*'])
+    await move(async () => {
+      const copy = contentsOf(target)
+      nowMs += 300
+      target.server.timers.runDue()
+      await until('its own keys have expired', () => target.db().size === 503)
+      const views = await Promise.all(['DBSIZE', 'KEYS *', 'SCAN 0 COUNT 9999', 'RANDOMKEY'].map(one => target.run(one)))
+      t.same(views, [1, [own], ['0', [own]], own])
+      await target.run('CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru', 'PING', 'CONFIG SET maxmemory 0')
+      t.same(contentsOf(target), copy)
+      t.match(await listener.text('PING'), /pong/, 'no notification came first')
+      await t.rejects(target.run('SLOTMOVE DATA x'), /no slot move is in progress on this connection/)
+      const revision = target.server.clusterNode!.topology.revisionOf('reshard')
+      await t.rejects(target.run(`SLOTMOVE BEGIN 1 ${revision}`), /not the target/)
+    })
+    nowMs += 300
+    source.server.timers.runDue()
+    t.equal(await source.run('XLEN {b}s'), 2)
+    t.same(await source.run('KEYS {b}*'), ['{b}s'])
+  })
+
+  await t.test('a flush or a reload of either side starts the move over', async t => {
+    for (const command of ['FLUSHALL', 'DEBUG RELOAD']) {
+      for (const atSource of [false, true]) {
+        await source.run('SET {b}k v')
+        const { attempts } = await move(() => (atSource ? source : target).run(command))
+        t.ok(attempts > 1)
+        t.equal(await source.run('GET {b}k'), atSource && command === 'FLUSHALL' ? null : 'v')
+      }
+    }
+  })
+})
