@@ -45,7 +45,9 @@ async function rebalance(admin: ClusterAdmin, { slots, to, dryRun, wait }: Optio
   const topology = await admin.topology()
   if (dryRun === true) {
     const moves = choose(topology)
-    return [...moves.map(move => describeMove(admin, topology, move)), `Would move ${countSlots(moves)} slots`].join('\n')
+    return [...moves.map(move => describeMove(admin, topology, move)), `Would move ${countSlots(moves)} slots`].join(
+      '\n',
+    )
   }
   const count = wait ? await makeMoves(admin, choose) : countSlots(await startMoves(admin, choose))
   return count === 0 ? 'No slots are left to move' : `${wait ? 'Moved' : 'Moving'} ${count} slots`

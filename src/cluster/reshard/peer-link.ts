@@ -31,7 +31,7 @@ export class PeerLink {
   ): Promise<void> {
     const timeout = setTimeout(() => this.#link.close('no answer'), timeoutMs)
     try {
-      if (!this.#authenticated) await authenticate(this.#parts, this.#link)
+      if (!this.#authenticated) await authenticate(this.#parts.config.values, this.#link)
       this.#authenticated = true
       this.#link.socket.write(requestOf(['SLOTMOVE', ...args]).buffer)
       const reply = await this.#link.line()

@@ -151,7 +151,8 @@ export class Resharding implements SlotMoves, KeyScope {
   async #work(plan: Plan, signal: AbortSignal): Promise<void> {
     for (let retryMs = RETRY_MS_MIN; !signal.aborted; retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)) {
       try {
-        if (!this.#parts.node.writable) throw new Error('the node does not accept writes')
+        await this.#parts.node.confirmed()
+        signal.throwIfAborted()
         await (plan.phase === 'copy' ? this.#send(signal) : this.#cleanUp(plan, signal))
       } catch (error) {
         if (signal.aborted) break
@@ -189,6 +190,7 @@ export class Resharding implements SlotMoves, KeyScope {
   async #changePlan(signal: AbortSignal, change: (plan: Plan) => Plan | undefined): Promise<void> {
     await this.#parts.node.store.update(topology => {
       signal.throwIfAborted()
+      if (topology !== this.#parts.node.topology) throw new Error('the node is not following etcd')
       const plan = planOf(topology)!
       return { write: { [PLAN_KEY]: change(plan) }, unchanged: [shardKey(actorOf(plan))] }
     })

@@ -187,7 +187,8 @@ export class SlotSender {
       if (!closing.aborted) hold.release()
     }
     const [slot] = this.#slots
-    if (node.topology.shardOfSlot(slot)?.id === this.#move.source) throw new Error('the cluster changed during the copy')
+    if (node.topology.shardOfSlot(slot)?.id === this.#move.source)
+      throw new Error('the cluster changed during the copy')
     const heldMs = Math.round((clock.monotonicUs() - startUs) / 1000)
     const what = `${progress.copiedKeys} keys, ${progress.sentBytes} bytes, held for ${heldMs} ms`
     log.notice(`Moved slots ${formatSpans(this.#move.slots)} to shard ${this.#move.target}: ${what}`)

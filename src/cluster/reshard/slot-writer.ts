@@ -1,6 +1,7 @@
 // Changes the keys of slots that this primary does not own: imports them or deletes them. Every change is journaled, so
 // it reaches the replicas, and waits for checkpoints like a client's write.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { NODE_LIMITS_COMMAND } from '../../commands/stream/node-limits.js'
 import { NO_TRANSPORT } from '../../exec/clients/no-transport.js'
 import { ClientSession } from '../../exec/clients/session.js'
@@ -15,6 +16,7 @@ import type { ReshardParts } from './parts.js'
 
 /** Waiting for the replicas after so many keeps clients' writes from queuing behind a long cleanup. */
 const DELETIONS_PER_ROUND = 1024
+const UNWRITABLE_POLL_MS = 10
 
 /** One call at a time, and none after one has failed. */
 export class SlotWriter {
@@ -85,17 +87,21 @@ export class SlotWriter {
   }
 
   async #run(step: () => boolean): Promise<void> {
-    await this.#applier.run(() => {
-      this.#check()
-      return step()
-    })
-    await this.#parts.node.confirmed()
+    const { node } = this.#parts
+    for (let more = true; more;) {
+      await this.#applier.run(() => {
+        this.#check()
+        return node.writable && (more = step())
+      })
+      // Rejects if the shard is down, and not merely waiting for a replica or handing over.
+      await node.confirmed()
+      if (more) await sleep(UNWRITABLE_POLL_MS)
+    }
   }
 
   #check(): void {
-    const { node, executor } = this.#parts
+    const { executor } = this.#parts
     this.#signal.throwIfAborted()
-    if (!node.writable) throw new Error('the node does not accept writes')
     if (executor.keyspace.database(0) !== this.#db || this.#db.slotNumber !== this.#generation) {
       throw new Error('the data was flushed or reloaded')
     }

@@ -19,8 +19,8 @@ let nowMs = Date.now()
 const clock = { nowMs: () => nowMs, monotonicUs: () => systemClock.monotonicUs() }
 
 async function startNode(etcd: string) {
-  const values = { clusterEnabled: true, clusterEtcd: etcd, enableDebugCommand: 'yes' } as const
-  const running = await startInProcess(t, tempDir(t), values, { clock })
+  const values = { clusterEnabled: true, clusterEtcd: etcd }
+  const running = await startInProcess(t, tempDir(t), values, undefined, { clock })
   const client = new NodeClient(running.port)
   t.teardown(() => client.close())
   running.server.timers.manual = true
@@ -34,7 +34,10 @@ type Node = Awaited<ReturnType<typeof startNode>>
 function contentsOf({ server, db }: Node): Record<string, string> {
   // Expired keys and fields are compared too.
   server.executor.keyspace.replaying = true
-  const keys = Array.from(db().keysInHashSlot(SLOT), key => [key.name, `${digestOfKey(db(), key.name)} ${key.expireAtMs}`])
+  const keys = Array.from(db().keysInHashSlot(SLOT), key => [
+    key.name,
+    `${digestOfKey(db(), key.name)} ${key.expireAtMs}`,
+  ])
   server.executor.keyspace.replaying = false
   return Object.fromEntries(keys)
 }
@@ -43,7 +46,7 @@ t.test('slot moves', needsEtcd, async t => {
   const { urls } = await startEtcd(t)
   let [source, target] = [await startNode(urls), await startNode(urls)]
   const cli = (name: string, ...args: string[]) => runCli([name, '--etcd', urls, ...args])
-  t.match(await cli('create', '--replicas', '0', source.address, target.address), { status: 0 })
+  t.match(await cli('create', '--replicas', '0', source.address, target.address), { status: 0, err: /^(Waiting.*\n)*$/ })
 
   /** Runs `during` after the copy and before the hold. Resolves with both sides' keys at the switch. */
   async function move(during: () => Promise<unknown> = async () => undefined) {
@@ -165,7 +168,9 @@ t.test('slot moves', needsEtcd, async t => {
       nowMs += 300
       target.server.timers.runDue()
       await until('its own keys have expired', () => target.db().size === 503)
-      const views = await Promise.all(['DBSIZE', 'KEYS *', 'SCAN 0 COUNT 9999', 'RANDOMKEY'].map(one => target.run(one)))
+      const views = await Promise.all(
+        ['DBSIZE', 'KEYS *', 'SCAN 0 COUNT 9999', 'RANDOMKEY'].map(one => target.run(one)),
+      )
       t.same(views, [1, [own], ['0', [own]], own])
       await target.run('CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru', 'PING', 'CONFIG SET maxmemory 0')
       t.same(contentsOf(target), copy)

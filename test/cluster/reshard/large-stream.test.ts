@@ -34,11 +34,15 @@ t.test('a stream larger than memory', options, async t => {
   const sampler = setInterval(() => (peaks = pids.map((pid, i) => Math.max(peaks[i], mibOf(pid)))), 20).unref()
   const startMs = performance.now()
   let done = false
-  const moving = c.cli('rebalance', '--slots', String(hashSlot(KEY)), '--to', target.address).finally(() => (done = true))
+  const moving = c
+    .cli('rebalance', '--slots', String(hashSlot(KEY)), '--to', target.address)
+    .finally(() => (done = true))
   while (!done) await client.xadd(KEY, ++length, 'f', valueOf(length))
   clearInterval(sampler)
   t.match(await moving, { status: 0, err: /MiB sent/ })
-  t.comment(`${Math.round(performance.now() - startMs)} ms, ${length - MIB * 1024} writes; ${/Moved.*/.exec(source.log)}`)
+  t.comment(
+    `${Math.round(performance.now() - startMs)} ms, ${length - MIB * 1024} writes; ${/Moved.*/.exec(source.log)}`,
+  )
   t.ok(Math.max(peaks[0], peaks[1]) <= BUDGET_MIB, `peak memory of source and target: ${peaks.join(' and ')} MiB`)
 
   let intact = 0

@@ -9,7 +9,8 @@ import type { ClusterNode } from '../harness.js'
 
 const KEY = 'jobs'
 const SLOT = String(hashSlot(KEY))
-const LIBRARY = "#!lua name=lib\nredis.register_function('length', function(keys) return redis.call('XLEN', keys[1]) end)"
+const LIBRARY =
+  "#!lua name=lib\nredis.register_function('length', function(keys) return redis.call('XLEN', keys[1]) end)"
 const SLOT_MAP = Buffer.from('/millrace/default/slots').toString('base64')
 
 t.test('resharding', needsEtcd, async t => {
