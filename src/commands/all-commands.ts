@@ -10,6 +10,8 @@ import { keyCommands } from './keys/key-commands.js'
 import { listCommands } from './list/list-commands.js'
 import { monitorCommand } from './connection/monitor.js'
 import { outcomeCommands } from './stream/stream-outcomes.js'
+import { slotmove } from './server/slot-move.js'
+import { ximport } from './stream/stream-import.js'
 import { nodeLimitsCommands } from './stream/node-limits.js'
 import { stagedCommands } from './server/staged.js'
 import { pubsubCommands } from './connection/pubsub.js'
@@ -45,6 +47,7 @@ const FAMILIES: readonly (readonly CommandSpec<never>[])[] = [
   nodeLimitsCommands,
   outcomeCommands,
   stagedCommands,
+  [slotmove, ximport],
 ]
 
 export function commandTable(): CommandTable {

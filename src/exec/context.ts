@@ -292,7 +292,8 @@ export class ExecContext implements CommandContext {
 
   notify(kind: string, event: string, key: string, db: Database = this.db): void {
     const notifier = this.#parts.notifier
-    if (notifier !== undefined && (!this.replaying || this.live)) notifier(kind, event, key, db.index)
+    if (notifier === undefined || (this.replaying && (!this.live || this.keyspace.hides(key)))) return
+    notifier(kind, event, key, db.index)
   }
 
   block(wait: Wait): void {

@@ -5,11 +5,14 @@
 
 import { assert } from '../base/assert.js'
 import { ReplyError, replyErrors, unlessDamaged } from '../base/errors.js'
+import { SLOT_COUNT } from '../base/hash-slot.js'
 import type { HashValue } from '../types/hash/hash-value.js'
+import type { ExpiryHeap } from './expiry.js'
 import type { KeyEntry } from './key-entry.js'
 import { KeyInfo } from './key-info.js'
 import { NO_RECORD } from './key-records.js'
 import type { RecordRef } from './key-records.js'
+import { DueSearch } from './key-scope.js'
 import type { KeptName } from './key-table.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
 import type { Keyspace } from './keyspace.js'
@@ -33,6 +36,8 @@ export interface Detached {
 export class Database {
   readonly #keyspace: Keyspace
   #slot: Slot
+  #dueKeys: DueSearch | undefined
+  #dueFields: DueSearch | undefined
 
   constructor(
     keyspace: Keyspace,
@@ -211,7 +216,7 @@ export class Database {
     for (const { first, count } of this.#slot.directory.records.runs()) {
       for (let i = 0; i < count; i++) {
         const key = new KeyInfo(this.#slot, first + i)
-        if (this.#hasExpired(key)) continue
+        if (this.#hasExpired(key) || this.#keyspace.hides(key.name)) continue
         yield key
         key.release()
       }
@@ -249,16 +254,44 @@ export class Database {
    */
   scan(cursor: bigint, count: number): { cursor: bigint; entries: KeyInfo[] } {
     const found = this.look(cursor, count)
-    return { cursor: found.cursor, entries: found.entries.filter(key => !this.#expireIfDue(key)) }
+    return { cursor: found.cursor, entries: found.entries.filter(key => this.#isVisible(key)) }
   }
 
   /** A live key, each with the same chance; `pick` gives [0, 1). */
   random(pick: () => number): KeyInfo | undefined {
     for (let tries = 0; tries < RANDOM_TRIES_MAX; tries++) {
       const key = this.sample(false, pick)
-      if (key === undefined || !this.#expireIfDue(key)) return key
+      if (key === undefined || this.#isVisible(key)) return key
+    }
+    return this.#anyOwned(pick)
+  }
+
+  /** For a cluster node whose keys are nearly all hidden. */
+  #anyOwned(pick: () => number): KeyInfo | undefined {
+    const { scope } = this.#keyspace
+    if (scope === undefined) return undefined
+    for (let i = 0, slot = Math.floor(pick() * SLOT_COUNT); i < SLOT_COUNT; i++, slot = (slot + 1) % SLOT_COUNT) {
+      if (!scope.ownsSlot(slot) || this.countInHashSlot(slot) === 0) continue
+      const [key] = this.keysInHashSlot(slot)
+      if (!this.#hasExpired(key)) return key
     }
     return undefined
+  }
+
+  #isVisible(key: KeyInfo): boolean {
+    return !this.#keyspace.hides(key.name) && !this.#expireIfDue(key)
+  }
+
+  /** Whether expiry, eviction and timers may change the key. */
+  mayChange(key: string): boolean {
+    return this.#keyspace.scope?.mayChange(key) !== false
+  }
+
+  /** A due key that may change, or NO_RECORD. The heap's earliest deadline is due. */
+  #nextDue(heap: ExpiryHeap, search: DueSearch): RecordRef {
+    if (this.#keyspace.scope === undefined) return heap.at(0)
+    const accepts = (ref: RecordRef): boolean => this.mayChange(this.#slot.directory.records.name(ref))
+    return accepts(heap.at(0)) ? heap.at(0) : search.next(heap, atMs => this.#isDue(atMs), accepts)
   }
 
   /** A key as eviction draws it, which may have expired: of all, or of those with an expiry. */
@@ -294,7 +327,8 @@ export class Database {
       const { expiries } = this.#slot.directory
       if (!this.#isDue(expiries.soonestMs)) return { removed, more: false }
       if (removed === max) return { removed, more: true }
-      if (!this.#expire(this.#slot.entryAt(expiries.at(0)))) return { removed, more: false }
+      const ref = this.#nextDue(expiries, (this.#dueKeys ??= new DueSearch()))
+      if (ref === NO_RECORD || !this.#expire(this.#slot.entryAt(ref))) return { removed, more: false }
       removed++
     }
   }
@@ -303,7 +337,9 @@ export class Database {
   expireFieldsSome(max: number): boolean {
     const { fieldExpiries } = this.#slot.directory
     if (!this.#isFieldDue(fieldExpiries.soonestMs)) return false
-    const entry = this.#slot.entryAt(fieldExpiries.at(0))
+    const ref = this.#nextDue(fieldExpiries, (this.#dueFields ??= new DueSearch()))
+    if (ref === NO_RECORD) return false
+    const entry = this.#slot.entryAt(ref)
     const done = unlessDamaged(() => {
       this.#expireFields(entry, max)
       return true
@@ -375,7 +411,7 @@ export class Database {
   /** Removes up to `max` due fields of a key; false when the key went with its last one. */
   #expireFields(entry: KeyEntry, max: number): boolean {
     const deadline = entry.fieldDeadline
-    if (deadline === undefined || !this.#isFieldDue(deadline)) return true
+    if (deadline === undefined || !this.#isFieldDue(deadline) || !this.mayChange(entry.name)) return true
     const hash = entry.value as HashValue
     const due = hash.dueFields(this.#keyspace.nowMs, max)
     if (this.#keyspace.hooks.reserveExpiry?.(entry.name, due) === false) return true
@@ -400,7 +436,7 @@ export class Database {
 
   /** False when the key has to stay for now. */
   #expire(entry: KeyEntry): boolean {
-    if (this.#keyspace.hooks.reserveExpiry?.(entry.name) === false) return false
+    if (!this.mayChange(entry.name) || this.#keyspace.hooks.reserveExpiry?.(entry.name) === false) return false
     this.#removeEntry(entry)
     this.#dropValue(entry)
     this.#keyspace.hooks.onExpired(this, entry.name)

@@ -6,6 +6,7 @@
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
 import { CorruptionError } from '../base/errors.js'
+import { hashSlot } from '../base/hash-slot.js'
 import { Table } from '../storage/row.js'
 import type { Rows } from '../storage/rows.js'
 import { stampOf } from './access.js'
@@ -15,6 +16,7 @@ import { Database } from './database.js'
 import type { DirectoryMemory } from './directory-memory.js'
 import { DIRECTORY_KEY, directoryPrefix } from './directory-row.js'
 import type { KeyEntry } from './key-entry.js'
+import type { KeyScope } from './key-scope.js'
 import type { KeyValue } from '../types/key-value.js'
 import { TimerIndex } from '../types/stream/policy/timer-index.js'
 import { LazyFree } from './lazy-free.js'
@@ -53,6 +55,8 @@ export class Keyspace {
   expiryHeld = false
   /** True at replay: nothing expires by itself. */
   replaying = false
+  /** Set in cluster mode. */
+  scope: KeyScope | undefined = undefined
   /** False until a key is quarantined: till then no command is asked for its keys. */
   hasQuarantined = false
   readonly databases: readonly Database[]
@@ -151,6 +155,11 @@ export class Keyspace {
     const db = new Database(this, index, new Slot(this.#map.slotOf(index), this.#context))
     this.#hidden.set(index, db)
     return db
+  }
+
+  /** Whether the key belongs to another shard. */
+  hides(key: string): boolean {
+    return this.scope?.ownsSlot(hashSlot(key)) === false
   }
 
   noteAccess(entry: KeyEntry): void {

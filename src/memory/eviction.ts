@@ -67,7 +67,8 @@ export class Eviction {
     return this.policy.startsWith('volatile')
   }
 
-  #mayGo(entry: KeyInfo): boolean {
+  #mayGo(db: Database, entry: KeyInfo): boolean {
+    if (!db.mayChange(entry.name)) return false
     if (this.groupedStreams || entry.type !== 'stream') return true
     const value = unlessDamaged(() => entry.value, undefined)
     const ungrouped = value instanceof Stream && value.groupCount === 0
@@ -80,7 +81,7 @@ export class Eviction {
     for (let tries = ROUNDS_MAX * databases.length; tries > 0; tries--) {
       const db = databases[this.#nextDatabase++ % databases.length]
       const entry = db.sample(this.#volatile, this.#pick)
-      if (entry !== undefined && this.#mayGo(entry)) return { db, entry, score: 0 }
+      if (entry !== undefined && this.#mayGo(db, entry)) return { db, entry, score: 0 }
     }
     return undefined
   }
@@ -89,7 +90,7 @@ export class Eviction {
     let best: Candidate | undefined
     for (const db of databases) {
       const entry = db.soonestToExpire()
-      if (entry === undefined || !this.#mayGo(entry)) continue
+      if (entry === undefined || !this.#mayGo(db, entry)) continue
       if (best === undefined || -entry.expireAtMs > best.score) best = { db, entry, score: -entry.expireAtMs }
     }
     return best
@@ -104,7 +105,7 @@ export class Eviction {
         // The pool outlives commands: the key may be gone, or be another one under the same name.
         const entry = best.db.info(best.entry.name)
         if (entry?.objectId !== best.entry.objectId) continue
-        if ((!this.#volatile || entry.expireAtMs !== 0) && this.#mayGo(entry)) return { ...best, entry }
+        if ((!this.#volatile || entry.expireAtMs !== 0) && this.#mayGo(best.db, entry)) return { ...best, entry }
       }
     }
     return undefined
@@ -116,7 +117,7 @@ export class Eviction {
     const pool = this.#pool
     const score = this.#scoreOf(entry, keyspace)
     if (pool.length === POOL_MAX && score <= pool[0].score) return
-    if (pool.some(candidate => candidate.entry.objectId === entry.objectId) || !this.#mayGo(entry)) return
+    if (pool.some(candidate => candidate.entry.objectId === entry.objectId) || !this.#mayGo(db, entry)) return
     let at = pool.length
     while (at > 0 && pool[at - 1].score > score) at--
     pool.splice(at, 0, { db, entry, score })

@@ -27,6 +27,8 @@ const DATABASES_MAX = 1 << 24
 /** Bound to one connection and to the keyspace that was open when it was made. */
 export class Applier {
   readonly staged: StagedCopy
+  /** No effect may fail, even on a server that takes writes of its own. */
+  strict = false
   readonly #parts: ReplicationParts
   readonly #signal: AbortSignal
   readonly #context: ExecContext
@@ -164,7 +166,8 @@ export class Applier {
     } catch (error) {
       // Conflicts are expected on a replica that takes writes or evicts keys.
       const { replication, config } = executor.server
-      if (error instanceof ReplyError && !(replication.holdsExpiry && config.values.replicaIgnoreMaxmemory)) return
+      const strict = this.strict || (replication.holdsExpiry && config.values.replicaIgnoreMaxmemory)
+      if (error instanceof ReplyError && !strict) return
       throw new Error(`${row.name} failed: ${(error as Error).message}`)
     }
     this.#journal(database, journaled)

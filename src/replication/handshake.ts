@@ -3,6 +3,7 @@
 import { connect } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import type { Address } from '../commands/table/replication.js'
+import type { ConfigValues } from '../config/config.js'
 import { replicationTlsOptions } from '../config/tls-options.js'
 import { FOLDER_VERSION } from '../storage/data-folder.js'
 import { LinkSocket } from './link-socket.js'
@@ -17,13 +18,16 @@ export function openSocket(parts: LinkParts, { host, port }: Address): LinkSocke
   return new LinkSocket(parts, connectTls({ host, port, ...options }))
 }
 
+export async function authenticate({ masterauth, masteruser }: ConfigValues, socket: LinkSocket): Promise<void> {
+  if (masterauth === '') return
+  const reply = await socket.call(masteruser === '' ? ['AUTH', masterauth] : ['AUTH', masteruser, masterauth])
+  if (reply !== '+OK') throw new Error(`Unable to AUTH to MASTER: ${reply.replaceAll(masterauth, '(redacted)')}`)
+}
+
 /** Resolves with whether the primary is Millrace. */
 export async function handshake({ config, executor }: LinkParts, socket: LinkSocket): Promise<boolean> {
-  const { masterauth, masteruser, replicaAnnounceIp, replicaAnnouncePort, tlsReplication, tlsPort } = config.values
-  if (masterauth !== '') {
-    const reply = await socket.call(masteruser === '' ? ['AUTH', masterauth] : ['AUTH', masteruser, masterauth])
-    if (reply !== '+OK') throw new Error(`Unable to AUTH to MASTER: ${reply.replaceAll(masterauth, '(redacted)')}`)
-  }
+  const { replicaAnnounceIp, replicaAnnouncePort, tlsReplication, tlsPort } = config.values
+  await authenticate(config.values, socket)
   const port = replicaAnnouncePort || (tlsReplication && tlsPort) || executor.server.tcpPort
   const reply = await socket.call(['REPLCONF', 'listening-port', port])
   if (reply !== '+OK') throw new Error(`the primary answered: ${reply}`)

@@ -2,6 +2,7 @@
 // know: it would discard the whole transaction around it.
 
 import { wholeMs } from '../commands/shared/expire-time.js'
+import { IMPORT_COMMAND } from '../commands/stream/stream-import.js'
 import { outcomeAsCommands } from '../commands/stream/stream-outcomes.js'
 import { isPolicyEffect } from '../commands/stream/stream-policy.js'
 import { UPSTREAM_COMMAND } from '../commands/table/replication.js'
@@ -28,6 +29,7 @@ const onlyWith =
 const TRANSLATIONS = new Map<string, Translation>([
   ['XNODELIMITS', () => []],
   [UPSTREAM_COMMAND, () => []],
+  [IMPORT_COMMAND, needsFullSync],
   ['XADD', addOrTrim],
   ['XTRIM', addOrTrim],
   ['XDELIVERED', delivery],
@@ -57,6 +59,10 @@ export function toRedis(request: Request, db: Database, nowMs: number, dialect: 
   if (commands !== undefined) return commands.map(encodeCommand)
   const outcome = outcomeAsCommands(request)?.flatMap(command => toRedis(requestOf(command), db, nowMs, dialect))
   return outcome ?? [request.buffer.subarray(request.from, request.to)]
+}
+
+function needsFullSync(): never {
+  throw new Error('a stream is being imported from another shard')
 }
 
 function aggregate(effect: Effect): Command[] | undefined {

@@ -123,10 +123,13 @@ export class Dataset {
   async #reopen(swap: boolean): Promise<void> {
     const executor = this.#parts.executor()
     executor.streams.endAll()
+    this.feed.tap?.reopening()
     this.#uncommitted ??= []
     await this.store.close({ checkpoint: false })
     this.store = this.#openStore(swap)
+    const { scope } = this.keyspace
     this.keyspace = this.#newKeyspace()
+    this.keyspace.scope = scope
     this.feed.inner = this.store.sink
     executor.runner.adopt(this.keyspace, this.feed)
   }
@@ -172,6 +175,7 @@ export class Dataset {
     const onCut = (): void => {
       this.nodeLimits.makeDue()
       this.observer?.snapshotPoint()
+      this.feed.tap?.snapshotPoint()
     }
     const extraRows: StoreOptions['extraRows'] = () => this.applyState.rows()
     const onRelieved = (): void => this.#parts.executor().releasePostponed()

@@ -10,6 +10,7 @@ import type { Config } from '../config/config.js'
 import type { Log } from '../base/log.js'
 import { agentSetup, ClusterAgent } from '../cluster/agent.js'
 import { ClusterFrontend } from '../cluster/clients/frontend.js'
+import { Resharding } from '../cluster/reshard/resharding.js'
 import { AclUsers } from '../commands/acl/acl-users.js'
 import { authenticateByCertificate } from '../commands/acl/authentication.js'
 import { commandTable } from '../commands/all-commands.js'
@@ -74,6 +75,7 @@ export class MillraceServer implements Server {
   readonly replication: ReplicationManager
   readonly clusterNode: ClusterAgent | undefined
   readonly cluster: ClusterFrontend | undefined
+  readonly slotMoves: Resharding | undefined
   readonly startedAtMs: number
   activeExpire = true
 
@@ -161,6 +163,7 @@ export class MillraceServer implements Server {
     this.replication = new ReplicationManager(parts)
     this.clusterNode = clusterSetup && new ClusterAgent({ ...parts, replication: this.replication }, clusterSetup)
     this.cluster = this.clusterNode && new ClusterFrontend({ ...parts, node: this.clusterNode })
+    this.slotMoves = this.cluster && new Resharding({ ...parts, node: this.clusterNode!, router: this.cluster.router })
     this.scripts = new ScriptHost({
       executor: this.#executor,
       table: this.table,
@@ -189,6 +192,7 @@ export class MillraceServer implements Server {
       replication: this.replication,
       clusterNode: this.clusterNode,
       cluster: this.cluster,
+      slotMoves: this.slotMoves,
       onStopped: options.onStopped,
     })
     this.#outputLimits.watch(this.#sessions, () => this.clock.nowMs())

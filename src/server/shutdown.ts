@@ -21,6 +21,7 @@ export interface ShutdownParts {
   readonly replication: { drain(): Promise<void>; stop(): Promise<void> }
   readonly clusterNode?: { leave(): Promise<void>; stop(): void; closed(): void }
   readonly cluster?: { stop(): void }
+  readonly slotMoves?: { stop(): void }
   /** Background tasks. */
   readonly tasks: readonly { stop(): void }[]
   /** See ServerOptions. */
@@ -90,6 +91,8 @@ export class Shutdown {
     listener.stopAccepting()
     executor.hold(true)
     await new Promise(resolve => setImmediate(resolve))
+    // A node that is leaving no longer follows the slot map.
+    this.#parts.slotMoves?.stop()
     if (!now) await this.#parts.clusterNode?.leave()
     if (!now) await this.#parts.replication.drain()
     for (const session of Array.from(sessions)) session.close('after-reply')
@@ -106,6 +109,7 @@ export class Shutdown {
   async #release(save: boolean): Promise<void> {
     const { tasks, listener, executor, dataset } = this.#parts
     for (const task of tasks) task.stop()
+    this.#parts.slotMoves?.stop()
     this.#parts.cluster?.stop()
     this.#parts.clusterNode?.stop()
     await this.#parts.replication.stop()

@@ -10,6 +10,8 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ['xupstream', 'internal: unknown to clients'],
   ['script|debug', 'the reference refuses it in a pipeline, which the cells are'],
   ['pfselftest', 'takes the reference seconds; differential/corrections runs it'],
+  ['slotmove', 'the reference has no such command; test/cluster/reshard proves it'],
+  ['ximport', 'internal: unknown to clients'],
   ['xclaimed', 'internal: unknown to clients'],
   ['xdelivered', 'internal: unknown to clients'],
   ['xgroupstate', 'internal: unknown to clients'],

@@ -110,7 +110,8 @@ function expireConsumers(ctx: CommandContext, target: KeyedGroup): number {
   const idle: string[] = []
   let nextMs = nowMs + Math.ceil(consumerTtl / 2)
   // Empty polls are not journaled, and nobody can poll a replica or a server that is down.
-  const servingSinceMs = Math.max(ctx.server.startedAtMs, ctx.server.replication.promotedAtMs)
+  const acquiredAtMs = ctx.keyspace.scope?.acquiredAtMs ?? 0
+  const servingSinceMs = Math.max(ctx.server.startedAtMs, ctx.server.replication.promotedAtMs, acquiredAtMs)
   group.inspectConsumers(({ name, seenMs }) => {
     const expiresMs = Math.max(seenMs, servingSinceMs) + consumerTtl
     if (expiresMs > nowMs) nextMs = Math.min(nextMs, expiresMs)

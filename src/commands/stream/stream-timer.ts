@@ -7,8 +7,16 @@ import { runGroupTimer } from './group-timer.js'
 import { runRetention } from './stream-retention.js'
 import { addDueEntries, RETRY_MS } from './stream-schedule.js'
 
+/** How often a timer checks whether the move of its stream's slot has ended. */
+const MOVING_RETRY_MS = 250
+
 /** False when the timer's stream or group no longer exists. @throws PageMiss, ReplyError, CorruptionError */
 export function runTimer(ctx: CommandContext, key: string, timer: Timer): boolean {
+  if (!ctx.db.mayChange(key)) {
+    if (ctx.db.info(key)?.objectId !== timer.streamId) return false
+    ctx.keyspace.timers.move(timer, timer.dueMs, ctx.nowMs + MOVING_RETRY_MS)
+    return true
+  }
   const entry = ctx.db.peek(key)
   if (entry?.objectId !== timer.streamId) return false
   const stream = entry.value as Stream

@@ -7,6 +7,7 @@ import type { AclUser } from '../acl/acl-user.js'
 import type { AclUsers } from '../acl/acl-users.js'
 import type { Cluster } from './cluster.js'
 import type { Replication } from './replication.js'
+import type { SlotMoves } from './slot-moves.js'
 import type { Scripts } from './scripts.js'
 import type { CommandTable } from './table.js'
 
@@ -261,6 +262,8 @@ export interface Server {
   readonly timers?: PolicyTimers
   readonly replication: Replication
   readonly cluster?: Cluster
+  /** In cluster mode. */
+  readonly slotMoves?: SlotMoves | undefined
   readonly slowlog: Slowlog
   readonly latency: LatencyMonitor
   readonly pubsub: PubSub

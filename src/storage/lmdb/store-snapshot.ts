@@ -10,6 +10,8 @@ import { readMetaPages } from './meta-pages.js'
 import { DATA_FILE } from './store-files.js'
 import { decodePosition, POSITION_KEY } from './store-position.js'
 
+const SCAN_BATCH_BYTES = 4096
+
 export class StoreSnapshot {
   readonly environment: Environment
   readonly transaction: ReadTransaction
@@ -54,6 +56,28 @@ export class StoreSnapshot {
     } finally {
       await file.close()
     }
+  }
+
+  /** As Rows.read(). */
+  read(table: Table, key: Buffer): Buffer | undefined {
+    if (this.#closed) throw new Error('the snapshot is closed')
+    return this.environment.read(table, key, this.transaction)
+  }
+
+  /** As Rows.scan(). No cursor is open while the caller has a row, so it may wait or stop at any point. */
+  *scan(table: Table, prefix: Buffer, behind?: Buffer): Generator<{ key: Buffer; value: Buffer }> {
+    for (let last = behind; !this.#closed;) {
+      const batch = []
+      let bytes = 0
+      for (const row of this.environment.scan(table, prefix, last, this.transaction)) {
+        batch.push(row)
+        last = row.key
+        if ((bytes += row.key.length + row.value.length) >= SCAN_BATCH_BYTES) break
+      }
+      yield* batch
+      if (bytes < SCAN_BATCH_BYTES) return
+    }
+    throw new Error('the snapshot is closed')
   }
 
   close(): void {

@@ -108,6 +108,12 @@ export class GroupContents implements ConsumerHome {
     return this.#nextConsumer++
   }
 
+  /** The caller has called onChange(). */
+  restoreCounters({ nextConsumer, nextRelease }: Pick<StoredContents, 'nextConsumer' | 'nextRelease'>): void {
+    this.#nextConsumer = nextConsumer
+    this.releases.next = nextRelease
+  }
+
   consumers(): Consumers {
     this.#consumers.open()
     return this.#consumers

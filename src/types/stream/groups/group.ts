@@ -577,6 +577,19 @@ export class ConsumerGroup extends Row {
     }, ` (group '${this.name}')`)
   }
 
+  /** For a new group that is a copy of one on another server. */
+  restoreCounters(counters: { position: Count | undefined; nextConsumer: number; nextRelease: number }): void {
+    this.contentsToRestore().restoreCounters(counters)
+    this.#position = counters.position
+  }
+
+  /** For filling such a copy with consumers and pending entries exactly as they were stored. */
+  contentsToRestore(): GroupContents {
+    referencesMayCome(this.stream)
+    this.touch()
+    return this.#contents
+  }
+
   /** A deep copy of consumers and PEL into `target`, which is new. */
   copyTo(target: ConsumerGroup): void {
     target.rows.touch(target)

@@ -155,8 +155,8 @@ export class Pel {
     }
   }
 
-  /** Creates or overwrites the record of `id`; true when there was none. */
-  set(id: StreamId, owner: Consumer, deliveredMs: number, deliveries: Count): boolean {
+  /** Creates or overwrites the record of `id`; true when there was none. Without an owner, the time is its place. */
+  set(id: StreamId, owner: Consumer | undefined, deliveredMs: number, deliveries: Count): boolean {
     return this.#set(id, owner, deliveredMs, deliveries)
   }
 
