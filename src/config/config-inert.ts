@@ -26,8 +26,6 @@ const THREADS = 'The threads are fixed: commands, journal, LMDB, prefetch.'
 const SYSLOG = 'The log goes to standard output or to a file.'
 const PROCESS = 'The process is left to the service manager.'
 
-const onlyOff = (what: string) => ({ refuse: (on: boolean) => (on ? `${what} is not supported` : undefined) })
-
 const persistence = {
   save: option(
     savePoints,
