@@ -2,6 +2,8 @@
 
 import { readFileSync } from 'node:fs'
 import type { Agent, IncomingMessage } from 'node:http'
+import type * as Https from 'node:https'
+import { createRequire } from 'node:module'
 import { text } from 'node:stream/consumers'
 import { UsageError } from '../../base/errors.js'
 
@@ -120,8 +122,8 @@ export class Gateway {
   }
 
   async #post(url: URL, path: string, body: object, token: string | undefined, ms: number): Promise<IncomingMessage> {
-    // Loaded on first use, so that a single node does not pay for them.
-    const http = url.protocol === 'https:' ? await import('node:https') : await import('node:http')
+    // Loaded on first use, so that a single node does not pay for them. The bundle cannot use import().
+    const http: typeof Https = createRequire(import.meta.url)(url.protocol === 'https:' ? 'node:https' : 'node:http')
     if (this.#closed) throw new Error('the client is closed')
     if (!this.#agents.has(url)) this.#agents.set(url, new http.Agent({ keepAlive: true, ...this.#tls }))
     // Without this header, a member that has lost its quorum stays silent instead of failing.
