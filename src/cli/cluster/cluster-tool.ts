@@ -4,14 +4,24 @@ import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { EtcdError } from '../../cluster/etcd/gateway.js'
 import { parsed, toolCommand } from '../admin/tool-arguments.js'
+import { addCommand } from './add.js'
 import { addAdminOptions, ClusterAdmin } from './admin.js'
 import type { AdminFlags, Subcommand } from './admin.js'
 import { createCommand } from './create.js'
 import { DEV_SUMMARY, devTool } from './dev.js'
 import { failoverCommand } from './failover.js'
+import { rebalanceCommand } from './rebalance.js'
+import { removeCommand } from './remove.js'
 import { statusCommand } from './status.js'
 
-const SUBCOMMANDS: readonly Subcommand[] = [createCommand, statusCommand, failoverCommand]
+const SUBCOMMANDS: readonly Subcommand[] = [
+  createCommand,
+  statusCommand,
+  addCommand,
+  removeCommand,
+  rebalanceCommand,
+  failoverCommand,
+]
 
 export const clusterTool: ToolRun = async ([name, ...argv], output) => {
   if (name === 'dev') return devTool(argv, output)

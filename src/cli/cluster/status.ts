@@ -4,6 +4,8 @@ import { UsageError } from '../../base/errors.js'
 import { SLOT_COUNT } from '../../cluster/records.js'
 import type { Topology } from '../../cluster/topology.js'
 import type { ClusterAdmin, Subcommand } from './admin.js'
+import { formatResharding, readResharding } from './slot-moves.js'
+import type { ReshardingStatus } from './slot-moves.js'
 
 /** Degraded: writes are accepted, but a node is unreachable or not in sync. Down: some writes are not. */
 type Health = 'ok' | 'degraded' | 'down'
@@ -38,6 +40,7 @@ export interface ClusterStatus {
   readonly slotsServed: number
   readonly shards: readonly ShardStatus[]
   readonly spares: readonly NodeStatus[]
+  readonly resharding?: ReshardingStatus
 }
 
 export const statusCommand: Subcommand = {
@@ -68,7 +71,8 @@ export async function readStatus(admin: ClusterAdmin): Promise<ClusterStatus> {
   const served = shards.flatMap(({ state, slots }) => (state === 'down' ? [] : slots))
   const slotsServed = served.reduce((sum, [from, to]) => sum + to - from + 1, 0)
   const state = slotsServed < SLOT_COUNT ? 'down' : shards.every(shard => shard.state === 'ok') ? 'ok' : 'degraded'
-  return { state, slotsServed, shards, spares: all.filter(({ role }) => role === 'spare') }
+  const spares = all.filter(({ role }) => role === 'spare')
+  return { state, slotsServed, shards, spares, resharding: await readResharding(admin, topology) }
 }
 
 function lagOf({ offset: ahead }: NodeStatus, { offset }: NodeStatus): number | undefined {
@@ -102,12 +106,13 @@ async function readNode(admin: ClusterAdmin, topology: Topology, id: string): Pr
   }
 }
 
-export function formatStatus({ state, slotsServed, shards, spares }: ClusterStatus): string {
+export function formatStatus({ state, slotsServed, shards, spares, resharding }: ClusterStatus): string {
   const sections = shards.map(shard => {
     const slots = shard.slots.map(([from, to]) => (from === to ? from : `${from}-${to}`)).join(',') || 'none'
     return [`Shard ${shard.id}: ${shard.state}, epoch ${shard.epoch}, slots ${slots}`, ...shard.nodes.map(formatNode)]
   })
   if (spares.length > 0) sections.push(['In no shard:', ...spares.map(formatNode)])
+  if (resharding !== undefined) sections.push([`Resharding: ${formatResharding(resharding)}`])
   return `${sections.flat().join('\n')}\nCluster ${state}: ${slotsServed} of ${SLOT_COUNT} slots accept writes\n`
 }
 
