@@ -1,4 +1,4 @@
-// The JSON API between the server and the console. Types only, without imports, so that browser code can use them.
+// The JSON API that the console uses. Types only, without imports, so that browser code can use them.
 //
 // GET takes its input as query parameters and POST as a JSON body. A failure has a 4xx or 5xx status and an ApiFailure.
 // `…AtMs` is Unix time by the server's clock; any other `…Ms` is a duration.
@@ -169,7 +169,7 @@ export interface StreamDetail extends StreamSummary {
   /** Null if the user may not run XCFGGET. */
   readonly policy: StreamPolicy | null
   readonly counters: Counters
-  /** What the user's ACL permits here. */
+  /** What the user's ACL permits here. Empty on a read-only replica. */
   readonly allowed: readonly Action[]
 }
 
@@ -243,7 +243,8 @@ export interface ClusterNode {
   /** Null where this node cannot tell. */
   readonly online: boolean | null
   readonly inSync: boolean | null
-  readonly lagBytes: number | null
+  /** Journal records behind the primary; bytes for a Redis replica. */
+  readonly lag: number | null
 }
 
 export interface ClusterShard {

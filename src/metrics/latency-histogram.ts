@@ -32,7 +32,8 @@ export class LatencyHistogram {
     if (counts === undefined) return buckets
     let from = 0
     let sum = 0
-    for (let power = 10; sum < this.calls; power++) {
+    // After a counter has wrapped, the sum never reaches the number of calls.
+    for (let power = 10; sum < this.calls && from < COUNTERS; power++) {
       const to = Math.min(counterOf(Math.min(2 ** power, NS_MAX)), COUNTERS - 1)
       let added = 0
       for (; from <= to; from++) added += counts[from]

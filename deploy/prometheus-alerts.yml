@@ -1,0 +1,108 @@
+# Alert rules for Millrace. MillraceDown expects the scrape job to be named "millrace".
+groups:
+  - name: millrace-groups
+    rules:
+      - alert: MillraceGroupStuck
+        expr: millrace_group_stuck == 1 unless on (job, instance) millrace_info{role="replica"}
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Group {{ $labels.group }} of {{ $labels.stream }} makes no progress.'
+      - alert: MillraceGroupBehind
+        expr: millrace_group_oldest_unread_age_seconds > 600 unless on (job, instance) millrace_info{role="replica"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Group {{ $labels.group }} of {{ $labels.stream }} is {{ $value | humanizeDuration }} behind.'
+      - alert: MillraceDeadLetters
+        expr: millrace_group_dead_letters_waiting > 0 unless on (job, instance) millrace_info{role="replica"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Group {{ $labels.group }} of {{ $labels.stream }} has {{ $value }} dead letters.'
+      - alert: MillraceUnfinishedEntriesDropped
+        expr: increase(millrace_dropped_unfinished_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: 'Retention on {{ $labels.instance }} removed unfinished entries.'
+      - alert: MillraceGroupsOmitted
+        expr: millrace_groups_omitted > 0
+        for: 1h
+        labels: { severity: info }
+        annotations:
+          summary: '{{ $labels.instance }} has more groups than it exports.'
+  - name: millrace-server
+    rules:
+      - alert: MillraceDown
+        expr: up{job="millrace"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} does not answer.'
+      - alert: MillraceWritesRefused
+        expr: millrace_state{state=~"disk-full|write-fault"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} refuses writes ({{ $labels.state }}).'
+      - alert: MillraceNotReady
+        expr: millrace_state{state=~"recovering|syncing"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} is still {{ $labels.state }}.'
+      - alert: MillraceDiskLow
+        expr: millrace_disk_available_bytes < 0.1 * (millrace_disk_available_bytes + millrace_disk_used_bytes)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has {{ $value | humanize1024 }}B left.'
+      - alert: MillraceMemoryOverBudget
+        expr: millrace_memory_used_bytes - millrace_memory_key_index_bytes > millrace_memory_budget_bytes
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} exceeds its memory budget.'
+      - alert: MillraceCheckpointFailing
+        expr: millrace_checkpoint_last_success == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Checkpoints fail on {{ $labels.instance }}.'
+      - alert: MillraceCorruption
+        expr: millrace_corrupt_records + millrace_quarantined_keys > 0
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has corrupt data.'
+      - alert: MillraceTimersLate
+        expr: millrace_timer_lag_seconds > 10
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Retries and scheduled entries are late on {{ $labels.instance }}.'
+  - name: millrace-replication
+    rules:
+      - alert: MillraceReplicaBehind
+        expr: millrace_replication_lag_seconds > 30 or millrace_replication_lag > 1000000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Replica {{ $labels.replica }} is behind {{ $labels.instance }}.'
+      - alert: MillraceClusterDown
+        expr: millrace_cluster_ok == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} sees slots without a primary.'
+      - alert: MillraceEtcdUnreachable
+        expr: millrace_cluster_etcd_connected == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot reach etcd, which failover needs.'
+      - alert: MillraceNodeOutOfSync
+        expr: min by (job, shard, address) (millrace_cluster_node_in_sync) == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.address }} is outside the in-sync set of its shard.'

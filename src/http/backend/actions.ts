@@ -1,0 +1,68 @@
+// The routes that change data. Each runs one ordinary command.
+
+import { formatId, ID_MIN, idOf, previousId } from '../../base/stream-id.js'
+import type { Action, NewField } from '../api.js'
+import { HttpError } from '../http-error.js'
+import { fromName } from '../names.js'
+import type { Handlers, RequestContext } from './context.js'
+import type { Command, HttpClient } from './http-client.js'
+import { policyArguments } from './policies.js'
+
+export function allowedActions({ server, client }: RequestContext, key: string, group = ''): Action[] {
+  if (server.replication.isReplica && server.config.values.replicaReadOnly) return []
+  const examples: Record<Action, Command> = {
+    add: ['XADD', key, '*', '', ''],
+    ack: ['XACK', key, group, 0],
+    release: ['XNACK', key, group, 'SILENT', 'IDS', 1, 0],
+    redrive: ['XREDRIVE', key, group],
+    rewind: ['XGROUP', 'SETID', key, group, 0],
+    trim: ['XTRIM', key, 'MAXLEN', 0],
+    policy: ['XCFGSET', key],
+  }
+  return (Object.keys(examples) as Action[]).filter(action => client.may(examples[action]))
+}
+
+async function counting(client: HttpClient, db: number, command: Command): Promise<{ count: number }> {
+  return { count: Number((await client.run(db, command))[0]) }
+}
+
+function valueOf({ value, encoding = 'utf8' }: NewField): Buffer {
+  const bytes = Buffer.from(value, encoding)
+  const bare = (text: string): string => text.replace(/[\s=]/g, '')
+  if (encoding === 'base64' && bare(bytes.toString('base64')) !== bare(value)) {
+    throw new HttpError('bad-request', 'A value is not valid base64.')
+  }
+  return bytes
+}
+
+export const actionHandlers = {
+  async '/api/add'({ client }, { db, stream, id = '*', fields }) {
+    const words = fields.flatMap(field => [fromName(field.name), valueOf(field)])
+    return { id: String((await client.run(db, ['XADD', fromName(stream), id, ...words]))[0]) }
+  },
+  '/api/ack': ({ client }, { db, stream, group, ids }) =>
+    counting(client, db, ['XACK', fromName(stream), fromName(group), ...ids]),
+  '/api/release': ({ client }, { db, stream, group, ids }) =>
+    counting(client, db, ['XNACK', fromName(stream), fromName(group), 'SILENT', 'IDS', ids.length, ...ids]),
+  '/api/redrive': ({ client }, { db, stream, group, count }) =>
+    counting(client, db, ['XREDRIVE', fromName(stream), fromName(group), ...(count ? ['COUNT', count] : [])]),
+  async '/api/rewind'({ client }, { db, stream, group, toMs }) {
+    const lastDeliveredId = formatId(previousId(idOf(toMs)) ?? ID_MIN)
+    await client.run(db, ['XGROUP', 'SETID', fromName(stream), fromName(group), lastDeliveredId])
+    return { lastDeliveredId }
+  },
+  '/api/trim'({ client }, { db, stream, maxLen, minId, ackedOnly }) {
+    if ((maxLen === undefined) === (minId === undefined))
+      throw new HttpError('bad-request', 'Give either maxLen or minId.')
+    const limit = minId === undefined ? ['MAXLEN', maxLen!] : ['MINID', minId]
+    return counting(client, db, ['XTRIM', fromName(stream), ...limit, ...(ackedOnly ? ['ACKED'] : [])])
+  },
+  async '/api/stream-policy'({ client }, { db, stream, policy }) {
+    await client.run(db, ['XCFGSET', fromName(stream), ...policyArguments(policy)])
+    return {}
+  },
+  async '/api/group-policy'({ client }, { db, stream, group, policy }) {
+    await client.run(db, ['XCFGSET', fromName(stream), 'GROUP', fromName(group), ...policyArguments(policy)])
+    return {}
+  },
+} satisfies Partial<Handlers>

@@ -1,0 +1,131 @@
+// An HTTP request as a client of the server: it is admitted, and runs commands, as its ACL user.
+
+import type { AclUser } from '../../commands/acl/acl-user.js'
+import { NO_TRANSPORT } from '../../exec/clients/no-transport.js'
+import { ClientSession } from '../../exec/clients/session.js'
+import type { Transport } from '../../exec/clients/transport.js'
+import type { Executor } from '../../exec/executor.js'
+import { requestOf } from '../../resp/request.js'
+import type { ApiFailure } from '../api.js'
+import { HttpError } from '../http-error.js'
+import { sharedClockMs } from '../messages.js'
+import type { Call } from '../messages.js'
+import { bytesToName, toName } from '../names.js'
+import { addressOf } from './logins.js'
+
+export interface ClientHost {
+  readonly executor: Executor
+  accept(transport: Transport): ClientSession
+}
+
+/** Strings are latin1. */
+export type Command = readonly [name: string, ...args: (string | number | Buffer)[]]
+/** Strings are Names. */
+export type Scalar = string | number | null
+
+const REPLY_BYTES_MAX = 1 << 20
+const FAILURE_CODES: readonly (readonly [RegExp, ApiFailure['code']])[] = [
+  [/^NOPERM /, 'forbidden'],
+  [/^(NOGROUP |ERR no such key)/, 'not-found'],
+  [/^(MOVED|ASK) /, 'moved'],
+  [/^(LOADING|BUSY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN) /, 'unavailable'],
+]
+
+export class HttpClient {
+  readonly #host: ClientHost
+  readonly #call: Call
+
+  constructor(
+    host: ClientHost,
+    call: Call,
+    readonly user: AclUser,
+  ) {
+    this.#host = host
+    this.#call = call
+  }
+
+  /** Whether the ACL allows the command. Logs nothing. @param anyKey disregards key patterns */
+  may(command: Command, anyKey = false): boolean {
+    if (this.#isRenamed(command)) return false
+    if (this.user.unrestricted) return true
+    const request = requestOf(command)
+    return this.user.check(this.#host.executor.table.lookup(request)!, request, anyKey ? [] : undefined) === undefined
+  }
+
+  /** Call before reading what the command would show. @throws HttpError if the server would refuse it */
+  require(db: number, command: Command): void {
+    const { executor } = this.#host
+    this.#check(db, command)
+    const session = this.#identify(new ClientSession(0, this.#transport(), executor), db)
+    const request = requestOf(command)
+    const refusal = executor.refusal(session, executor.table.lookup(request)!, request)
+    if (refusal !== undefined) throw failureOf(refusal)
+  }
+
+  /** Runs a command whose reply is short and not streamed. Resolves to its scalars once it is durable. */
+  async run(db: number, command: Command): Promise<Scalar[]> {
+    this.#check(db, command)
+    let session: ClientSession | undefined
+    let timer: NodeJS.Timeout | undefined
+    try {
+      const chunks = await new Promise<Buffer[]>((send, reject) => {
+        const destroy = (): void => reject(new HttpError('unavailable', 'The command got no reply. It may have run.'))
+        timer = setTimeout(destroy, Math.max(this.#call.deadlineMs - sharedClockMs(), 1))
+        session = this.#identify(this.#host.accept({ ...this.#transport(), send, destroy, endAfterSend: destroy }), db)
+        session.onRequest(requestOf(command))
+      })
+      const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0)
+      if (bytes > REPLY_BYTES_MAX) throw new HttpError('refused', 'The reply is too large.')
+      return scalarsOf(Buffer.concat(chunks))
+    } finally {
+      clearTimeout(timer)
+      session?.onClose()
+    }
+  }
+
+  /** A command's new name is a secret that an HTTP user has not shown. */
+  #isRenamed([name]: Command): boolean {
+    const { renames } = this.#host.executor
+    return renames !== undefined && renames.originalOf(name.toLowerCase()) !== name.toLowerCase()
+  }
+
+  #check(db: number, command: Command): void {
+    if (this.#isRenamed(command)) throw new HttpError('forbidden', `${command[0]} is renamed or disabled.`)
+    if (!this.#host.executor.keyspace.hasDatabase(db)) throw new HttpError('not-found', `There is no database ${db}.`)
+    if (db !== 0) this.require(0, ['SELECT', db])
+  }
+
+  #transport(): Transport {
+    return { ...NO_TRANSPORT, address: addressOf(this.#call.peer) }
+  }
+
+  #identify(session: ClientSession, db: number): ClientSession {
+    session.name = 'http'
+    session.account = this.user
+    session.authenticated = session.noTouch = session.readsFromReplica = true
+    session.databaseIndex = db
+    return session
+  }
+}
+
+function failureOf(text: string): HttpError {
+  return new HttpError(FAILURE_CODES.find(([pattern]) => pattern.test(text))?.[1] ?? 'refused', toName(text))
+}
+
+/** Flattens a whole RESP2 reply. @throws HttpError for an error reply */
+function scalarsOf(reply: Buffer): Scalar[] {
+  const scalars: Scalar[] = []
+  for (let at = 0, end = reply.indexOf('\r\n'); end >= 0; end = reply.indexOf('\r\n', at)) {
+    const [type, line] = [String.fromCharCode(reply[at]), reply.toString('latin1', at + 1, end)]
+    at = end + 2
+    if (type === '-') throw failureOf(line)
+    if (type === '+') scalars.push(line)
+    else if (type === ':') scalars.push(Number(line))
+    else if (line === '-1') scalars.push(null)
+    else if (type === '$') {
+      scalars.push(bytesToName(reply.subarray(at, at + Number(line))))
+      at += Number(line) + 2
+    }
+  }
+  return scalars
+}

@@ -1,0 +1,55 @@
+// The groups that are worst off among those that a user may see.
+
+import { globMatch } from '../../base/glob.js'
+import { requestOf } from '../../resp/request.js'
+import type { GroupHealth } from '../api.js'
+import { describeGroup, displayOrder } from '../health/diagnosis.js'
+import type { Diagnosis } from '../health/diagnosis.js'
+import type { Task } from '../health/stream-reader.js'
+import type { GroupSeries } from '../messages.js'
+import { stuckMsOf } from './context.js'
+import type { RequestContext } from './context.js'
+import type { Command } from './http-client.js'
+
+export const LIST_GROUPS: Command = ['XINFO', 'GROUPS', '']
+/** Of all names in a list. Every series of a group repeats them. */
+const NAME_CHARACTERS_MAX = 256 * 1024
+
+export function* describeWorst(ctx: RequestContext, found: Diagnosis[], count: number): Task<GroupHealth[]> {
+  const groups: GroupHealth[] = []
+  let characters = 0
+  for (const { observation } of found.sort(displayOrder).slice(0, count)) {
+    const health = describeGroup(observation, stuckMsOf(ctx))
+    if ((characters += health.stream.length + health.group.length) > NAME_CHARACTERS_MAX) break
+    groups.push(health)
+    yield
+  }
+  return groups
+}
+
+/** @param patterns latin1 globs, of which a stream must match one */
+export async function rankGroups(
+  ctx: RequestContext,
+  count: number,
+  patterns?: readonly string[],
+): Promise<GroupSeries> {
+  const { client, reader, monitor } = ctx
+  const isVisible = (db: number, key: string): boolean =>
+    (patterns?.some(pattern => globMatch(pattern, key)) ?? true) &&
+    (db === 0 || client.may(['SELECT', db])) &&
+    client.may(['XINFO', 'GROUPS', key])
+  const scanner = await monitor.refresh()
+  const found = await reader.run(scanner.list(isVisible))
+  const groups = await reader.run(describeWorst(ctx, found, count))
+  const request = requestOf(LIST_GROUPS)
+  const seesAll =
+    patterns === undefined && client.user.readsEveryKeyWith(reader.executor.table.lookup(request)!, request)
+  const nowMs = reader.nowMs()
+  return {
+    groups,
+    // Groups outside the index have no names to filter by.
+    omitted: found.length - groups.length + (seesAll ? scanner.unindexed : Math.min(scanner.unindexed, 1)),
+    scanning: !scanner.complete,
+    oldestObservationMs: groups.reduce((ms, group) => Math.max(ms, nowMs - group.observedAtMs), 0),
+  }
+}

@@ -1,0 +1,95 @@
+// The routes about the server as a whole, and its state for health checks.
+
+import { infoText } from '../../commands/server/info.js'
+import type { Server } from '../../commands/table/server.js'
+import type { Health } from '../api.js'
+import type { StreamReader } from '../health/stream-reader.js'
+import { HttpError } from '../http-error.js'
+import type { ServerFigures } from '../messages.js'
+import { fromName } from '../names.js'
+import { PAGE_ITEMS } from './context.js'
+import type { Handlers } from './context.js'
+import { LIST_GROUPS, rankGroups } from './rankings.js'
+import { commandFigures } from './sampler.js'
+import { clusterView, replicaFigures } from './topology.js'
+
+const SECTIONS = ['server', 'clients', 'memory', 'storage', 'delivery', 'stats', 'replication', 'cpu']
+
+/** Anyone may see it, so the messages name no path, key or host. */
+export function healthOf(reader: StreamReader): Health {
+  const { replication, durability } = reader.executor.server
+  if (reader.stopped || reader.executor.runner.dead)
+    return { state: 'stopping', message: 'The server is shutting down.' }
+  const link = replication.isReplica ? replication.info() : {}
+  if (link.master_sync_in_progress === 1) return { state: 'syncing', message: 'The replica is copying its primary.' }
+  if (!reader.available) return { state: 'recovering', message: 'The server is loading its data.' }
+  const fault = durability.writeFault ?? durability.growthRefusal?.(0)
+  if (fault !== undefined) {
+    return durability.figures().diskFull === 1 || /ENOSPC|EDQUOT|no space/i.test(fault)
+      ? { state: 'disk-full', message: 'The disk or its quota is full, and new data is refused.' }
+      : { state: 'write-fault', message: 'Writes are refused; see write_fault in INFO storage.' }
+  }
+  if (link.master_link_status === 'down')
+    return { state: 'syncing', message: 'The replica is connecting to its primary.' }
+  return { state: 'ready', message: 'The server is ready.' }
+}
+
+function databasesOf({ keyspace }: Server): ServerFigures['databases'] {
+  return keyspace.databases.filter(db => db.size > 0).map(db => ({ db: db.index, keys: db.size }))
+}
+
+function serverFigures(server: Server): ServerFigures {
+  const lines = infoText(server, SECTIONS).matchAll(/^(\w+):(.*)/gm)
+  return {
+    fields: Object.fromEntries(Array.from(lines, ([, name, value]) => [name, value])),
+    databases: databasesOf(server),
+    commands: commandFigures(server),
+    replicas: replicaFigures(server),
+    cluster: clusterView(server),
+  }
+}
+
+export const serverHandlers = {
+  '/api/overview'({ server, client, reader, sampler }, { sinceMs = 0 }) {
+    client.require(0, ['INFO'])
+    const health = healthOf(reader)
+    if (reader.executor.held) throw new HttpError('unavailable', health.message)
+    const disk = server.durability.figures()
+    return {
+      nowMs: reader.nowMs(),
+      health,
+      role: server.replication.isReplica ? 'replica' : 'primary',
+      uptimeMs: reader.nowMs() - server.startedAtMs,
+      clients: Array.from(server.sessions()).length,
+      memoryBudgetBytes: server.config.values.memoryBudget,
+      diskQuotaBytes: disk.maxDiskBytes || null,
+      diskAvailableBytes: disk.diskAvailableBytes,
+      diskReserveBytes: disk.diskReserveBytes,
+      databases: databasesOf(server),
+      samples: sampler.samples.filter(({ atMs }) => atMs > sinceMs),
+    }
+  },
+
+  '/api/cluster'({ server, client }) {
+    client.require(0, ['INFO'])
+    return clusterView(server)
+  },
+
+  async '/api/groups'(ctx, { count = PAGE_ITEMS }) {
+    if (!ctx.client.may(LIST_GROUPS, true)) ctx.client.require(0, LIST_GROUPS)
+    const { groups, omitted, scanning } = await rankGroups(ctx, count)
+    return { nowMs: ctx.reader.nowMs(), groups, truncated: omitted > 0, scanning }
+  },
+
+  async '/metrics'(ctx, { stream }) {
+    const { server, client, reader } = ctx
+    const seesGroups = client.may(LIST_GROUPS, true)
+    if (!seesGroups) client.require(0, ['INFO'])
+    const groupsMax = server.config.values.httpMetricsMaxGroups
+    return {
+      health: healthOf(reader),
+      server: reader.available && client.may(['INFO']) ? serverFigures(server) : undefined,
+      series: reader.available && seesGroups ? await rankGroups(ctx, groupsMax, stream?.map(fromName)) : undefined,
+    }
+  },
+} satisfies Partial<Handlers>

@@ -1,0 +1,161 @@
+// The routes that search streams and describe one stream or group.
+
+import { CorruptionError } from '../../base/errors.js'
+import { globMatch } from '../../base/glob.js'
+import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
+import type { Consumer, ConsumerGroup } from '../../types/stream/stream-api.js'
+import type { ConsumerInfo, GroupHealth, GroupPolicy, Page, StreamPolicy, StreamSummary } from '../api.js'
+import type { Diagnosis } from '../health/diagnosis.js'
+import { describeGroup, worstFirst } from '../health/diagnosis.js'
+import { VISITS_MAX } from '../health/observation.js'
+import type { OpenStream } from '../health/observation.js'
+import { stepwise } from '../health/stream-reader.js'
+import type { Task } from '../health/stream-reader.js'
+import { sharedClockMs } from '../messages.js'
+import type { Input } from '../messages.js'
+import { fromName, toName } from '../names.js'
+import { allowedActions } from './actions.js'
+import { notFound, PAGE_ITEMS, readStream, stuckMsOf } from './context.js'
+import type { Handlers, RequestContext } from './context.js'
+import { readPolicy } from './policies.js'
+import { describeWorst } from './rankings.js'
+
+/** A search looks at this many keys, and at more while it has time. */
+const SEARCH_KEYS_MIN = 5000
+const SEARCH_MS = 100
+/** Of groups or consumers. */
+const LISTED_MAX = 200
+
+function* summarize({ db, key, stream }: OpenStream, groupsMax: number): Task<StreamSummary> {
+  const groups = stream.groupCount <= groupsMax ? yield* stepwise(stream, () => stream.groups()) : undefined
+  const capacity = groups && stream.capacity()
+  return {
+    db,
+    stream: toName(key),
+    length: stream.length,
+    groups: stream.groupCount,
+    lastId: formatId(stream.lastId),
+    payloadBytes: stream.entryBytes,
+    pending: capacity?.pending ?? null,
+    deliveryBytes: capacity?.deliveryBytes ?? null,
+  }
+}
+
+function* search(
+  { client, reader }: RequestContext,
+  input: Input<'/api/streams'>,
+  text: string,
+): Task<Page<StreamSummary>> {
+  const { db, count = PAGE_ITEMS } = input
+  const isGlob = /[*?[]/.test(text)
+  const matches = (key: string): boolean => key.includes(text) || (isGlob && globMatch(text, key))
+  const isVisible = (key: string): boolean => client.may(['XINFO', 'STREAM', key])
+  const exact = input.cursor === undefined && reader.find(db, text) !== undefined && isVisible(text) ? [text] : []
+  const keys: string[] = []
+  const untilMs = sharedClockMs() + SEARCH_MS
+  let cursor = BigInt(input.cursor ?? 0)
+  let visits = 0
+  do {
+    const step = reader.keyspace.database(db).look(cursor, Math.max(count - keys.length - exact.length, 1))
+    for (const { name, type } of step.entries) {
+      if (type === 'stream' && name !== text && matches(name) && isVisible(name)) keys.push(name)
+    }
+    cursor = step.cursor
+    visits += step.entries.length
+    yield
+  } while (
+    cursor !== 0n &&
+    exact.length + keys.length < count &&
+    (visits < SEARCH_KEYS_MIN || sharedClockMs() < untilMs)
+  )
+  const items: StreamSummary[] = []
+  for (const key of exact.concat(keys.sort())) {
+    try {
+      const summary = yield* reader.open(db, key, 'unload', stream => summarize({ db, key, stream }, LISTED_MAX))
+      if (summary !== undefined) items.push(summary)
+    } catch (error) {
+      // A damaged stream must not hide the others. Its own page shows the error.
+      if (!(error instanceof CorruptionError)) throw error
+    }
+    yield
+  }
+  return { items, next: cursor === 0n ? null : String(cursor) }
+}
+
+/** The worst that the index knows, and others up to the limit. */
+function* groupsOf(ctx: RequestContext, at: OpenStream): Task<GroupHealth[]> {
+  const { scanner } = ctx.monitor
+  const indexed = Array.from(scanner.indexed(at.db, at.key)?.values() ?? []).sort(worstFirst)
+  const names = new Set(indexed.slice(0, LISTED_MAX).map(({ observation }) => observation.group))
+  const groups = yield* stepwise(at.stream, () => at.stream.eachGroupLazily())
+  for (let next = groups.next(); next.done !== true && names.size < LISTED_MAX; next = groups.next())
+    names.add(next.value.name)
+  const found: Diagnosis[] = []
+  for (const name of names) {
+    const diagnosis = yield* scanner.update(at, name)
+    if (diagnosis !== undefined) found.push(diagnosis)
+    yield
+  }
+  return yield* describeWorst(ctx, found, LISTED_MAX)
+}
+
+/** Those with the most pending entries. Of very many consumers, only owners of the first pending entries. */
+function consumersOf(group: ConsumerGroup, nowMs: number): ConsumerInfo[] {
+  const consumers = new Set<Consumer>(group.consumerCount <= VISITS_MAX ? group.consumers() : [])
+  let visits = 0
+  for (const { owner } of consumers.size === 0 ? group.pendingRange(ID_MIN, ID_MAX) : []) {
+    if (owner !== undefined) consumers.add(owner)
+    if (++visits === VISITS_MAX) break
+  }
+  const listed = [...consumers].sort((a, b) => b.pendingCount - a.pendingCount).slice(0, LISTED_MAX)
+  return listed.map(({ name, pendingCount, seenMs, activeMs }) => ({
+    name: toName(name),
+    pending: pendingCount,
+    idleMs: Math.max(nowMs - seenMs, 0),
+    inactiveMs: activeMs === undefined ? null : Math.max(nowMs - activeMs, 0),
+  }))
+}
+
+export const streamHandlers = {
+  '/api/streams'(ctx, input) {
+    ctx.client.require(input.db, ['SCAN', 0])
+    return ctx.reader.run(search(ctx, input, fromName(input.search ?? '')))
+  },
+
+  async '/api/stream'(ctx, input) {
+    const { client, reader } = ctx
+    const [db, key] = [input.db, fromName(input.stream)]
+    client.require(db, ['XINFO', 'STREAM', key])
+    const detail = await readStream(ctx, db, key, function* (stream) {
+      const at = { db, key, stream }
+      return {
+        groupHealth: client.may(['XINFO', 'GROUPS', key]) ? yield* groupsOf(ctx, at) : [],
+        ...(yield* summarize(at, VISITS_MAX)),
+        firstId: stream.length === 0 ? null : formatId(stream.firstId),
+        entriesAdded: Number(stream.entriesAdded),
+      }
+    })
+    const policy = await readPolicy<StreamPolicy>(client, db, key)
+    return { ...detail, ...policy, nowMs: reader.nowMs(), allowed: allowedActions(ctx, key) }
+  },
+
+  async '/api/group'(ctx, input) {
+    const { client, monitor } = ctx
+    const [db, key, name] = [input.db, fromName(input.stream), fromName(input.group)]
+    client.require(db, ['XINFO', 'GROUPS', key])
+    const detail = await readStream(ctx, db, key, function* (stream) {
+      const { observation } = (yield* monitor.scanner.update({ db, key, stream }, name)) ?? notFound('group')
+      const group = stream.group(name)!
+      return {
+        ...describeGroup(observation, stuckMsOf(ctx)),
+        nowMs: observation.atMs,
+        lastDeliveredId: formatId(group.lastDeliveredId),
+        deliveryBytes: group.memoryUsage(),
+        trimmedPending: observation.trimmedPending,
+        consumerList: client.may(['XINFO', 'CONSUMERS', key, name]) ? consumersOf(group, observation.atMs) : [],
+      }
+    })
+    const policy = await readPolicy<GroupPolicy>(client, db, key, name)
+    return { ...detail, ...policy, allowed: allowedActions(ctx, key, name) }
+  },
+} satisfies Partial<Handlers>

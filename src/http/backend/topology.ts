@@ -1,0 +1,65 @@
+// The shards, roles and replication lag that this server knows of.
+
+import { SLOT_COUNT } from '../../base/hash-slot.js'
+import type { Cluster, NodeView } from '../../commands/table/cluster.js'
+import type { Server } from '../../commands/table/server.js'
+import type { ClusterNode, ClusterView } from '../api.js'
+import type { ReplicaFigures } from '../messages.js'
+import { toName } from '../names.js'
+import { addressOf } from './logins.js'
+
+export function replicaFigures({ replication }: Server): ReplicaFigures[] {
+  const lags = replication.replicaLags?.() ?? []
+  // A replica that has reconnected is listed twice until its old link times out.
+  const byAddress = new Map(lags.map(({ host, port, ...figures }) => [toName(`${host}:${port}`), figures]))
+  return Array.from(byAddress, ([address, figures]) => ({ address, ...figures }))
+}
+
+export function clusterView(server: Server): ClusterView {
+  return server.cluster === undefined ? replicationView(server) : shardedView(server, server.cluster)
+}
+
+/** Only a primary knows the lag of its replicas. */
+function shardedView({ replication }: Server, cluster: Cluster): ClusterView {
+  const lags = replication.replicaLags?.() ?? []
+  const node = ({ id, ip, port, tlsPort, health }: NodeView, role: ClusterNode['role']): ClusterNode => ({
+    id,
+    address: addressOf({ ip, port: port || tlsPort }),
+    role,
+    self: id === cluster.myId,
+    online: health !== 'fail',
+    inSync: health === 'online',
+    lag: lags.find(link => link.host === ip && [port, tlsPort].includes(link.port))?.lag ?? null,
+  })
+  const shards = cluster.shards().map(({ id, epoch, ranges, primary, replicas }) => ({
+    id,
+    epoch,
+    slots: ranges.map(({ from, to }) => [from, to] as const),
+    nodes: [node(primary, 'primary'), ...replicas.map(replica => node(replica, 'replica'))],
+  }))
+  const served = shards.flatMap(({ nodes, slots }) => (nodes[0].online ? slots : []))
+  const ok = served.reduce((sum, [from, to]) => sum + to - from + 1, 0) === SLOT_COUNT
+  return { enabled: true, ok, etcdConnected: cluster.info().cluster_etcd_status === 'up', shards }
+}
+
+function replicationView(server: Server): ClusterView {
+  const { replication, config, tcpPort } = server
+  const info = replication.info()
+  const node = (address: string, role: ClusterNode['role'], facts: Partial<ClusterNode>): ClusterNode => ({
+    id: address,
+    address,
+    role,
+    self: false,
+    online: true,
+    inSync: null,
+    lag: null,
+    ...facts,
+  })
+  const ownAddress = tcpPort === 0 ? config.values.unixsocket : `${config.values.bind[0]}:${tcpPort}`
+  const nodes = [node(ownAddress, replication.isReplica ? 'replica' : 'primary', { id: server.runId, self: true })]
+  const ok = info.master_link_status !== 'down'
+  if (replication.isReplica)
+    nodes.unshift(node(toName(`${info.master_host}:${info.master_port}`), 'primary', { online: ok }))
+  for (const { address, online, lag } of replicaFigures(server)) nodes.push(node(address, 'replica', { online, lag }))
+  return { enabled: false, ok, etcdConnected: null, shards: [{ id: '0', epoch: null, slots: [], nodes }] }
+}

@@ -1,0 +1,135 @@
+// Judges a consumer group by its figures, says why, and ranks groups by trouble.
+
+import type { GroupHealth, Severity } from '../api.js'
+import { toName } from '../names.js'
+import type { Observation } from './observation.js'
+
+interface Rule {
+  readonly severity: Exclude<Severity, 'ok'>
+  applies(group: Observation, stuckMs: number): boolean
+  reason(group: Observation): string
+}
+
+export interface Diagnosis {
+  readonly observation: Observation
+  /** An index into SEVERITIES. */
+  readonly level: number
+  /** Orders groups of one level: unfinished entries times the longest wait. */
+  readonly score: number
+}
+
+const SEVERITIES: readonly Severity[] = ['ok', 'warning', 'stuck']
+const MANY_DELIVERIES = 5
+const UNITS = [
+  ['day', 86_400_000],
+  ['hour', 3_600_000],
+  ['minute', 60_000],
+] as const
+
+const isBehind: Rule['applies'] = (group, stuckMs) => (group.oldestUnreadMs ?? 0) >= stuckMs
+const needsReader: Rule['applies'] = (group, stuckMs) =>
+  isBehind(group, stuckMs) || group.unowned > group.refusedLetters
+
+/** Worst first. */
+const RULES: readonly Rule[] = [
+  {
+    severity: 'stuck',
+    applies: (group, stuckMs) => needsReader(group, stuckMs) && group.consumers === 0,
+    reason: group =>
+      `the group has no consumers for ${counted(group.lag + group.unowned, 'waiting entry', 'waiting entries')}`,
+  },
+  {
+    severity: 'stuck',
+    applies: (group, stuckMs) => needsReader(group, stuckMs) && (group.idleMs ?? 0) >= Math.max(stuckMs, busyMs(group)),
+    reason: group => `no consumer has read for ${duration(group.idleMs!)}`,
+  },
+  {
+    severity: 'stuck',
+    applies: (group, stuckMs) => (group.oldestPendingMs ?? 0) >= stuckMs + group.ackWaitMs,
+    reason: group => `an entry has been pending for ${duration(group.oldestPendingMs!)}`,
+  },
+  {
+    severity: 'stuck',
+    applies: group => group.refusedLetters > 0,
+    reason: group => `${counted(group.refusedLetters, 'dead letter')} cannot be written`,
+  },
+  {
+    severity: 'warning',
+    applies: group => group.deadLetters > 0,
+    reason: group => `${counted(group.deadLetters, 'dead letter is', 'dead letters are')} waiting`,
+  },
+  {
+    severity: 'warning',
+    applies: (group, stuckMs) => group.atMaxPending && isBehind(group, stuckMs),
+    reason: () => 'deliveries are paused at MAXPENDING',
+  },
+  {
+    severity: 'warning',
+    applies: isBehind,
+    reason: group => `the oldest unread entry has waited ${duration(group.oldestUnreadMs!)}`,
+  },
+  {
+    severity: 'warning',
+    applies: group => group.firstPendingDeliveries >= MANY_DELIVERIES,
+    reason: () => 'the first pending entry has failed repeatedly',
+  },
+  {
+    severity: 'warning',
+    applies: group => group.trimmedPending > 0,
+    reason: group => `${counted(group.trimmedPending, 'pending entry was', 'pending entries were')} trimmed`,
+  },
+]
+
+/** How long consumers may work without reading: ACKWAIT, while they hold entries. */
+function busyMs({ pending, unowned, ackWaitMs }: Observation): number {
+  return pending > unowned ? ackWaitMs : 0
+}
+
+/** Ages are not extrapolated, or an old observation of a busy group would make it look stuck. */
+export function diagnose(observation: Observation, stuckMs: number): Diagnosis {
+  const { lag, pending, deadLetters, oldestUnreadMs, oldestPendingMs } = observation
+  const level = SEVERITIES.indexOf(RULES.find(rule => rule.applies(observation, stuckMs))?.severity ?? 'ok')
+  const score = (lag + pending + deadLetters) * Math.max(oldestUnreadMs ?? 0, oldestPendingMs ?? 0, stuckMs)
+  return { observation, level, score }
+}
+
+export function worstFirst(a: Diagnosis, b: Diagnosis): number {
+  return b.level - a.level || b.score - a.score
+}
+
+/** Healthy groups go by name, so that lists and capped series stay the same from one request to the next. */
+export function displayOrder(a: Diagnosis, b: Diagnosis): number {
+  const [x, y] = [a.observation, b.observation]
+  const byTrouble = a.level + b.level === 0 ? 0 : worstFirst(a, b)
+  return byTrouble || x.db - y.db || ((x.key === y.key ? x.group < y.group : x.key < y.key) ? -1 : 1)
+}
+
+export function describeGroup(group: Observation, stuckMs: number): GroupHealth {
+  const rules = RULES.filter(rule => rule.applies(group, stuckMs))
+  return {
+    db: group.db,
+    stream: toName(group.key),
+    group: toName(group.group),
+    severity: rules[0]?.severity ?? 'ok',
+    reasons: rules.map(rule => rule.reason(group)),
+    lag: group.lag,
+    pending: group.pending,
+    consumers: group.consumers,
+    oldestPendingMs: group.oldestPendingMs,
+    oldestUnreadMs: group.oldestUnreadMs,
+    idleMs: group.idleMs,
+    redelivered: group.redelivered,
+    deadLettered: group.deadLettered,
+    deadLetters: group.deadLetters,
+    observedAtMs: group.atMs,
+  }
+}
+
+function duration(ms: number): string {
+  const [unit, unitMs] = UNITS.find(([, size]) => ms >= 2 * size) ?? ['second', 1000]
+  return counted(Math.floor(ms / unitMs), unit)
+}
+
+function counted(count: number, one: string, many: string = `${one}s`): string {
+  return `${String(count).replace(/\B(?=(\d{3})+$)/g, ',')} ${count === 1 ? one : many}`
+}

@@ -1,0 +1,158 @@
+// Takes the figures of one consumer group, at a cost that does not grow with its backlog.
+
+import { unlessDamaged } from '../../base/errors.js'
+import { formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
+import { Queue } from '../../types/stream/delivery/delivery-index.js'
+import type { ConsumerGroup } from '../../types/stream/groups/group.js'
+import type { Stream } from '../../types/stream/stream.js'
+import { stepwise } from './stream-reader.js'
+import type { StreamReader, Task } from './stream-reader.js'
+
+/** Of consumers or pending entries. */
+export const VISITS_MAX = 1000
+/** A lower ID is taken for a sequence number. */
+const TIMESTAMP_MIN_MS = Date.UTC(2000, 0)
+
+export interface OpenStream {
+  readonly db: number
+  readonly key: string
+  readonly stream: Stream
+}
+
+/** Names are latin1, and ages are as of `atMs`. */
+export interface Observation {
+  readonly db: number
+  readonly key: string
+  readonly group: string
+  readonly streamId: number
+  readonly atMs: number
+  readonly lag: number
+  readonly pending: number
+  readonly unowned: number
+  readonly trimmedPending: number
+  readonly consumers: number
+  /** Changes whenever the first unread entry may have. */
+  readonly position: string
+  readonly oldestUnreadMs: number | null
+  readonly oldestPendingMs: number | null
+  readonly idleMs: number | null
+  readonly firstPendingDeliveries: number
+  readonly ackWaitMs: number
+  readonly atMaxPending: boolean
+  readonly redelivered: number
+  readonly deadLettered: number
+  readonly deadLetters: number
+  readonly refusedLetters: number
+}
+
+/** The group with its consumers indexed. It is valid until the caller yields. */
+export function* openGroup(stream: Stream, name: string): Task<ConsumerGroup | undefined> {
+  return yield* stepwise(stream, () => {
+    const group = stream.group(name)
+    // This may change the group, so it must not be interrupted.
+    stream.rows.misses.suspended(() => group?.catchUp())
+    group?.consumer('')
+    return group
+  })
+}
+
+export function observe(
+  reader: StreamReader,
+  at: OpenStream,
+  group: ConsumerGroup,
+  previous?: Observation,
+): Observation {
+  const { db, key, stream } = at
+  const atMs = reader.nowMs()
+  const age = (sinceMs: number | undefined): number | null =>
+    sinceMs === undefined ? null : Math.max(atMs - sinceMs, 0)
+  const { policy = {}, record, index } = group.delivery ?? {}
+  const lag = group.lag()
+  const position =
+    lag === 0 ? '' : [group.number, formatId(group.lastDeliveredId), Number(stream.entriesAdded) - lag].join()
+  const [first] = group.pendingRange(ID_MIN, ID_MAX)
+  const deadLettered = record?.counter('dead-lettered') ?? 0
+  const letters = deadLettered - (record?.counter('redriven') ?? 0)
+  const active = group.pendingCount - group.releasedCount + (index?.length(Queue.Retry) ?? 0)
+  return {
+    db,
+    key,
+    group: group.name,
+    streamId: stream.object.id,
+    atMs,
+    lag,
+    pending: group.pendingCount,
+    unowned: group.releasedCount,
+    trimmedPending: countTrimmed(stream, group),
+    consumers: group.consumerCount,
+    position,
+    oldestUnreadMs:
+      lag === 0 ? null : age(unreadSinceMs(group, atMs, previous?.position === position ? previous : undefined)),
+    oldestPendingMs: age(oldestDeliveryMs(group)),
+    idleMs: age(lastReadMs(reader, at, group, atMs)),
+    firstPendingDeliveries: Number(first?.deliveries ?? 0),
+    ackWaitMs: policy.ackWait ?? 0,
+    atMaxPending: active >= (policy.maxPending ?? Infinity),
+    redelivered: record?.counter('redelivered') ?? 0,
+    deadLettered,
+    deadLetters: letters > 0 ? Math.min(letters, lengthOf(reader, db, policy.deadLetter)) : 0,
+    refusedLetters: index?.length(Queue.Dead) ?? 0,
+  }
+}
+
+/** An entry whose ID is no time ages from when it was first observed. */
+function unreadSinceMs(group: ConsumerGroup, nowMs: number, unchanged: Observation | undefined): number {
+  if (unchanged !== undefined) return unchanged.atMs - (unchanged.oldestUnreadMs ?? 0)
+  const { msHi, msLo } = group.firstUndeliveredId() ?? ID_MIN
+  const ms = msHi * 2 ** 32 + msLo
+  return ms < TIMESTAMP_MIN_MS ? nowMs : ms
+}
+
+function oldestDeliveryMs(group: ConsumerGroup): number | undefined {
+  if (group.pendingCount === group.releasedCount) return undefined
+  let visits = 0
+  for (const { owner, deliveredMs } of group.oldestUnheld(Number.MAX_SAFE_INTEGER)) {
+    if (owner !== undefined) return deliveredMs
+    if (++visits > VISITS_MAX) break
+  }
+  return undefined
+}
+
+function lastReadMs(
+  { executor }: StreamReader,
+  at: OpenStream,
+  group: ConsumerGroup,
+  nowMs: number,
+): number | undefined {
+  if (executor.runner.blocked.waitsOn(at.db, at.key).some(wait => wait.reader?.group === group.name)) return nowMs
+  if (group.consumerCount === 0 || group.consumerCount > VISITS_MAX) return undefined
+  let lastMs = 0
+  group.inspectConsumers(({ seenMs }) => (lastMs = Math.max(lastMs, seenMs)))
+  return lastMs
+}
+
+function countTrimmed(stream: Stream, group: ConsumerGroup): number {
+  if (group.pendingCount === 0 || stream.entriesAdded === stream.length) return 0
+  const end = stream.length === 0 ? ID_MAX : (previousId(stream.firstId) ?? ID_MIN)
+  const { delivery } = group
+  if (delivery?.index.hasPayloads !== true) {
+    const { from, to } = group.pendingSpan(ID_MIN, end, group.pendingCount)
+    return to - from
+  }
+  // Redriven entries have their own copies, which must be read to tell. The result is then a lower bound.
+  let [count, cost] = [0, 0]
+  for (const { id } of group.pendingRange(ID_MIN, end)) {
+    const copy = delivery.payloadOf(id)
+    if (copy === undefined) count++
+    if ((cost += 1 + (copy?.bytesOf(1) ?? 0) / 1024) > VISITS_MAX) break
+  }
+  return count
+}
+
+function lengthOf(reader: StreamReader, db: number, key: string | undefined): number {
+  const info = key === undefined ? undefined : reader.find(db, key)
+  if (info === undefined) return 0
+  const length = unlessDamaged(() => (info.value as Stream).length, 0)
+  info.release()
+  return length
+}

@@ -1,0 +1,113 @@
+// Reads streams between commands, in time slices, without counting as an access. A task is a generator that yields
+// wherever other work may run. Across a yield it may keep its stream, but must look groups and entries up again.
+
+import { setImmediate as nextIteration } from 'node:timers/promises'
+import type { Executor } from '../../exec/executor.js'
+import type { KeyInfo, Keyspace } from '../../keyspace/keyspace.js'
+import { PageMiss } from '../../storage/cache/page-misses.js'
+import type { Stream } from '../../types/stream/stream.js'
+import { HttpError } from '../http-error.js'
+
+export type Task<T> = Generator<undefined, T, undefined>
+
+const SLICE_US = 500
+
+export class StreamReader {
+  stopped = false
+
+  constructor(readonly executor: Executor) {}
+
+  get keyspace(): Keyspace {
+    return this.executor.keyspace
+  }
+
+  get available(): boolean {
+    const { loading, held, runner } = this.executor
+    return !this.stopped && !loading && !held && !runner.dead
+  }
+
+  nowMs(): number {
+    return this.executor.server.clock.nowMs()
+  }
+
+  /**
+   * @param pause waits between slices, and is told how long the last one took
+   * @throws HttpError if the data are closed or replaced meanwhile
+   */
+  async run<T>(task: Task<T>, pause: (sliceMs: number) => Promise<unknown> = () => nextIteration()): Promise<T> {
+    const { keyspace } = this
+    const { clock } = this.executor.server
+    while (this.available && this.keyspace === keyspace) {
+      const startUs = clock.monotonicUs()
+      let step = undefined as IteratorResult<undefined, T> | undefined
+      let failure: unknown
+      this.executor.runner.background(() => {
+        try {
+          do step = task.next()
+          while (step.done !== true && clock.monotonicUs() - startUs < SLICE_US)
+        } catch (error) {
+          failure = error
+        }
+      })
+      if (failure !== undefined) throw failure
+      if (step?.done === true) return step.value
+      await pause((clock.monotonicUs() - startUs) / 1000)
+    }
+    cancel(task)
+    throw new HttpError('unavailable', 'The server is loading its data.')
+  }
+
+  /** Undefined unless the key is a stream that has not expired. Opens nothing. */
+  find(db: number, key: string): KeyInfo | undefined {
+    const info = this.keyspace.database(db).info(key)
+    return info?.type === 'stream' && (info.expireAtMs === 0 || info.expireAtMs >= this.nowMs()) ? info : undefined
+  }
+
+  /**
+   * Undefined if there is no such stream, or if it is deleted meanwhile.
+   * @param afterwards what becomes of a stream that had to be loaded
+   */
+  *open<T>(
+    db: number,
+    key: string,
+    afterwards: 'keep' | 'unload',
+    use: (stream: Stream) => Task<T>,
+  ): Task<T | undefined> {
+    const info = this.find(db, key)
+    if (info === undefined) return undefined
+    const { keyspace } = this
+    const exists = (): boolean => this.find(db, key)?.objectId === info.objectId
+    const stream = info.value as Stream
+    const task = use(stream)
+    stream.object.pin(false)
+    try {
+      do {
+        const step = task.next()
+        if (step.done === true) return step.value
+        yield
+      } while (exists())
+      return undefined
+    } finally {
+      cancel(task)
+      stream.object.unpin(false)
+      if (afterwards === 'unload' && this.available && this.keyspace === keyspace && exists()) info.release()
+    }
+  }
+}
+
+/** Runs the task's `finally` blocks. */
+export function cancel(task: Task<unknown>): void {
+  task.return(undefined)
+}
+
+/** Repeats `read`, which changes nothing, until the groups or consumers that it needs have been indexed. */
+export function* stepwise<T>({ rows }: Stream, read: () => T): Task<T> {
+  for (;;) {
+    try {
+      return rows.misses.suspended(read, true)
+    } catch (error) {
+      if (!(error instanceof PageMiss)) throw error
+    }
+    yield
+  }
+}

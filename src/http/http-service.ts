@@ -1,0 +1,137 @@
+// Starts the HTTP thread, answers its calls, and replaces it if it fails. Nothing that goes wrong here ends the server.
+
+import type { TlsOptions } from 'node:tls'
+import type { Worker } from 'node:worker_threads'
+import { CorruptionError, ReplyError, UsageError } from '../base/errors.js'
+import type { Log } from '../base/log.js'
+import { parseBindAddress } from '../net/bind-address.js'
+import { startWorker } from '../runtime/worker-thread.js'
+import type { ApiFailure } from './api.js'
+import { Backend } from './backend/backend.js'
+import type { ClientHost } from './backend/http-client.js'
+import { addressOf } from './backend/logins.js'
+import { HttpError } from './http-error.js'
+import type { Call, FromWorker, ListenSettings, ToWorker } from './messages.js'
+
+export interface HttpHost extends ClientHost {
+  readonly log: Log
+  /** A new object whenever the certificates have changed. */
+  tlsOptions(): TlsOptions | undefined
+}
+
+const TICK_MS = 1000
+const RESTART_TICKS = 3
+
+export class HttpService {
+  readonly #host: HttpHost
+  #backend: Backend | undefined
+  #worker: Worker | undefined
+  #settings: ListenSettings | undefined
+  #timer: NodeJS.Timeout | undefined
+  #ticksDown = 0
+  #closed = false
+
+  constructor(host: HttpHost) {
+    this.#host = host
+  }
+
+  /** Does nothing without http-port. @throws UsageError */
+  async start(): Promise<void> {
+    const { httpPort: port, httpBind, httpTls } = this.#host.executor.server.config.values
+    if (port === 0 || this.#closed) return
+    this.#backend = new Backend(this.#host, this.#host.log)
+    await this.#spawn()
+    if (this.#closed) return
+    this.#timer = setInterval(() => this.#guarded(() => this.#tick()), TICK_MS).unref()
+    const address = addressOf({ ip: parseBindAddress(httpBind[0]).host, port })
+    this.#host.log.notice(`The console and metrics are at ${httpTls ? 'https' : 'http'}://${address}/`)
+  }
+
+  /** From now on only health checks are answered. */
+  stop(): void {
+    clearInterval(this.#timer)
+    this.#backend?.stop()
+    this.#sendHealth()
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true
+    this.stop()
+    await this.#worker?.terminate()
+  }
+
+  /** Resolves once the thread listens. */
+  #spawn(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const { log } = this.#host
+      const worker = (this.#worker = startWorker('./worker/http-worker.js', import.meta.url, undefined, []))
+      let reason = 'the HTTP thread has stopped'
+      worker.on('error', (error: Error) => (reason = `the HTTP thread failed: ${error.message}`))
+      worker.on('exit', () => {
+        this.#worker = undefined
+        if (this.#timer !== undefined && !this.#closed) log.warning(`Restarting HTTP: ${reason}`)
+        reject(new UsageError(reason))
+      })
+      worker.on('message', (message: FromWorker) => {
+        if (message.kind === 'call') void this.#answer(worker, message)
+        else if (message.kind === 'probe') this.#sendHealth()
+        else if (message.kind === 'listening') resolve()
+        else if (message.kind === 'log') log.warning(message.message)
+        else {
+          reason = message.message
+          void worker.terminate()
+        }
+      })
+      this.#sendHealth()
+      this.#listen()
+    })
+  }
+
+  #listen(): void {
+    const { httpPort, httpBind, httpAllowedHosts } = this.#host.executor.server.config.values
+    this.#settings = { port: httpPort, bind: httpBind, allowedHosts: httpAllowedHosts, tls: this.#host.tlsOptions() }
+    post(this.#worker, { kind: 'listen', settings: this.#settings })
+  }
+
+  #tick(): void {
+    // The exit handler logs a failed restart.
+    if (this.#worker === undefined && ++this.#ticksDown % RESTART_TICKS === 0) this.#spawn().catch(() => undefined)
+    if (this.#settings?.tls !== this.#host.tlsOptions()) this.#listen()
+    this.#sendHealth()
+    this.#backend!.sample()
+  }
+
+  #sendHealth(): void {
+    if (this.#worker === undefined) return
+    this.#guarded(() => post(this.#worker, { kind: 'health', health: this.#backend!.health() }))
+  }
+
+  async #answer(worker: Worker, call: Call): Promise<void> {
+    try {
+      post(worker, { kind: 'result', id: call.id, output: await this.#backend!.handle(call) })
+    } catch (error) {
+      post(worker, { kind: 'result', id: call.id, failure: this.#report(error) })
+    }
+  }
+
+  #guarded(work: () => void): void {
+    try {
+      work()
+    } catch (error) {
+      this.#report(error)
+    }
+  }
+
+  /** Logs an unexpected error. Returns what the client may know. */
+  #report(error: unknown): ApiFailure {
+    if (error instanceof HttpError) return { code: error.code, message: error.message }
+    if (error instanceof CorruptionError || error instanceof ReplyError)
+      return { code: 'refused', message: error.message }
+    this.#host.log.warning(`HTTP: ${error instanceof Error ? error.stack : String(error)}`)
+    return { code: 'internal', message: 'The request failed; see the server log.' }
+  }
+}
+
+function post(worker: Worker | undefined, message: ToWorker): void {
+  worker?.postMessage(message)
+}

@@ -1,0 +1,131 @@
+// Renders a snapshot in Prometheus' text format. Each scrape has its own registry, since users see different series.
+
+import { Registry } from 'prom-client'
+import type { Metric } from 'prom-client'
+import type { ClusterView, ServerState } from '../api.js'
+import { LATENCY_BOUNDS_US } from '../messages.js'
+import type { CommandFigures, GroupSeries, MetricsSnapshot, ServerFigures } from '../messages.js'
+import { GROUP_METRICS, INFO_METRICS } from './metric-definitions.js'
+
+const STATES: readonly ServerState[] = ['ready', 'recovering', 'syncing', 'disk-full', 'write-fault']
+
+type Labels = Readonly<Record<string, string | number>>
+type Value = number | boolean | null
+
+interface Series {
+  readonly value: number
+  readonly labels: Labels
+  readonly metricName?: string
+}
+
+/**
+ * Registers collectors of finished values. The library's Histogram cannot take counts, and its Gauge merges label sets
+ * whose values contain its separators, as stream names may.
+ */
+class Scrape {
+  readonly registry = new Registry()
+
+  add(
+    suffix: string,
+    help: string,
+    values: readonly Series[],
+    type: string = suffix.endsWith('_total') ? 'counter' : 'gauge',
+  ): void {
+    const name = `millrace_${suffix}`
+    this.registry.registerMetric({ name, get: async () => ({ name, help, type, values }) } as unknown as Metric)
+  }
+
+  one(name: string, help: string, value: number | boolean, labels: Labels = {}): void {
+    this.add(name, help, [{ value: Number(value), labels }])
+  }
+
+  /** Returns a function that adds a metric with one series per item, unless the item's value is null. */
+  per<T>(
+    items: readonly T[],
+    labelsOf: (item: T) => Labels,
+  ): (name: string, help: string, valueOf: (item: T) => Value) => void {
+    const labelled = items.map(item => ({ item, labels: labelsOf(item) }))
+    return (name, help, valueOf) => {
+      const known = labelled.filter(({ item }) => valueOf(item) !== null)
+      this.add(
+        name,
+        help,
+        known.map(({ item, labels }) => ({ value: Number(valueOf(item)), labels })),
+      )
+    }
+  }
+}
+
+export function renderMetrics({ health, server, series }: MetricsSnapshot): Promise<string> {
+  const scrape = new Scrape()
+  scrape.per(STATES, state => ({ state }))('state', '1 for the current state.', state => state === health.state)
+  if (server !== undefined) {
+    addServer(scrape, server)
+    addCommands(scrape, server.commands)
+    if (server.cluster.enabled) addCluster(scrape, server.cluster)
+  }
+  if (series !== undefined) addGroups(scrape, series)
+  return scrape.registry.metrics()
+}
+
+function addServer(scrape: Scrape, { fields, databases, replicas }: ServerFigures): void {
+  const role = fields.role === 'master' ? 'primary' : 'replica'
+  scrape.one('info', 'Version and role.', 1, { version: fields.millrace_version, role })
+  for (const [name, field, help, divisor = 1] of INFO_METRICS) scrape.one(name, help, Number(fields[field]) / divisor)
+  scrape.per(databases, ({ db }) => ({ db }))('keys', 'Keys in the database.', ({ keys }) => keys)
+  const perLink = scrape.per(role === 'replica' ? [fields.master_link_status] : [], () => ({}))
+  perLink('replication_link_up', '1 while this replica follows its primary.', status => status === 'up')
+  const perReplica = scrape.per(replicas, ({ address }) => ({ replica: address }))
+  perReplica('replication_online', '1 once the replica has finished its full sync.', replica => replica.online)
+  perReplica('replication_lag', 'Unacknowledged journal records; bytes for a Redis replica.', replica => replica.lag)
+  perReplica('replication_lag_seconds', "Time since the replica's last acknowledgement.", replica => replica.lagSeconds)
+}
+
+function addCommands(scrape: Scrape, commands: readonly CommandFigures[]): void {
+  const perCommand = scrape.per(commands, ({ name }) => ({ command: name }))
+  perCommand('commands_total', 'Commands run.', command => command.calls)
+  perCommand('commands_failed_total', 'Commands that ran and returned an error.', command => command.failed)
+  perCommand('commands_rejected_total', 'Commands refused before they ran.', command => command.rejected)
+  const name = 'command_duration_seconds'
+  const values: Series[] = []
+  for (const { name: command, buckets, totalUs } of commands) {
+    const push = (part: string, value: number, labels: Labels = {}): void =>
+      void values.push({ metricName: `millrace_${name}_${part}`, value, labels: { command, ...labels } })
+    let count = 0
+    for (const [i, boundUs] of LATENCY_BOUNDS_US.entries()) {
+      count += buckets[i]
+      // Every other bound, to halve the series. The last bucket also holds all slower calls.
+      if (i % 2 === 1) push('bucket', count, { le: Math.round(boundUs * 1000) / 1e9 })
+    }
+    push('bucket', count, { le: '+Inf' })
+    push('sum', totalUs / 1e6)
+    push('count', count)
+  }
+  scrape.add(name, 'Run time of commands, without waiting.', values, 'histogram')
+}
+
+/** Each node reports its own shard, so that the series grow with the cluster and not with its square. */
+function addCluster(scrape: Scrape, { ok, etcdConnected, shards }: ClusterView): void {
+  scrape.one('cluster_ok', '1 if every slot has a primary.', ok)
+  scrape.one('cluster_etcd_connected', '1 while this node reaches etcd.', etcdConnected === true)
+  scrape.one('cluster_shards', 'Shards in the cluster.', shards.length)
+  const own = shards.filter(({ nodes }) => nodes.some(node => node.self))
+  const perShard = scrape.per(own, ({ id }) => ({ shard: id }))
+  perShard('cluster_shard_epoch', 'Rises with each change of primary.', shard => shard.epoch)
+  perShard('cluster_shard_slots', 'Slots of the shard.', ({ slots }) =>
+    slots.reduce((sum, [first, last]) => sum + last - first + 1, 0),
+  )
+  const nodes = own.flatMap(shard => shard.nodes.map(node => ({ ...node, shard: shard.id })))
+  const perNode = scrape.per(nodes, ({ shard, id, address }) => ({ shard, node: id, address }))
+  perNode('cluster_node_primary', "1 for the shard's primary.", node => node.role === 'primary')
+  perNode('cluster_node_online', '1 while the node is online.', node => node.online)
+  perNode('cluster_node_in_sync', '1 for a member of the in-sync set.', node => node.inSync)
+}
+
+function addGroups(scrape: Scrape, { groups, omitted, scanning, oldestObservationMs }: GroupSeries): void {
+  const perGroup = scrape.per(groups, ({ db, stream, group }) => ({ db, stream, group }))
+  for (const [name, help, valueOf] of GROUP_METRICS) perGroup(name, help, valueOf)
+  scrape.one('groups_omitted', 'Estimated groups whose series are left out; 0 if none is.', omitted)
+  scrape.one('groups_scan_complete', '1 once every stream has been visited since startup.', !scanning)
+  scrape.one('groups_observation_age_seconds', 'Age of the oldest group figures here.', oldestObservationMs / 1000)
+}

@@ -1,0 +1,95 @@
+// JSON schemas of the routes' inputs. An unknown property is an error.
+
+import type { GetRoutes, PostRoutes } from '../api.js'
+import { NAME_BYTES_MAX } from '../names.js'
+
+type Schema = Readonly<Record<string, unknown>>
+type Properties = Readonly<Record<string, Schema>>
+
+function object(required: Properties = {}, optional: Properties = {}): Schema {
+  const properties = { ...required, ...optional }
+  return { type: 'object', properties, required: Object.keys(required), additionalProperties: false }
+}
+
+function integer(minimum: number, maximum: number = Number.MAX_SAFE_INTEGER): Schema {
+  return { type: 'integer', minimum, maximum }
+}
+
+function list(items: Schema, maxItems = 1000): Schema {
+  return { type: 'array', items, minItems: 1, maxItems }
+}
+
+function policy(options: Properties): Schema {
+  const nullable = Object.entries(options).map(([option, schema]) => [option, { ...schema, nullable: true }])
+  return { ...object({}, Object.fromEntries(nullable)), minProperties: 1 }
+}
+
+const text = { type: 'string' }
+const flag = { type: 'boolean' }
+const whole = integer(0)
+const name = { ...text, maxLength: 4 * NAME_BYTES_MAX }
+const id = { ...text, pattern: '^\\d{1,20}(-\\d{1,20})?$' }
+const stream = { db: whole, stream: name }
+const group = { ...stream, group: name }
+const paging = { cursor: id, count: integer(1, 200) }
+
+export const METRICS_SCHEMA: Schema = object({}, { stream: list(name, 16) })
+
+export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
+  '/api/session': object(),
+  '/api/overview': object({}, { sinceMs: { type: 'number' } }),
+  '/api/cluster': object(),
+  '/api/groups': object({}, { count: integer(1, 1000) }),
+  '/api/streams': object({ db: whole }, { ...paging, cursor: { ...text, pattern: '^\\d{1,10}$' }, search: name }),
+  '/api/stream': object(stream),
+  '/api/entries': object(stream, { ...paging, order: { enum: ['asc', 'desc'] }, from: id }),
+  '/api/entry': object({ ...stream, id }),
+  '/api/scheduled': object(stream, paging),
+  '/api/group': object(group),
+  '/api/pending': object(group, { ...paging, consumer: name, trimmedOnly: flag }),
+  '/api/dead-letters': object(group, paging),
+}
+
+export const POST_SCHEMAS: Record<keyof PostRoutes, Schema> = {
+  '/api/login': object({ user: name, password: name }),
+  '/api/logout': object(),
+  '/api/add': object(
+    { ...stream, fields: list(object({ name, value: text }, { encoding: { enum: ['utf8', 'base64'] } })) },
+    { id: { ...text, pattern: '^[\\d*-]{1,41}$' } },
+  ),
+  '/api/ack': object({ ...group, ids: list(id) }),
+  '/api/release': object({ ...group, ids: list(id) }),
+  '/api/redrive': object(group, { count: integer(1) }),
+  '/api/rewind': object({ ...group, toMs: whole }),
+  '/api/trim': object(stream, { maxLen: whole, minId: id, ackedOnly: flag }),
+  '/api/stream-policy': object({
+    ...stream,
+    policy: policy({ maxAgeMs: whole, maxLen: whole, maxBytes: whole, drop: name, maxBacklog: whole, fsync: name }),
+  }),
+  '/api/group-policy': object({
+    ...group,
+    policy: policy({
+      ackWaitMs: whole,
+      maxDeliver: whole,
+      backoff: object({ minMs: whole, maxMs: whole }),
+      deadLetter: name,
+      maxPending: whole,
+      consumerTtlMs: whole,
+      orderBy: name,
+      lookAhead: whole,
+    }),
+  }),
+}
+
+/**
+ * Gives query parameters the types of their schema. The validator's own coercion is off, because it also applies to
+ * bodies, where it would turn `maxLen: null` into 0.
+ */
+export function convertQuery(query: Record<string, unknown>, schema: Schema): void {
+  for (const [parameter, { type }] of Object.entries(schema.properties as Properties)) {
+    const value = query[parameter]
+    if (typeof value !== 'string' || type === 'string') continue
+    if (type === 'array') query[parameter] = [value]
+    else if (/^(true|false|(0|[1-9]\d*)(\.\d+)?)$/.test(value)) query[parameter] = JSON.parse(value)
+  }
+}

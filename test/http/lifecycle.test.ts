@@ -1,0 +1,118 @@
+// HTTP through recovery, restarts, replication, TLS and a failure of its thread.
+
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Worker } from 'node:worker_threads'
+import t from 'tap'
+import { Logins } from '../../src/http/backend/logins.js'
+import { Loading } from '../../src/recovery/loading.js'
+import { makeCertificates, NEEDS_OPENSSL } from '../net/tls/fixture.js'
+import { closingPort } from '../support/closing-port.js'
+import { startInProcess } from '../support/in-process.js'
+import { startServer } from '../support/start-server.js'
+import { tempDir } from '../support/temp-dir.js'
+import { eventually, Http, metric, onFreePort, startHttp } from './fixture.js'
+
+t.test('a stuck group among many unloaded streams is found after a restart', async t => {
+  const dir = tempDir(t)
+  const old = `${Date.now() - 86_400_000}-0`
+  const first = await startHttp(t, [], dir)
+  const script = `for i = 1, 6000 do redis.call('XGROUP', 'CREATE', 's' .. i, 'g', 0, 'MKSTREAM') end
+    for i = 1, 1500 do redis.call('XGROUP', 'CREATE', 's1', i, 0); redis.call('XGROUP', 'CREATECONSUMER', 's2', 'g', i) end
+    for i = 1, 15000 do redis.call('SET', i, i) end`
+  await first.redis.eval(script, 0)
+  await first.run(`XADD s4321 ${old} a 1`)
+  await first.server.stop()
+
+  const { server, http, run } = await startHttp(t, [], dir)
+  await eventually(async () => !(await http.get('/api/groups')).scanning)
+  t.has(await http.get('/api/groups'), { truncated: true, groups: [{ stream: 's4321', severity: 'stuck' }] })
+  const scrape = await http.text('/metrics')
+  t.equal(scrape.match(/^millrace_group_lag\{/gm)!.length, 1000)
+  t.ok(metric(scrape, 'groups_omitted')! >= 6500)
+  t.ok(metric(scrape, 'open_keys')! < 10, 'scans leave the streams unloaded')
+  t.has(await http.get('/api/stream', { db: 0, stream: 's1' }), { groups: 1501, pending: null })
+  t.has(await http.get('/api/group', { db: 0, stream: 's2', group: 'g' }), { consumers: 1500 })
+
+  await run('XGROUP SETID s4321 g $', `XADD late ${old} a 1`, 'XGROUP CREATE late g 0')
+  const stuck = async () => (await http.get('/api/groups')).groups.filter(each => each.severity === 'stuck')
+  await eventually(async () => (await stuck()).map(each => each.stream).join() === 'late')
+  await run('FLUSHALL')
+  await eventually(async () => metric(await http.text('/metrics'), 'groups_omitted') === 0)
+  t.notMatch(server.output(), /HTTP:|failed/)
+})
+
+t.test('an embedded server', async t => {
+  const workers: Worker[] = []
+  process.on('worker', worker => worker.on('message', message => message?.kind === 'listening' && workers.push(worker)))
+  const { run: load } = Loading.prototype
+  const [{ server, connect, lines }, http] = await onFreePort(httpPort => {
+    Loading.prototype.run = async function (steps) {
+      Loading.prototype.run = load
+      const early = new Http(httpPort)
+      t.equal(await early.reaches('recovering'), 503)
+      t.equal(await early.status('/healthz'), 200)
+      t.equal(await early.status('/api/groups'), 503)
+      t.equal(metric(await early.text('/metrics'), 'state{state="recovering"}'), 1)
+      return load.call(this, steps)
+    }
+    return startInProcess(t, tempDir(t), { httpPort })
+  })
+  const client = await connect()
+
+  await t.test('protected mode and the number of logins', async t => {
+    const logins = new Logins(server)
+    const remote = { ip: '192.0.2.1', port: 1 }
+    t.throws(() => logins.checkProtectedMode(remote), /Protected mode/)
+    await client.text('CONFIG', 'SET', 'protected-mode', 'no')
+    t.doesNotThrow(() => logins.checkProtectedMode(remote))
+    const tokens = Array.from({ length: 100 }, () => logins.logIn(remote, '', ''))
+    t.same(
+      tokens.filter(token => logins.identify({ ...remote, token })),
+      tokens.slice(-64),
+    )
+  })
+
+  await t.test('a failed thread is replaced, and logins survive', async t => {
+    const session = await http.logIn('', '')
+    await workers[0].terminate()
+    t.equal(await client.text('PING'), '+PONG\r\n')
+    t.has(await eventually(() => session.get('/api/session')), { loggedIn: true })
+    t.match(lines.join(), /Restarting HTTP/)
+  })
+
+  await t.test('a replica is not ready until it follows its primary, which reports its lag', async t => {
+    const primary = await startHttp(t, ['--rename-command', 'XTRIM', 'hidden'])
+    await primary.run('XADD jobs * a 1', 'XGROUP CREATE jobs g 0')
+    const trim = { db: 0, stream: 'jobs', maxLen: 0 }
+    await t.rejects(primary.http.post('/api/trim', trim), /403.*renamed/)
+    await client.text('REPLICAOF', '127.0.0.1', await closingPort(t))
+    t.equal(await http.reaches('syncing'), 503)
+    await client.text('REPLICAOF', '127.0.0.1', primary.server.port)
+    t.equal(await http.reaches('ready'), 200)
+    await eventually(async () => (await http.get('/api/groups')).groups[0].lag === 1)
+    await t.rejects(http.post('/api/trim', trim), /409.*READONLY/)
+    const lag = `replication_lag{replica="127.0.0.1:${server.tcpPort}"}`
+    await eventually(async () => metric(await primary.http.text('/metrics'), lag) === 0)
+    t.has((await http.get('/api/cluster')).shards[0].nodes, [{ role: 'primary' }, { role: 'replica', self: true }])
+  })
+
+  await t.rejects(startServer({ args: ['--http-port', String(http.port)], dir: tempDir(t) }), /exited with 1/)
+  await server.close()
+  t.equal(workers.at(-1)!.threadId, -1, 'closing ends the thread')
+})
+
+t.test('HTTPS follows the tls- directives', NEEDS_OPENSSL, async t => {
+  const dir = tempDir(t)
+  makeCertificates(dir)
+  const flags = '--http-tls yes --tls-cert-file server.crt --tls-key-file server.key --tls-ca-cert-file ca.crt'
+  const { http, run } = await startHttp(t, `${flags} --http-allowed-hosts queue.test`.split(' '), dir)
+  const [ca, cert, key] = ['ca.crt', 'alice.crt', 'alice.key'].map(name => readFileSync(join(dir, name)))
+  const anonymous = new Http(http.port, { host: 'queue.test' }, { ca, checkServerIdentity: () => undefined })
+  const alice = new Http(http.port, {}, { ...anonymous.tls, cert, key })
+  await t.rejects(http.send('/healthz'))
+  await t.rejects(anonymous.send('/healthz'))
+  t.match((await alice.send('/api/login', { user: '', password: '' })).headers['set-cookie'], [/; Secure/])
+  await run('CONFIG SET tls-auth-clients no')
+  t.equal(await anonymous.reaches('ready'), 200)
+})
