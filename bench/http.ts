@@ -1,4 +1,4 @@
-// npm run bench -- http: response times with many streams, and what scrapes and an open console cost the queue workload.
+// npm run bench -- http: response times with many streams, and what being monitored costs the queue workload.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Command } from 'commander'

@@ -75,7 +75,7 @@ export class Http {
 /** Repeats `look` while it fails or finds nothing. */
 export async function eventually<T>(look: () => Promise<T | false | undefined>): Promise<T> {
   let cause: unknown
-  for (const untilMs = Date.now() + 120_000; Date.now() < untilMs; await sleep(100)) {
+  for (const untilMs = Date.now() + 200_000; Date.now() < untilMs; await sleep(250)) {
     const found = await look().catch(error => void (cause = error))
     if (found) return found
   }

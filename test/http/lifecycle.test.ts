@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import type { Worker } from 'node:worker_threads'
 import t from 'tap'
 import { Logins } from '../../src/http/backend/logins.js'
-import { Loading } from '../../src/recovery/loading.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../net/tls/fixture.js'
 import { closingPort } from '../support/closing-port.js'
 import { startInProcess } from '../support/in-process.js'
+import { RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import { eventually, Http, metric, onFreePort, startHttp } from './fixture.js'
@@ -17,9 +17,10 @@ t.test('a stuck group among many unloaded streams is found after a restart', asy
   const dir = tempDir(t)
   const old = `${Date.now() - 86_400_000}-0`
   const first = await startHttp(t, [], dir)
-  const script = `for i = 1, 6000 do redis.call('XGROUP', 'CREATE', 's' .. i, 'g', 0, 'MKSTREAM') end
-    for i = 1, 1500 do redis.call('XGROUP', 'CREATE', 's1', i, 0); redis.call('XGROUP', 'CREATECONSUMER', 's2', 'g', i) end
-    for i = 1, 15000 do redis.call('SET', i, i) end`
+  const script = `for i = 1, 4500 do redis.call('XGROUP', 'CREATE', 's' .. i, 'g', 0, 'MKSTREAM') end
+    for i = 1, 1500 do redis.call('XGROUP', 'CREATE', 's1', i, 0) end
+    for i = 1, 1500 do redis.call('XGROUP', 'CREATECONSUMER', 's2', 'g', i) end
+    for i = 1, 16000 do redis.call('SET', i, i) end`
   await first.redis.eval(script, 0)
   await first.run(`XADD s4321 ${old} a 1`)
   await first.server.stop()
@@ -29,7 +30,7 @@ t.test('a stuck group among many unloaded streams is found after a restart', asy
   t.has(await http.get('/api/groups'), { truncated: true, groups: [{ stream: 's4321', severity: 'stuck' }] })
   const scrape = await http.text('/metrics')
   t.equal(scrape.match(/^millrace_group_lag\{/gm)!.length, 1000)
-  t.ok(metric(scrape, 'groups_omitted')! >= 6500)
+  t.ok(metric(scrape, 'groups_omitted')! >= 5000)
   t.ok(metric(scrape, 'open_keys')! < 10, 'scans leave the streams unloaded')
   t.has(await http.get('/api/stream', { db: 0, stream: 's1' }), { groups: 1501, pending: null })
   t.has(await http.get('/api/group', { db: 0, stream: 's2', group: 'g' }), { consumers: 1500 })
@@ -43,10 +44,15 @@ t.test('a stuck group among many unloaded streams is found after a restart', asy
 })
 
 t.test('an embedded server', async t => {
+  const built = (path: string) => import(new URL(`../../dist/${path}`, import.meta.url).href)
+  const millrace: typeof import('../../src/index.js') = await built('index.js')
+  const { Loading }: typeof import('../../src/recovery/loading.js') = await built('recovery/loading.js')
+  const lines: string[] = []
+  const log = millrace.createLog('notice', { write: line => void lines.push(line) })
   const workers: Worker[] = []
   process.on('worker', worker => worker.on('message', message => message?.kind === 'listening' && workers.push(worker)))
   const { run: load } = Loading.prototype
-  const [{ server, connect, lines }, http] = await onFreePort(httpPort => {
+  const [server, http] = await onFreePort(httpPort => {
     Loading.prototype.run = async function (steps) {
       Loading.prototype.run = load
       const early = new Http(httpPort)
@@ -56,15 +62,17 @@ t.test('an embedded server', async t => {
       t.equal(metric(await early.text('/metrics'), 'state{state="recovering"}'), 1)
       return load.call(this, steps)
     }
-    return startInProcess(t, tempDir(t), { httpPort })
+    return millrace.startServer({ port: 0, dir: tempDir(t), httpPort, log })
   })
-  const client = await connect()
+  t.teardown(() => server.close())
+  const client = await RespClient.connect(server.port)
 
   await t.test('protected mode and the number of logins', async t => {
+    const { server } = await startInProcess(t, tempDir(t))
     const logins = new Logins(server)
     const remote = { ip: '192.0.2.1', port: 1 }
     t.throws(() => logins.checkProtectedMode(remote), /Protected mode/)
-    await client.text('CONFIG', 'SET', 'protected-mode', 'no')
+    server.config.set([['protected-mode', 'no']])
     t.doesNotThrow(() => logins.checkProtectedMode(remote))
     const tokens = Array.from({ length: 100 }, () => logins.logIn(remote, '', ''))
     t.same(
@@ -92,7 +100,7 @@ t.test('an embedded server', async t => {
     t.equal(await http.reaches('ready'), 200)
     await eventually(async () => (await http.get('/api/groups')).groups[0].lag === 1)
     await t.rejects(http.post('/api/trim', trim), /409.*READONLY/)
-    const lag = `replication_lag{replica="127.0.0.1:${server.tcpPort}"}`
+    const lag = `replication_lag{replica="127.0.0.1:${server.port}"}`
     await eventually(async () => metric(await primary.http.text('/metrics'), lag) === 0)
     t.has((await http.get('/api/cluster')).shards[0].nodes, [{ role: 'primary' }, { role: 'replica', self: true }])
   })

@@ -1,6 +1,7 @@
 // The API, metrics and access control of one running server.
 
 import { spawnSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -255,7 +256,7 @@ t.test('health checks tell a busy thread and a full disk apart', async t => {
   t.equal(await http.status('/healthz'), 200)
   await eventually(() => run('SCRIPT KILL'))
   await ended
-  await redis.set('filler', Buffer.alloc(2 << 20))
+  await redis.set('filler', randomBytes(2 << 20))
   await run('CONFIG SET max-disk-bytes 1mb')
   t.equal(await http.reaches('disk-full'), 503)
   t.equal(metric(await http.text('/metrics'), 'state{state="disk-full"}'), 1)

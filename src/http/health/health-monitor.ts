@@ -30,6 +30,8 @@ const SCHEDULES: readonly Schedule[] = [
 ]
 
 const BUSY_COMMANDS_PER_S = 1000
+/** Shorter pauses are added up, since timers are coarse. Clients are still served between slices. */
+const PAUSE_MS_MIN = 20
 /** A slice may seem long only because the thread was preempted. */
 const PAUSE_MS_MAX = 1000
 const RETRY_MS = 60_000
@@ -100,8 +102,7 @@ export class HealthMonitor {
       let owedMs = 0
       const pause = async (sliceMs: number): Promise<void> => {
         owedMs += sliceMs / (this.#isBusy() ? schedule.busyShare : schedule.idleShare) - sliceMs
-        // Timers have a resolution of a millisecond.
-        if (owedMs < 1) return new Promise(resolve => setImmediate(resolve))
+        if (owedMs < PAUSE_MS_MIN) return new Promise(resolve => setImmediate(resolve))
         await this.#sleep(Math.min(owedMs, PAUSE_MS_MAX))
         owedMs = 0
       }
