@@ -21,6 +21,7 @@ const BENCHMARKS: readonly [name: string, summary: string, file?: string][] = [
   ['replication', 'full sync, catch-up and the cost of a replica'],
   ['cluster', 'failover time, XADD with three copies, and the cost of a node'],
   ['import', 'importing and exporting an RDB file'],
+  ['http', 'response times of the console and metrics, and their cost to a queue'],
   ['floor', 'unpipelined commands against a server that makes only the system calls'],
   ['pending', 'claims and acknowledgements by number of pending entries'],
   ['memory', 'memory from 10 to 50 million entries'],

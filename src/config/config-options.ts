@@ -127,6 +127,35 @@ const network = {
   ),
 }
 
+/** The capacity of the health index. */
+export const HTTP_GROUPS_MAX = 5000
+const AT_STARTUP = { ...FIXED, hidden: true, documented: true } as const
+
+const http = {
+  'http-port': option(
+    integer(0, PORT_MAX),
+    0,
+    'Port of the [console and metrics](monitoring.md); 0 for none.',
+    AT_STARTUP,
+  ),
+  'http-bind': option(
+    list('addresses; a leading - makes one optional', 16),
+    ['127.0.0.1', '-::1'],
+    'Addresses of `http-port`.',
+    AT_STARTUP,
+  ),
+  'http-allowed-hosts': option(
+    list('host names', 64),
+    [],
+    'More names that requests may use; `*` for any.',
+    AT_STARTUP,
+  ),
+  'http-tls': option(yesNo(), false, 'Whether `http-port` uses HTTPS, as set by the `tls-` directives.', AT_STARTUP),
+  'http-stuck-seconds': option(integer(1, INT32_MAX), 60, 'How long entries may wait before their group is reported.'),
+  'http-health-streams': option(list('glob patterns', 64), ['*'], 'Streams whose groups are ranked and get metrics.'),
+  'http-metrics-max-groups': option(integer(0, HTTP_GROUPS_MAX), 1000, 'Groups in one scrape, worst first.'),
+}
+
 const tls = {
   'tls-port': option(integer(0, PORT_MAX), 0, 'Port for [TLS](tls.md) connections; 0 for none.'),
   'tls-cert-file': option(path(), '', 'Server certificate, followed by any intermediate certificates (PEM).'),
@@ -492,7 +521,11 @@ const cluster = {
     false,
     'Whether a primary that reaches neither its replicas nor etcd serves reads, which may be stale.',
   ),
-  'cluster-announce-ip': option(announcedHost, '', 'Address for clients and other nodes; empty derives it from `bind`.'),
+  'cluster-announce-ip': option(
+    announcedHost,
+    '',
+    'Address for clients and other nodes; empty derives it from `bind`.',
+  ),
   'cluster-announce-hostname': option(announcedHost, '', 'Host name for clients.'),
   'cluster-announce-port': option(integer(0, PORT_MAX), 0, 'Port for clients and other nodes; 0 uses `port`.'),
   'cluster-announce-tls-port': option(integer(0, PORT_MAX), 0, 'The same for TLS; 0 uses `tls-port`.'),
@@ -514,6 +547,7 @@ const cluster = {
 export const OPTION_PARTS = {
   Network: network,
   TLS: tls,
+  HTTP: http,
   Memory: memoryOptions,
   Durability: durability,
   Replication: replication,
@@ -527,6 +561,7 @@ export const OPTION_PARTS = {
 export const OPTIONS = {
   ...network,
   ...tls,
+  ...http,
   ...memoryOptions,
   ...durability,
   ...replication,

@@ -6,6 +6,8 @@ import type { DirtyLimits } from '../storage/checkpoint/dirty-memory.js'
 const MIB = 1 << 20
 /** Node, compiled code, the young generation, the checkpoint thread and journal buffers. */
 const RUNTIME_BYTES = 96 * MIB
+/** The HTTP thread and the health index. */
+const HTTP_BYTES = 48 * MIB
 /** Shares of the rest. They seldom peak together; feedback lowers the first when they do. */
 const DATA_SHARE = 0.5
 const TRANSACTION_SHARE = 0.27
@@ -30,7 +32,7 @@ const EXPLICIT_DIRTY_FACTOR = 4
 export type BudgetSettings = Pick<
   ConfigValues,
   'memoryBudget' | 'pageCacheBytes' | 'checkpointDirtyBytes' | 'maxmemory'
->
+> & { readonly httpPort?: number }
 
 export interface BudgetPlan extends DirtyLimits {
   /** The budget, plus what explicit settings take beyond their shares. */
@@ -58,7 +60,8 @@ export function initialScale(budgetBytes: number, heapLimitBytes: number): numbe
 
 export function planBudget(settings: BudgetSettings, conditions: BudgetConditions): BudgetPlan {
   const { memoryBudget, pageCacheBytes, checkpointDirtyBytes, maxmemory } = settings
-  const usable = memoryBudget - RUNTIME_BYTES
+  const runtimeBytes = RUNTIME_BYTES + (settings.httpPort ? HTTP_BYTES : 0)
+  const usable = memoryBudget - runtimeBytes
   const share = usable * DATA_SHARE
   const data = Math.max(share * conditions.scale, DATA_BYTES_MIN)
   const openBytes = heapRoom(conditions.heapLimitBytes)
@@ -80,7 +83,7 @@ export function planBudget(settings: BudgetSettings, conditions: BudgetCondition
     pinnedBytes: Math.floor(Math.min(Math.max(data * PINNED_SHARE, explicitDirty), pinnedMax)),
     transactionBytes: Math.floor(Math.max(transaction, explicitDirty)),
     retainedBytes: Math.max(memoryBudget * RETAINED_SHARE, RETAINED_BYTES_MIN, explicitDirty),
-    garbageBytes: Math.floor((totalBytes - RUNTIME_BYTES) * GARBAGE_SHARE),
+    garbageBytes: Math.floor((totalBytes - runtimeBytes) * GARBAGE_SHARE),
   }
 }
 

@@ -26,7 +26,7 @@ import type { Handover } from './primary-link.js'
 import { Replicas } from './replicas.js'
 import { Sender } from './sender.js'
 import type { ShardHooks } from './shard-hooks.js'
-import { infoFields, writeRole } from './status.js'
+import { infoFields, replicaLags, writeRole } from './status.js'
 import type { Status } from './status.js'
 import { Waits } from './waits.js'
 
@@ -237,6 +237,10 @@ export class ReplicationManager implements Replication, DatasetObserver {
 
   info(): Record<string, string | number> {
     return infoFields(this.#status)
+  }
+
+  replicaLags(): ReturnType<typeof replicaLags> {
+    return replicaLags(this.#replicas)
   }
 
   resetStats(): void {

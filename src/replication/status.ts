@@ -1,6 +1,7 @@
 // The replies of ROLE and INFO replication. Sentinel reads both by Redis' field names.
 
 import { printable } from '../base/printable.js'
+import type { ReplicaLag } from '../commands/table/replication.js'
 import type { Reply } from '../resp/reply.js'
 import { secondsSince } from './parts.js'
 import type { ReplicationParts } from './parts.js'
@@ -51,6 +52,13 @@ export function writeRole(reply: Reply, status: Status): void {
     reply.array(3)
     for (const field of [host, port, Math.max(acknowledgedOffset, 0)]) reply.latin1(String(field))
   }
+}
+
+export function replicaLags({ senders, offsets }: Replicas): ReplicaLag[] {
+  return senders.map(({ host, port, kind, state, acknowledgedOffset, lagSeconds }) => {
+    const lag = Math.max(offsets[kind] - Math.max(acknowledgedOffset, 0), 0)
+    return { host, port, online: state === 'online', lag, lagSeconds }
+  })
 }
 
 export function infoFields(status: Status): Fields {

@@ -32,6 +32,7 @@ import { SlowlogList } from '../metrics/slowlog.js'
 import { ServerStats } from '../metrics/stats.js'
 import type { Tracking } from '../exec/clients/tracking.js'
 import type { Transport } from '../exec/clients/transport.js'
+import { HttpService } from '../http/http-service.js'
 import { Listener } from '../net/listener.js'
 import type { Reply } from '../resp/reply.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
@@ -87,6 +88,7 @@ export class MillraceServer implements Server {
   readonly #memory: MemoryControl
   readonly #outputLimits: OutputLimits
   readonly #listener: Listener
+  readonly #http: HttpService
   readonly #ports: PortBindings
   readonly #shutdown: Shutdown
   readonly #took = (event: string, ms: number): void => this.latency.sample(event, ms, this.clock.nowMs())
@@ -102,6 +104,7 @@ export class MillraceServer implements Server {
       await server.#dataset.load(async () => {
         await server.#listener.listen()
         await options.onListening?.(server)
+        await server.#http.start()
       })
       server.clusterNode?.start()
     } catch (error) {
@@ -178,6 +181,7 @@ export class MillraceServer implements Server {
     this.timers = this.#newTimerDriver()
     this.#listener = this.#newListener()
     this.#ports = new PortBindings(values, this.#listener)
+    this.#http = this.#newHttpService()
     this.#followConfig()
     this.#shutdown = new Shutdown({
       log,
@@ -187,6 +191,7 @@ export class MillraceServer implements Server {
       executor: this.#executor,
       scripts: this.scripts,
       listener: this.#listener,
+      http: this.#http,
       tasks: [this.tls, this.loopDelay, this.#expireCycle, this.timers, this.#memory, this.#outputLimits],
       onStopping: options.onStopping,
       replication: this.replication,
@@ -420,6 +425,15 @@ export class MillraceServer implements Server {
     if (this.clusterNode?.writable === false) return false
     const { held, loading, pause } = this.#executor
     return !held && !loading && pause.mode === undefined && this.#dataset.store.writeFault === undefined
+  }
+
+  #newHttpService(): HttpService {
+    return new HttpService({
+      log: this.log,
+      executor: this.#executor,
+      accept: transport => this.accept(transport),
+      tlsOptions: () => this.tls.httpOptions,
+    })
   }
 
   #newListener(): Listener {

@@ -22,6 +22,7 @@ export interface ShutdownParts {
   readonly clusterNode?: { leave(): Promise<void>; stop(): void; closed(): void }
   readonly cluster?: { stop(): void }
   readonly slotMoves?: { stop(): void }
+  readonly http: { stop(): void; close(): Promise<void> }
   /** Background tasks. */
   readonly tasks: readonly { stop(): void }[]
   /** See ServerOptions. */
@@ -89,6 +90,7 @@ export class Shutdown {
     this.#parts.onStopping?.()
     dataset.cancelLoading()
     listener.stopAccepting()
+    this.#parts.http.stop()
     executor.hold(true)
     await new Promise(resolve => setImmediate(resolve))
     // A node that is leaving no longer follows the slot map.
@@ -110,11 +112,15 @@ export class Shutdown {
     const { tasks, listener, executor, dataset } = this.#parts
     for (const task of tasks) task.stop()
     this.#parts.slotMoves?.stop()
+    this.#parts.http.stop()
     this.#parts.cluster?.stop()
     this.#parts.clusterNode?.stop()
     await this.#parts.replication.stop()
     await listener.close()
     executor.deadlines.close()
-    await dataset.close(save).finally(() => this.#parts.scripts.close())
+    await dataset.close(save).finally(() => {
+      this.#parts.scripts.close()
+      return this.#parts.http.close()
+    })
   }
 }

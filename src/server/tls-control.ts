@@ -1,6 +1,7 @@
 // Applies the tls-* directives: loads certificates at startup, after CONFIG SET and periodically, and chooses how
 // MIGRATE connects.
 
+import type { TlsOptions } from 'node:tls'
 import { isDeepStrictEqual } from 'node:util'
 import type { Log } from '../base/log.js'
 import type { ConfigValues } from '../config/config.js'
@@ -14,6 +15,8 @@ const TIMER_MS_MAX = 2 ** 31 - 1
 
 export class TlsControl {
   readonly terminator: TlsTerminator
+  /** For http-tls. Replaced only when it changes. */
+  httpOptions: TlsOptions | undefined
   readonly #values: ConfigValues
   readonly #log: Log
   #timer: NodeJS.Timeout | undefined
@@ -40,9 +43,11 @@ export class TlsControl {
   /** Reads the files again. Returns a function that reverts this. @throws UsageError; then nothing has changed */
   reload(): () => void {
     const before = this.terminator.settings
+    const { httpOptions } = this
     this.#load()
     this.start()
     return () => {
+      this.httpOptions = httpOptions
       if (before !== undefined) this.terminator.configure(before)
       this.start()
     }
@@ -61,6 +66,15 @@ export class TlsControl {
 
   /** Returns whether anything changed. Unchanged settings keep their sessions. */
   #load(): boolean {
+    const { httpPort, httpTls } = this.#values
+    const httpOptions = httpPort !== 0 && httpTls ? serverTlsOptions(this.#values) : undefined
+    const changed = this.#loadTerminator()
+    if (isDeepStrictEqual(httpOptions, this.httpOptions)) return changed
+    this.httpOptions = httpOptions
+    return true
+  }
+
+  #loadTerminator(): boolean {
     const values = this.#values
     if (values.tlsPort === 0) return false
     const settings: TlsSettings = {

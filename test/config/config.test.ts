@@ -98,9 +98,7 @@ t.test('protected directives need leave', async t => {
 t.test('what cannot work is refused with a reason', async t => {
   const config = new Config()
   t.throws(() => config.set([['activedefrag', 'yes']]), /Active defragmentation cannot be enabled/)
-  for (const argv of [
-    ['--loadmodule', 'x.so'],
-  ]) {
+  for (const argv of [['--loadmodule', 'x.so']]) {
     t.throws(() => Config.fromCommandLine(argv), { name: 'UsageError', message: /support/ }, argv.join(' '))
   }
   const { users } = Config.fromCommandLine(['--user', 'alice', 'on', '--user', 'bob'])
@@ -196,7 +194,7 @@ t.test('defaults, names and errors are those of redis-server', { skip: findRedis
   const bad: [string, string][] = Object.entries({ ...OPTIONS, ...Object.assign({}, ...Object.values(INERT_PARTS)) })
     .filter(
       ([name]) =>
-        !/^(page-cache|checkpoint|journal|maxmemory-evict-grouped|set-max-listpack|tls-)/.test(name) &&
+        !/^(page-cache|checkpoint|journal|maxmemory-evict-grouped|set-max-listpack|tls-|http-)/.test(name) &&
         !/^(heap-side|huge-pages|reply-stall|scan-share|string-row|stream-(capacity|exact|group|idmp))/.test(name) &&
         !/^(memory-budget|runtime-tuning|max-disk|disk-)/.test(name) &&
         !/^cluster-(etcd|name|min-in-sync|test)/.test(name) &&

@@ -56,6 +56,14 @@ export interface FailoverRequest {
   force: boolean
 }
 
+export interface ReplicaLag extends Address {
+  readonly online: boolean
+  /** Unacknowledged journal records; bytes for a Redis replica. */
+  readonly lag: number
+  /** Since its last acknowledgement. */
+  readonly lagSeconds: number
+}
+
 /** Methods that stand for a command throw ReplyError to refuse it. */
 export interface Replication {
   readonly isReplica: boolean
@@ -82,5 +90,6 @@ export interface Replication {
   reached(position: RedisPosition, sequence: number): void
   writeRole(reply: Reply): void
   info(): Record<string, string | number>
+  replicaLags?(): ReplicaLag[]
   resetStats(): void
 }
