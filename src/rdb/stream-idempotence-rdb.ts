@@ -10,6 +10,7 @@
 import type { StreamId } from '../base/stream-id.js'
 import { digestOfId } from '../types/stream/idempotence.js'
 import { DIGEST_BYTES } from '../types/stream/producer.js'
+import type { Producer } from '../types/stream/producer.js'
 import type { Stream } from '../types/stream/stream.js'
 import { PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
@@ -32,11 +33,10 @@ const ENTRY_BYTES = 220
 export function writeIdempotence(writer: RdbWriter, stream: Stream): void {
   const used = stream.usesIdempotence
   const { durationS, sizeMax, added, duplicates } = used ? stream.idempotence.figures(0, UNTOUCHED) : NOTHING
-  const producers = used ? stream.idempotence.producers() : []
   writer.length(durationS)
   writer.length(sizeMax)
-  writer.length(producers.length)
-  for (const producer of producers) {
+  writer.length(used ? stream.idempotence.producerCount : 0)
+  const write = (producer: Producer): void => {
     writer.text(producer.name)
     writer.length(producer.size)
     for (const { digest, id } of producer.contents()) {
@@ -44,6 +44,8 @@ export function writeIdempotence(writer: RdbWriter, stream: Stream): void {
       writer.id(id)
     }
   }
+  if (used && stream.rows.readOnly === true) stream.idempotence.inspectProducers(write)
+  else if (used) stream.idempotence.producers().forEach(write)
   writer.length(added)
   writer.length(duplicates)
 }
@@ -61,11 +63,11 @@ export function* readIdempotence(reader: RdbReader, stream: Stream): Steps {
   )) {
     throw new PayloadError('a window of idempotence beyond its bounds')
   }
-  const names = new Set<string>()
-  for (let rest = reader.count(PRODUCER_BYTES_MIN); rest > 0; rest--) {
+  const producers = reader.count(PRODUCER_BYTES_MIN)
+  for (let rest = producers; rest > 0; rest--) {
     const name = reader.text()
-    if (name === '' || names.has(name)) throw new PayloadError('a producer without a name, or two of one name')
-    names.add(name)
+    if (name === '' || stream.idempotence.hasProducer(name))
+      throw new PayloadError('a producer without a name, or two of one name')
     reader.spend(PRODUCER_BYTES + name.length)
     for (let entries = reader.count(ENTRY_BYTES_MIN); entries > 0; entries--) {
       reader.spend(ENTRY_BYTES)
@@ -80,7 +82,7 @@ export function* readIdempotence(reader: RdbReader, stream: Stream): Steps {
   const added = reader.length()
   const duplicates = reader.length()
   const untouched = limits.durationS === UNTOUCHED.durationS && limits.sizeMax === UNTOUCHED.sizeMax
-  if (names.size > 0 || added > 0 || duplicates > 0 || !untouched) stream.idempotence.adopt(limits, added, duplicates)
+  if (producers > 0 || added > 0 || duplicates > 0 || !untouched) stream.idempotence.adopt(limits, added, duplicates)
 }
 
 function digestOf(word: Buffer): string {

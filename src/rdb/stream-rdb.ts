@@ -23,7 +23,7 @@ import { RDB_VERSION } from './rdb-dialect.js'
 import type { Dialect } from './rdb-dialect.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
-import { unsigned, writeGroups } from './stream-group-rdb.js'
+import { unsigned, visitGroups, writeGroups } from './stream-group-rdb.js'
 import { readIdempotence, writeIdempotence } from './stream-idempotence-rdb.js'
 import { readNode, writeNode } from './stream-node-rdb.js'
 import { readOwned, readPending, signed, timeOf } from './stream-pel-rdb.js'
@@ -97,10 +97,7 @@ export function streamVersion(stream: Stream, dialect: Dialect, isDump = false):
   const count = (group: ConsumerGroup): void => {
     released += group.releasedCount - (isDump ? (group.delivery?.index.heldCount ?? 0) : 0)
   }
-  if (dialect.releasedEntries) {
-    if (stream.rows.readOnly === true) stream.inspectGroups(count)
-    else for (const group of stream.groups()) count(group)
-  }
+  if (dialect.releasedEntries) visitGroups(stream, count)
   if (released > 0) return RDB_VERSION.RELEASED
   if (dialect.idempotence && stream.usesIdempotence) return RDB_VERSION.IDEMPOTENCE
   return dialect.activeTimes ? RDB_VERSION.ACTIVE_TIMES : RDB_VERSION.BASE
@@ -194,6 +191,8 @@ function readConsumer(reader: RdbReader, code: number, group: ConsumerGroup): st
 export function entriesLeftOut(stream: Stream): string[] {
   if (stream.policy === undefined) return []
   const kinds = stream.policy.schedule.count > 0 ? ['scheduled entries'] : []
-  if (stream.groups().some(group => group.delivery?.index.hasPayloads === true)) kinds.push('redriven entries')
+  let hasRedriven = false
+  visitGroups(stream, group => (hasRedriven ||= group.delivery?.index.hasPayloads === true))
+  if (hasRedriven) kinds.push('redriven entries')
   return kinds
 }

@@ -1,11 +1,11 @@
 // Turns the RDB file of a full sync into a data directory, in a child process.
 
 import { JOURNALED_SETTINGS } from '../commands/table/settings.js'
-import type { Config, ConfigValues } from '../config/config.js'
+import type { ConfigValues } from '../config/config.js'
+import { CHILD_SHARE } from '../memory/memory-budget.js'
 import { childOutput } from './child-process.js'
 import type { ChildOptions } from './child-process.js'
-
-const BUDGET_MIN = 256 * 1024 * 1024
+import type { ReplicationParts } from './parts.js'
 
 export interface ImportJob {
   readonly file: string
@@ -17,17 +17,19 @@ export interface ImportJob {
 export async function importRdb(
   file: string,
   dir: string,
-  options: ChildOptions & { readonly config: Config },
+  options: ChildOptions & Pick<ReplicationParts, 'config' | 'budget'>,
 ): Promise<{ streamDatabase: number }> {
   const { values } = options.config
   const settings = {
     ...Object.fromEntries(JOURNALED_SETTINGS.map(([, name]) => [name, values[name]])),
-    memoryBudget: Math.max(Math.floor(values.memoryBudget / 2), BUDGET_MIN),
+    memoryBudget: Math.floor(values.memoryBudget * CHILD_SHARE),
     runtimeTuning: values.runtimeTuning,
   }
   const program = new URL('../server/import/import-main.js', import.meta.url)
   let result = ''
-  for await (const chunk of childOutput(program, { file, dir, settings } satisfies ImportJob, options))
-    result += chunk.toString()
+  await options.budget.withReserved(settings.memoryBudget, async () => {
+    const job: ImportJob = { file, dir, settings }
+    for await (const chunk of childOutput(program, job, options)) result += chunk.toString()
+  })
   return { streamDatabase: Number(result) }
 }

@@ -6,6 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { checkTool } from '../../src/cli/admin/check.js'
 import { exportTool } from '../../src/cli/admin/export.js'
+import { dumpStreamTool } from '../../src/cli/admin/stream-dump.js'
+import { loadStreamTool } from '../../src/cli/admin/stream-load.js'
 import { Seeded } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'
 import {
@@ -105,7 +107,7 @@ t.test('keys that span many checkpoints', { skip: REDIS7.skip }, async t => {
   t.same(await state(again), await state(redis))
 })
 
-t.test('an export leaves out references that DELREF has yet to remove', { skip: REDIS7.skip }, async t => {
+t.test('export and dump-stream omit references that DELREF has yet to remove', { skip: REDIS7.skip }, async t => {
   const millrace = await startMillrace(t)
   const groups = Array.from({ length: 100 }, (_, i) => [
     `XGROUP CREATE s g${i} 0`,
@@ -115,12 +117,17 @@ t.test('an export leaves out references that DELREF has yet to remove', { skip: 
   await millrace.client.lines([
     ...entries,
     ...groups.flat(),
+    ...groups.map((_, i) => `XNACK s g${i} FAIL IDS 1 4 DELAY 9999999`),
     'XTRIM s MAXLEN 3 DELREF',
     'XDELEX s DELREF IDS 1 4',
     'SAVE',
   ])
   const file = join(tempDir(t), 'export.rdb')
-  await runTool(exportTool, millrace.dir, file)
+  await runTool(exportTool, millrace.dir, file, '--target', '7.0', '--allow-loss')
+  t.match((await runTool(dumpStreamTool, millrace.dir, 's', `${file}.stream`)).out, '100 groups, 200 pending')
+  const copy = await startMillrace(t)
+  await runTool(loadStreamTool, `${file}.stream`, `redis://127.0.0.1:${copy.port}`)
+  t.same(await differences(millrace, copy), [])
   t.same(await differences(millrace, await redisWith(t, REDIS7, file), '--strict'), [])
 })
 

@@ -1,0 +1,84 @@
+// The pending entries of a stream's groups as clients see them, for dumps. DELREF reaches many groups lazily, and a
+// read-only group cannot catch up, so the IDs that it has yet to remove are left out here.
+
+import { compareIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { Pending } from '../pel/pending.js'
+import type { Consumer } from './consumer.js'
+import type { GroupStream } from './group-stream.js'
+import type { ConsumerGroup } from './group.js'
+
+type IdTest = (id: StreamId) => boolean
+
+export interface CountedList<T = Pick<Pending, 'id'>> {
+  /** May iterate over the entries. */
+  count(): number
+  entries(): Iterable<T>
+}
+
+export class PendingLists {
+  readonly #isDropped: IdTest | undefined
+
+  constructor(stream: GroupStream) {
+    this.#isDropped = deferredDrops(stream)
+  }
+
+  /** By ID. */
+  all(group: ConsumerGroup): CountedList<Pending> {
+    return this.#list(group.pendingCount, () => group.pendingRange(ID_MIN, ID_MAX))
+  }
+
+  /** In the order of their release. */
+  released(group: ConsumerGroup): CountedList<Pending> {
+    return this.#list(group.releasedCount, function* () {
+      for (const pending of group.oldestPending(0)) if (pending.owner === undefined) yield pending
+    })
+  }
+
+  /** By ID. Reads only the consumer's own tree. */
+  ownedBy(consumer: Consumer): CountedList {
+    return this.#list(consumer.pendingCount, function* () {
+      const tree = consumer.owned()
+      for (let node = tree.seek(ID_MIN)?.node; node !== undefined; node = tree.next(node)) {
+        const page = tree.page(node)
+        for (let i = 0; i < page.count; i++) yield { id: page.keyAt(i) }
+      }
+    })
+  }
+
+  #list<T extends Pick<Pending, 'id'>>(stored: number, entries: () => Iterable<T>): CountedList<T> {
+    const isDropped = this.#isDropped
+    // Listing nothing would create an empty tree.
+    if (stored === 0) return { count: () => 0, entries: () => [] }
+    return isDropped === undefined ? { count: () => stored, entries } : filtered(entries, ({ id }) => !isDropped(id))
+  }
+}
+
+export function filtered<T>(source: () => Iterable<T>, keep: (entry: T) => boolean): CountedList<T> {
+  function* entries(): Iterable<T> {
+    for (const entry of source()) if (keep(entry)) yield entry
+  }
+  function count(): number {
+    let kept = 0
+    for (const _ of entries()) kept++
+    return kept
+  }
+  return { count, entries }
+}
+
+function deferredDrops(stream: GroupStream): IdTest | undefined {
+  if (stream.rows.readOnly !== true || stream.dropped.size === 0) return undefined
+  const { ranges, ids } = stream.dropped.since(0)
+  const spans = [...ranges, ...ids.map(id => ({ first: id, last: id }))].sort((a, b) => compareIds(a.first, b.first))
+  let highest = ID_MIN
+  const reach = spans.map(({ last }) => (highest = compareIds(last, highest) > 0 ? last : highest))
+  return id => {
+    let low = 0
+    for (let high = spans.length; low < high;) {
+      const middle = (low + high) >>> 1
+      if (compareIds(spans[middle].first, id) <= 0) low = middle + 1
+      else high = middle
+    }
+    return low > 0 && compareIds(id, reach[low - 1]) <= 0
+  }
+}
