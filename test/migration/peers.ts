@@ -97,8 +97,8 @@ export async function randomCommands(
   }
 }
 
-/** Commands after which Redis' own AOF and replicas differ from it. */
-export const NOT_PROPAGATED = [/DEBUG POPULATE/, /XREADGROUP .*[^>]$/]
+/** Commands after which Redis' own AOF and replicas differ from it. A failed BITFIELD still extends its string. */
+export const NOT_PROPAGATED = [/DEBUG POPULATE/, /BITFIELD .*OVERFLOW FAIL/, /XREADGROUP .*[^>]$/]
 
 function withoutBlocking(commands: Command[]): Command[] {
   const mayBlock = commands.some(command => /^B[LRZ]/.test(command[0]) || command.includes('BLOCK'))
