@@ -51,6 +51,8 @@ export interface BudgetConditions {
   readonly directoryBytes: number
   /** 0 to 1: the part of the data's share that measurements have shown to fit. */
   readonly scale: number
+  /** The part of the budget that child processes have. */
+  readonly childBytes?: number
 }
 
 /** The scale at which the data would fit even if all of it were on the JavaScript heap. */
@@ -59,9 +61,10 @@ export function initialScale(budgetBytes: number, heapLimitBytes: number): numbe
 }
 
 export function planBudget(settings: BudgetSettings, conditions: BudgetConditions): BudgetPlan {
-  const { memoryBudget, pageCacheBytes, checkpointDirtyBytes, maxmemory } = settings
+  const { pageCacheBytes, checkpointDirtyBytes, maxmemory } = settings
   const runtimeBytes = RUNTIME_BYTES + (settings.httpPort ? HTTP_BYTES : 0)
-  const usable = memoryBudget - runtimeBytes
+  const usable = Math.max(settings.memoryBudget - (conditions.childBytes ?? 0) - runtimeBytes, 2 * DATA_BYTES_MIN)
+  const memoryBudget = runtimeBytes + usable
   const share = usable * DATA_SHARE
   const data = Math.max(share * conditions.scale, DATA_BYTES_MIN)
   const openBytes = heapRoom(conditions.heapLimitBytes)

@@ -1,6 +1,7 @@
 // Enforces memory-budget: gives the store its limits and unloads the values that exceed the plan. It never deletes
 // data or refuses a command.
 
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Clock } from '../base/clock.js'
 import { availableMemory } from '../base/process-limits.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
@@ -25,6 +26,8 @@ const OVERFLOW_SHARE = 0.15
 /** Below this share of the budget, exempt memory is not worth a walk over the clients. */
 const EXEMPT_ABOVE = 0.75
 const EXEMPT_PAUSE_MS = 100
+/** Child processes together may take this share of the budget. */
+export const CHILD_SHARE = 0.5
 
 export interface BudgetHost {
   readonly clock: Clock
@@ -56,6 +59,7 @@ export class MemoryBudget {
   #exemptAtMs = 0
   #exemptBytes = 0
   #lastDataBytes = 0
+  #childBytes = 0
   #timer: NodeJS.Timeout | undefined
 
   constructor(host: BudgetHost) {
@@ -101,6 +105,31 @@ export class MemoryBudget {
     this.#sampleAtMs = 0
     this.#restartFeedback()
     this.#applyPlan()
+  }
+
+  /** Frees `bytes` of the budget and keeps them free until `run`, which runs a child process, has settled. */
+  async withReserved<T>(bytes: number, run: () => Promise<T>): Promise<T> {
+    this.#childBytes += bytes
+    try {
+      await this.#shrinkToPlan()
+      return await run()
+    } finally {
+      this.#childBytes -= bytes
+    }
+  }
+
+  async #shrinkToPlan(): Promise<void> {
+    const host = this.#host
+    const hasExcess = (): boolean => host.mayUnload() && this.#excessBytes > 0
+    const unload = async (): Promise<void> => {
+      // Bounded, since clients may load data as fast as it goes.
+      for (let left = this.#excessBytes; left > 0 && hasExcess() && this.#unload(); left -= STEP_BYTES) await nextTurn()
+    }
+    if (host.mayUnload()) this.#applyPlan()
+    await unload()
+    // The store reports a failed checkpoint itself.
+    if (hasExcess()) await host.store().checkpoint().then(unload, unload)
+    if (this.measuresProcess && this.#usage() > 1) host.collect(true)
   }
 
   /** Call between commands, every few of them. True when there is more to unload. */
@@ -178,7 +207,9 @@ export class MemoryBudget {
 
   #newPlan(directoryBytes: number): BudgetPlan {
     const { scale } = this.#feedback
-    return planBudget(this.#host.settings, { heapLimitBytes: this.#heapLimitBytes, directoryBytes, scale })
+    const { settings } = this.#host
+    const childBytes = Math.min(this.#childBytes, settings.memoryBudget * CHILD_SHARE)
+    return planBudget(settings, { heapLimitBytes: this.#heapLimitBytes, directoryBytes, scale, childBytes })
   }
 
   #applyPlan(): void {

@@ -39,6 +39,7 @@ export class Applier {
   #nextSequence = 0
   #untilCheck = 0
   #sliceEndUs = 0
+  #lackedKeyRoom = false
 
   constructor(parts: ReplicationParts, session: ClientSession, signal: AbortSignal) {
     this.#parts = parts
@@ -115,9 +116,17 @@ export class Applier {
     const { executor } = this.#parts
     const { store } = this.#parts.dataset
     if (executor.held || executor.runner.dead || executor.pause.mode !== undefined) return true
-    if (store.congested || store.writeFault !== undefined) return true
+    if (store.congested || store.writeFault !== undefined || this.#lacksKeyRoom()) return true
     // The disk reserve is used first: the stream may bring the deletions that free space.
     return store.reserveExhausted || (!store.lastCheckpointOk && store.growthRefusal(0) !== undefined)
+  }
+
+  /** A replica cannot refuse a key, so it stops after the batch that overdrew the directory's memory. */
+  #lacksKeyRoom(): boolean {
+    const { executor, log } = this.#parts
+    const lacks = !executor.keyspace.directoryMemory.hasRoomFor(0)
+    if (lacks && !this.#lackedKeyRoom) log.warning('Replication is paused: no memory is left for new keys')
+    return (this.#lackedKeyRoom = lacks)
   }
 
   #runBatch(step: () => boolean): boolean {

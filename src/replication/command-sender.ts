@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { CHILD_SHARE } from '../memory/memory-budget.js'
 import type { StoreSnapshot } from '../storage/lmdb/store-snapshot.js'
 import type { CommandStream } from './command-stream.js'
 import { encodeSnapshot } from './redis-formats.js'
@@ -9,8 +10,9 @@ import { Sender } from './sender.js'
 import type { SenderParts } from './sender.js'
 import { Spool } from './spool.js'
 
-/** Each full sync runs a child process, whose memory is outside the budget. Further ones wait. */
+/** Each full sync runs a child process, whose memory is taken from the budget. Further ones wait. */
 const TRANSFERS_MAX = 3
+const CHILD_BYTES = 80 * 1024 * 1024
 const TRANSFER_WAIT_MS = 50
 
 export class CommandSender extends Sender {
@@ -40,21 +42,24 @@ export class CommandSender extends Sender {
   }
 
   protected async transfer(): Promise<void> {
-    const { handshake } = this.parts
-    if (this.#marks === undefined) {
+    const { handshake, budget, config } = this.parts
+    const marks = this.#marks
+    if (marks === undefined) {
       this.send(handshake.capabilities.has('psync2') ? `+CONTINUE ${this.#stream.id}\r\n` : '+CONTINUE\r\n')
       this.state = 'online'
       this.streaming = true
       return
     }
     const { signal } = this.#closing
-    while (this.#stream.transfers >= TRANSFERS_MAX) await sleep(TRANSFER_WAIT_MS, undefined, { signal })
+    const transfersMax = Math.min(Math.floor((config.values.memoryBudget * CHILD_SHARE) / CHILD_BYTES), TRANSFERS_MAX)
+    while (this.#stream.transfers >= transfersMax) await sleep(TRANSFER_WAIT_MS, undefined, { signal })
     this.#stream.transfers++
-    await this.#fullSync(this.#marks).finally(() => this.#stream.transfers--)
+    await budget.withReserved(CHILD_BYTES, () => this.#fullSync(marks)).finally(() => this.#stream.transfers--)
   }
 
   async #fullSync(marks: Map<number, number>): Promise<void> {
     const { handshake, session } = this.parts
+    this.#closing.signal.throwIfAborted()
     const snapshot = await this.takeSnapshot()
     this.sentOffset = marks.get(snapshot.sequence)!
     this.#marks = undefined

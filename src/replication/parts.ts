@@ -6,6 +6,7 @@ import type { Config } from '../config/config.js'
 import type { SessionRegistry } from '../exec/clients/session-registry.js'
 import type { Executor } from '../exec/executor.js'
 import type { NodeLimitsJournal } from '../exec/node-limits-journal.js'
+import type { MemoryBudget } from '../memory/memory-budget.js'
 import type { Store } from '../storage/store.js'
 import type { ApplyState } from './apply-state.js'
 import type { ChangeFeed } from './change-feed.js'
@@ -26,7 +27,7 @@ export interface ReplicationParts {
   readonly clock: Clock
   readonly executor: Executor
   readonly sessions: SessionRegistry
-  readonly budget: { enforce(): void }
+  readonly budget: Pick<MemoryBudget, 'enforce' | 'withReserved'>
   readonly dataset: {
     readonly store: Store
     readonly feed: ChangeFeed

@@ -16,12 +16,12 @@ import { toRedis } from './to-redis.js'
 
 /** Makes a closed data directory with everything in its checkpoint. Resolves with the stream's selected database. */
 export async function importFile(
-  { config, log }: ReplicationParts,
+  { config, log, budget }: ReplicationParts,
   file: string,
   dir: string,
   signal: AbortSignal,
 ): Promise<number> {
-  return (await importRdb(file, dir, { config, log, signal })).streamDatabase
+  return (await importRdb(file, dir, { config, log, budget, signal })).streamDatabase
 }
 
 /** The effects for a command of a Redis primary. @throws ReplyError when it is not supported */

@@ -12,6 +12,7 @@ import type { DatasetObserver } from '../replication/parts.js'
 import { commitSwap } from '../storage/store-swap.js'
 import type { EffectArgument } from '../exec/context.js'
 import type { Executor } from '../exec/executor.js'
+import { withinKeyRoom } from '../recovery/key-room.js'
 import { Loading } from '../recovery/loading.js'
 import type { MemoryControl } from './memory-control.js'
 import { NodeLimitsJournal } from '../exec/node-limits-journal.js'
@@ -30,7 +31,7 @@ export interface DatasetParts {
   readonly log: Log
   readonly clock: Clock
   readonly table: CommandTable
-  readonly memory: Pick<MemoryControl, 'adopt' | 'dirtyBytesMax' | 'budget'>
+  readonly memory: Pick<MemoryControl, 'adopt' | 'dirtyBytesMax' | 'budget' | 'purge'>
   readonly overrides: StoreOverrides
   /** Records a LATENCY sample. */
   readonly took: (event: string, ms: number) => void
@@ -67,13 +68,15 @@ export class Dataset {
   }
 
   /** Recovers in time slices. Clients that `listen` lets in get -LOADING until then. */
-  async load(listen: () => Promise<void>): Promise<void> {
+  async load(listen: () => Promise<void>, isFullSync = false): Promise<void> {
     const executor = this.#parts.executor()
     const sizes = this.store.loadSizes
     this.loading = new Loading(sizes, this.#parts.clock, this.#parts.log)
     executor.loading = true
     await listen()
-    await this.loading.run(this.#recovery())
+    const steps = this.#recovery()
+    const purge = (): void => this.#parts.memory.purge()
+    await this.loading.run(isFullSync ? withinKeyRoom(steps, this.keyspace.directoryMemory, purge) : steps)
     executor.loading = false
     this.loading = undefined
   }
@@ -117,7 +120,7 @@ export class Dataset {
     await this.load(async () => {
       if (this.#closing) this.cancelLoading()
       this.#resume()
-    })
+    }, swap)
   }
 
   async #reopen(swap: boolean): Promise<void> {

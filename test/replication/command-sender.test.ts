@@ -16,6 +16,8 @@ t.test('a fourth full sync waits until another has ended', async t => {
     handshake: { host: 'replica' },
     clock: { monotonicUs: () => 0 },
     dataset: { store: { snapshot, sink: { journal: { nextSequence: 1 } } } },
+    config: { values: { memoryBudget: 1 << 30 } },
+    budget: { withReserved: (_bytes: number, run: () => Promise<void>) => run() },
     closed: () => undefined,
   } as unknown as SenderParts
   const stream = new CommandStream(new Spool(tempDir(t)), { addReplica: () => undefined, translate: () => [] })

@@ -24,28 +24,26 @@ t.comment(`SEED=${rng.seed}`)
 
 const replica = await startNode(t)
 const journal = () => (replica.server.durability as Store).sink.journal
-let script: { isMillrace: boolean; stream: Buffer } | undefined
-const primary = createServer({ allowHalfOpen: true }, socket => {
-  const own = script
-  script = undefined
-  socket.on('error', () => undefined).on('end', () => socket.destroy())
-  socket.on('data', bytes => {
-    if (own === undefined || socket.writableEnded) return
-    if (bytes.includes('PSYNC')) socket.end(own.stream)
-    else socket.write(bytes.includes('millrace') && !own.isMillrace ? '-ERR unknown\r\n' : '+OK\r\n')
-  })
-}).listen(0, '127.0.0.1')
-await once(primary, 'listening')
-t.teardown(() => void primary.close())
 
 /** Has the replica take `stream` as the answer to PSYNC. Returns why the link ended. */
 async function feed(stream: Buffer, isMillrace = true): Promise<string> {
-  await replica.say('PING')
-  script = { isMillrace, stream }
+  // Each stream has its own listener, which answers only its first connection: a retry must not take another's.
+  let connections = 0
+  const primary = createServer({ allowHalfOpen: true }, socket => {
+    const isFirst = connections++ === 0
+    socket.on('error', () => undefined).on('end', () => socket.destroy())
+    socket.on('data', bytes => {
+      if (!isFirst || socket.writableEnded) return
+      if (bytes.includes('PSYNC')) socket.end(stream)
+      else socket.write(bytes.includes('millrace') && !isMillrace ? '-ERR unknown\r\n' : '+OK\r\n')
+    })
+  })
+  await once(primary.listen(0, '127.0.0.1').unref(), 'listening')
   await replica.say(`REPLICAOF 127.0.0.1 ${(primary.address() as AddressInfo).port}`)
   let error: string | undefined
   await until('the link ends', async () => (error = (await info(replica.client)).master_link_last_error) !== undefined)
   await replica.say('REPLICAOF NO ONE')
+  primary.close()
   return error!
 }
 

@@ -1,7 +1,7 @@
 // Policies in a stream file. Each section holds the arguments of XCFGSET or XCFGRESTORE commands, so that the server
 // validates and authorizes whatever `load-stream` sends.
 
-import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
+import { formatId } from '../../base/stream-id.js'
 import { originsOf } from '../../commands/stream/delivery/dead-letters.js'
 import { COUNTERS } from '../../commands/stream/delivery/policy-outcome.js'
 import { QUEUE_NAMES } from '../../commands/stream/stream-config-restore.js'
@@ -10,6 +10,7 @@ import { Request } from '../../resp/request.js'
 import type { ByteReader } from '../../storage/pages/byte-reader.js'
 import { wordsOf } from '../../types/stream/delivery/entry-fields.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
+import { PendingLists } from '../../types/stream/groups/pending-lists.js'
 import { tokenOf } from '../../types/stream/policy/schedule.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import type { ConsumerGroup, Stream } from '../../types/stream/stream-api.js'
@@ -38,7 +39,8 @@ export function writePolicies(file: StreamFileWriter, stream: Stream, onSection:
     }
   }
   const groups = stream.groups().filter(group => group.delivery !== undefined)
-  for (const group of groups) write(SECTION.policyState, groupState(group, group.delivery!))
+  const lists = new PendingLists(stream)
+  for (const group of groups) write(SECTION.policyState, groupState(group, group.delivery!, lists))
   write(
     SECTION.policyState,
     Object.entries(policy.state).map(([name, value]) => ['COUNTER', name, value]),
@@ -82,11 +84,11 @@ function* scheduledEntries(policy: StreamPolicy): Generator<Arguments> {
   }
 }
 
-function* groupState(group: ConsumerGroup, delivery: GroupDelivery): Generator<Arguments> {
+function* groupState(group: ConsumerGroup, delivery: GroupDelivery, lists: PendingLists): Generator<Arguments> {
   const prefix = ['GROUP', group.name]
   for (const name of COUNTERS) yield [...prefix, 'COUNTER', name, delivery.record.counter(name)]
   for (const origin of originsOf(delivery)) yield [...prefix, 'ORIGIN', origin]
-  for (const { id } of group.pendingRange(ID_MIN, ID_MAX)) {
+  for (const { id } of lists.all(group).entries()) {
     const payload = delivery.payloadOf(id)
     if (payload !== undefined) yield [...prefix, 'REDRIVEN', formatId(id), ...wordsOf(payload)]
     const hold = delivery.index.holdOf(id)

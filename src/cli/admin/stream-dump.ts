@@ -17,6 +17,7 @@ import { recoverJournal } from '../../storage/wal/recovery.js'
 import { Table } from '../../storage/row.js'
 import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb/store-position.js'
 import type { ConsumerGroup } from '../../types/stream/groups/group.js'
+import { PendingLists } from '../../types/stream/groups/pending-lists.js'
 import type { Pending } from '../../types/stream/pel/pending.js'
 import { Stream, streamType } from '../../types/stream/stream.js'
 import { quoted } from './finding-text.js'
@@ -140,6 +141,7 @@ class Dump {
   readonly #file: StreamFileWriter
   readonly #rows: ReadRows
   readonly #progress: Progress
+  readonly #lists: PendingLists
   #entries = 0
   #pending = 0
 
@@ -148,6 +150,7 @@ class Dump {
     this.#file = file
     this.#rows = rows
     this.#progress = progress
+    this.#lists = new PendingLists(stream)
   }
 
   run(key: string, database: number, expireAtMs: number): string {
@@ -173,7 +176,7 @@ class Dump {
   #deleted(groups: readonly ConsumerGroup[]): void {
     const deleted = new Map<string, StreamId>()
     for (const group of groups) {
-      for (const { id } of group.pendingRange(ID_MIN, ID_MAX)) {
+      for (const { id } of this.#lists.all(group).entries()) {
         if (!this.#stream.has(id)) deleted.set(formatId(id), id)
         this.#rows.cache.advance()
       }
@@ -215,11 +218,12 @@ class Dump {
 
   #group(group: ConsumerGroup): void {
     const consumers = group.consumers()
+    const pending = this.#lists.all(group)
     this.#file.section(SECTION.group, writer => {
       writer.sizedText(group.name)
       writer.sizedText(formatId(group.lastDeliveredId))
       writer.sizedText(String(group.position ?? group.entriesRead ?? ''))
-      for (const count of [consumers.length, group.pendingCount]) writer.sizedText(String(count))
+      for (const count of [consumers.length, pending.count()]) writer.sizedText(String(count))
     })
     const places = new Map<number, number>()
     for (const { name, number, seenMs, activeMs } of consumers) {
@@ -249,9 +253,9 @@ class Dump {
       if (some.length === PENDING_PER_SECTION) flush()
       this.#rows.cache.advance()
     }
-    for (const row of group.pendingRange(ID_MIN, ID_MAX)) if (row.owner !== undefined) add(row)
+    for (const row of pending.entries()) if (row.owner !== undefined) add(row)
     // What XNACK released is claimed in the order of its release.
-    if (group.releasedCount > 0) for (const row of group.oldestPending(0)) if (row.owner === undefined) add(row)
+    for (const row of this.#lists.released(group).entries()) add(row)
     flush()
   }
 }

@@ -207,6 +207,19 @@ export class Idempotence {
     return this.#producers.all()
   }
 
+  get producerCount(): number {
+    return this.#producers.size
+  }
+
+  hasProducer(name: string): boolean {
+    return this.#producers.get(name) !== undefined
+  }
+
+  /** See PartTable.inspect(). */
+  inspectProducers(visit: (producer: Producer) => void): void {
+    this.#producers.inspect(visit)
+  }
+
   #note(name: string, digest: string, id: StreamId, addedMs: number, defaults: IdempotenceLimits): void {
     const known = this.#producers.get(name)
     this.#onChange()

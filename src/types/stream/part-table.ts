@@ -72,7 +72,9 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
 
   /** Scans the rows, or resumes that. @throws CorruptionError, PageMiss, as do all methods that return parts */
   open(): void {
-    if (this.#state === 'scanning') this.#scan(SCAN_LOADS_MAX)
+    if (this.#state !== 'scanning') return
+    // Nothing unloads read-only parts, and a group or producer can be large.
+    this.#scan(this.home.rows.readOnly === true && this.kind !== 'consumer' ? FEW_PARTS : SCAN_LOADS_MAX)
   }
 
   get(name: string): T | undefined {
@@ -83,6 +85,16 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
   withId(id: number): T | undefined {
     this.open()
     return this.#loaded.withId(id) ?? this.#load(id)
+  }
+
+  /** For read-only rows: as withId(), but an unloaded part stays so, and only its record's fields may be used. */
+  protected peek(id: number): T | undefined {
+    this.open()
+    const loaded = this.#loaded.withId(id)
+    if (loaded !== undefined) return loaded
+    const part = this.#read(id)
+    part?.unload()
+    return part
   }
 
   /** Loads all of them. Ascending by the bytes of the name. */

@@ -16,7 +16,7 @@ export class Consumers extends PartTable<Consumer> {
 
   /** @throws CorruptionError when a PEL record names a consumer that does not exist */
   numbered(number: number): Consumer {
-    const consumer = this.withId(number)
+    const consumer = this.home.rows.readOnly === true ? this.peek(number) : this.withId(number)
     if (consumer === undefined) throw new CorruptionError(`group ${this.home.object.id} has no consumer ${number}`)
     return consumer
   }
