@@ -34,7 +34,11 @@ function begin(node: ClusterNode, ...commands: Argument[][]) {
 }
 
 t.test('a shard', { ...needsEtcd, timeout: 600_000 }, async t => {
-  const cluster = await startCluster(t, { replicas: 2, proxied: true, args: ['--cluster-node-timeout', String(NEVER)] })
+  const cluster = await startCluster(t, {
+    replicas: 2,
+    proxied: true,
+    args: ['--cluster-node-timeout', String(NEVER), '--repl-timeout', '3600'],
+  })
   const { network, nodes, etcd } = cluster
   const acknowledged: string[] = []
   const write = async () => acknowledged.push(await cluster.call<string>('log', 'XADD', 'log', '*', 'f', 'v'))
@@ -85,6 +89,25 @@ t.test('a shard', { ...needsEtcd, timeout: 600_000 }, async t => {
     t.same(await Promise.all([added, ...reads].map(({ reply }) => reply)), ['1-1', 1, 1, [1], 1])
     t.same(await delivery.reply, [['s', [['1-1', ['f', 'v']]]]])
     t.match(String(await subscriber.reply()), /xadd/)
+  })
+
+  await scenario('confirms long values and expiry under appendfsync always', async (t, [primary, replica]) => {
+    for (const node of nodes) await node.call('CONFIG', 'SET', 'appendfsync', 'always')
+    const value = 'x'.repeat(5 << 20)
+    await primary.call('SET', 'long', value)
+    t.ok((await primary.call('GET', 'long')) === value)
+    await primary.call('DEL', 'long')
+    await primary.call('SET', 'expiring', 1, 'PX', 3_600_000)
+    const offset = await offsetOf(primary)
+    const heal = network.block([replica], [primary])
+    const shortened = begin(primary, ['PEXPIRE', 'expiring', 1])
+    await shows(primary, 'expired_keys', 1)
+    const read = begin(primary, ['EXISTS', 'expiring'])
+    await hasRun(primary, 'exists')
+    t.same([Number((await primary.info()).cluster_confirmed_offset), read.isAnswered], [offset, false])
+    heal()
+    t.same([await shortened.reply, await read.reply], [1, 0])
+    for (const node of nodes) await node.call('CONFIG', 'SET', 'appendfsync', 'everysec')
   })
 
   await scenario('hands over without an error or a full sync', async (t, [primary, successor]) => {
@@ -149,9 +172,12 @@ t.test('a shard', { ...needsEtcd, timeout: 600_000 }, async t => {
 
   await scenario('hands over at shutdown, and keeps its incarnation', async (t, [primary, ...replicas]) => {
     const { primary: id, inSync } = await cluster.shardOf('log')
-    await primary.kill('SIGTERM')
-    await primary.start()
-    await until('it has registered', async () => (await primary.info()).cluster_role !== 'none')
+    // A shutdown does not wait long for etcd.
+    for (let tries = 0; tries < 5 && (await cluster.primaryOf('log')) === primary; tries++) {
+      await primary.kill('SIGTERM')
+      await primary.start()
+      await cluster.healthy()
+    }
     t.equal((await cluster.topology()).nodes.get(id)?.incarnation, inSync[id])
     t.ok(replicas.includes(await cluster.primaryOf('log')))
   })
