@@ -1,6 +1,6 @@
 // One attempt at a move, on the source's primary: copy a checkpoint, catch up, hold the slots, switch their owner.
 
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { SLOT_MOVE_VERSION } from '../../commands/table/slot-moves.js'
 import { settingsEffect } from '../../replication/apply-state.js'
 import { requestOf } from '../../resp/request.js'
@@ -21,6 +21,7 @@ const SILENCE_US_MAX = 500_000
 const HOLD_MS_MAX = 1000
 /** Writers are slowed down once the backlog has not reached a new low for this long. */
 const PATIENCE_US = 3_000_000
+const ETCD_RETRY_MS = 250
 const ROUND_US = 50_000
 
 export interface Attempt {
@@ -71,7 +72,7 @@ export class SlotSender {
       this.#attempt.progress.state = 'catching-up'
       // A slow link or disk gets more time with each try.
       for (let holdMs = HOLD_MS_MAX; ; holdMs += HOLD_MS_MAX) {
-        await this.#catchUp(backlog)
+        await this.#prepare(backlog)
         if (await this.#handOver(backlog, holdMs)) return
       }
     } catch (error) {
@@ -160,14 +161,20 @@ export class SlotSender {
     }
   }
 
+  /** Gets past the slow part of the target's sync, and past an etcd outage, before clients have to wait. */
+  async #prepare(backlog: ChangeBacklog): Promise<void> {
+    for (; ; await sleep(ETCD_RETRY_MS)) {
+      await this.#catchUp(backlog)
+      await this.#sent
+      await this.#link.call(['SYNC'])
+      if (await this.#parts.node.store.refresh().catch(() => undefined)) return this.#catchUp(backlog)
+    }
+  }
+
   /** False when the target did not get everything within `holdMs`. */
   async #handOver(backlog: ChangeBacklog, holdMs: number): Promise<boolean> {
     const { node, clock, log } = this.#parts
     const { start, progress, closing } = this.#attempt
-    // The slow part of the sync, and an etcd outage, should be met before clients have to wait.
-    await this.#sent
-    await Promise.all([this.#link.call(['SYNC']), node.store.refresh()])
-    await this.#catchUp(backlog)
     const startUs = clock.monotonicUs()
     const hold = new TimedHold(this.#parts, this.#slots, holdMs)
     try {

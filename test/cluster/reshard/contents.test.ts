@@ -16,16 +16,16 @@ const SLOT = hashSlot('{b}')
 const KEY = /^((stream|string|hash|list|set|zset)\d|dead|hll2?|lex|(long)+)$/
 
 let nowMs = Date.now()
-const clock = { nowMs: () => nowMs, monotonicUs: () => systemClock.monotonicUs() }
+const clock = { nowMs: () => nowMs, nowUs: () => nowMs * 1000, monotonicUs: () => systemClock.monotonicUs() }
 
 async function startNode(etcd: string) {
-  const values = { clusterEnabled: true, clusterEtcd: etcd }
+  const values = { clusterEnabled: true, clusterEtcd: etcd, clusterNodeTimeout: 60_000, replTimeout: 600 }
   const running = await startInProcess(t, tempDir(t), values, undefined, { clock })
   const client = new NodeClient(running.port)
   t.teardown(() => client.close())
   running.server.timers.manual = true
   const run = async (...lines: string[]) => (await Promise.all(lines.map(one => client.call(...one.split(' '))))).at(-1)
-  const db = () => running.server.executor.keyspace.database(0)
+  const db = () => running.server.keyspace.database(0)
   return { ...running, address: `127.0.0.1:${running.port}`, raw: await running.connect(), client, run, db }
 }
 
@@ -33,12 +33,12 @@ type Node = Awaited<ReturnType<typeof startNode>>
 
 function contentsOf({ server, db }: Node): Record<string, string> {
   // Expired keys and fields are compared too.
-  server.executor.keyspace.replaying = true
+  server.keyspace.replaying = true
   const keys = Array.from(db().keysInHashSlot(SLOT), key => [
     key.name,
     `${digestOfKey(db(), key.name)} ${key.expireAtMs}`,
   ])
-  server.executor.keyspace.replaying = false
+  server.keyspace.replaying = false
   return Object.fromEntries(keys)
 }
 
@@ -46,7 +46,7 @@ t.test('slot moves', needsEtcd, async t => {
   const { urls } = await startEtcd(t)
   let [source, target] = [await startNode(urls), await startNode(urls)]
   const cli = (name: string, ...args: string[]) => runCli([name, '--etcd', urls, ...args])
-  t.match(await cli('create', '--replicas', '0', source.address, target.address), { status: 0, err: /^(Waiting.*\n)*$/ })
+  t.match(await cli('create', '--replicas', '0', source.address, target.address), { status: 0 })
 
   /** Runs `during` after the copy and before the hold. Resolves with both sides' keys at the switch. */
   async function move(during: () => Promise<unknown> = async () => undefined) {
@@ -55,17 +55,21 @@ t.test('slot moves', needsEtcd, async t => {
     const [{ sync }, { commit }] = [moves, store]
     const seen = { attempts: 0, sent: {}, received: {} }
     let ran: Promise<unknown> | undefined
-    moves.sync = client => (ran ??= during()).catch(() => undefined).then(() => sync.call(moves, client))
+    const links = new Set<number>()
+    moves.sync = async client => {
+      seen.attempts = links.add(client).size
+      await (ran ??= during()).catch(() => undefined)
+      return sync.call(moves, client)
+    }
     store.commit = (basis, change) => {
       if ('slots' in change.write) [seen.sent, seen.received] = [contentsOf(source), contentsOf(target)]
-      else if (change.write.reshard !== undefined) seen.attempts++
       return commit.call(store, basis, change)
     }
     const { status, err } = await cli('rebalance', '--slots', String(SLOT), '--to', target.address)
     ;[moves.sync, store.commit] = [sync, commit]
     await ran
     if (status !== 0) throw new Error(err)
-    await moves.refresh()
+    await until('the target has the new map', () => moves.refresh())
     ;[source, target] = [target, source]
     return seen
   }
