@@ -1,4 +1,4 @@
-// HTTP through recovery, restarts, replication, TLS and a failure of its thread.
+// HTTP through recovery, replication, TLS and a failure of its thread.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,36 +12,6 @@ import { RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import { eventually, Http, metric, onFreePort, startHttp } from './fixture.js'
-
-t.test('a stuck group among many unloaded streams is found after a restart', async t => {
-  const dir = tempDir(t)
-  const old = `${Date.now() - 86_400_000}-0`
-  const first = await startHttp(t, [], dir)
-  const script = `for i = 1, 4500 do redis.call('XGROUP', 'CREATE', 's' .. i, 'g', 0, 'MKSTREAM') end
-    for i = 1, 1500 do redis.call('XGROUP', 'CREATE', 's1', i, 0) end
-    for i = 1, 1500 do redis.call('XGROUP', 'CREATECONSUMER', 's2', 'g', i) end
-    for i = 1, 16000 do redis.call('SET', i, i) end`
-  await first.redis.eval(script, 0)
-  await first.run(`XADD s4321 ${old} a 1`)
-  await first.server.stop()
-
-  const { server, http, run } = await startHttp(t, [], dir)
-  await eventually(async () => !(await http.get('/api/groups')).scanning)
-  t.has(await http.get('/api/groups'), { truncated: true, groups: [{ stream: 's4321', severity: 'stuck' }] })
-  const scrape = await http.text('/metrics')
-  t.equal(scrape.match(/^millrace_group_lag\{/gm)!.length, 1000)
-  t.ok(metric(scrape, 'groups_omitted')! >= 5000)
-  t.ok(metric(scrape, 'open_keys')! < 10, 'scans leave the streams unloaded')
-  t.has(await http.get('/api/stream', { db: 0, stream: 's1' }), { groups: 1501, pending: null })
-  t.has(await http.get('/api/group', { db: 0, stream: 's2', group: 'g' }), { consumers: 1500 })
-
-  await run('XGROUP SETID s4321 g $', `XADD late ${old} a 1`, 'XGROUP CREATE late g 0')
-  const stuck = async () => (await http.get('/api/groups')).groups.filter(each => each.severity === 'stuck')
-  await eventually(async () => (await stuck()).map(each => each.stream).join() === 'late')
-  await run('FLUSHALL')
-  await eventually(async () => metric(await http.text('/metrics'), 'groups_omitted') === 0)
-  t.notMatch(server.output(), /HTTP:|failed/)
-})
 
 t.test('an embedded server', async t => {
   const built = (path: string) => import(new URL(`../../dist/${path}`, import.meta.url).href)

@@ -2,6 +2,7 @@
 // wherever other work may run. Across a yield it may keep its stream, but must look groups and entries up again.
 
 import { setImmediate as nextIteration } from 'node:timers/promises'
+import { hashSlot } from '../../base/hash-slot.js'
 import type { Executor } from '../../exec/executor.js'
 import type { KeyInfo, Keyspace } from '../../keyspace/keyspace.js'
 import { PageMiss } from '../../storage/cache/page-misses.js'
@@ -59,6 +60,8 @@ export class StreamReader {
 
   /** Undefined unless the key is a stream that has not expired. Opens nothing. */
   find(db: number, key: string): KeyInfo | undefined {
+    // While a slot moves, two shards have its keys.
+    if (this.executor.server.cluster?.router.owns(hashSlot(key)) === false) return undefined
     const info = this.keyspace.database(db).info(key)
     return info?.type === 'stream' && (info.expireAtMs === 0 || info.expireAtMs >= this.nowMs()) ? info : undefined
   }

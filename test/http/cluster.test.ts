@@ -1,0 +1,33 @@
+// Shards, roles and lag in the API and the metrics of cluster nodes.
+
+import t from 'tap'
+import { needsEtcd, startCluster } from '../cluster/harness.js'
+import { eventually, metric, onFreePort } from './fixture.js'
+
+t.test('a primary and its replica report their shard', needsEtcd, async t => {
+  const cluster = await startCluster(t, { shards: 0, create: false, args: ['--cluster-node-timeout', '120000'] })
+  const start = () => onFreePort(port => cluster.addNode(['--http-port', String(port)]))
+  const [[first, primary], [second, replica]] = await Promise.all([start(), start()])
+  t.has(await eventually(() => primary.get('/api/cluster')), { enabled: true, ok: false })
+  const created = await cluster.cli('create', '--timeout', '200', '--replicas', '1', first.address, second.address)
+  t.equal(created.status, 0, 'created', created)
+
+  const entry = { db: 0, stream: 'jobs', fields: [{ name: 'a', value: '1' }] }
+  await eventually(() => primary.post('/api/add', entry))
+  await t.rejects(replica.post('/api/add', entry), /^421.*MOVED/)
+  t.has(await eventually(() => replica.get('/api/stream', { db: 0, stream: 'jobs' })), { groups: 0, allowed: [] })
+
+  const { shards } = await eventually(async () => {
+    const view = await primary.get('/api/cluster')
+    const { lag, inSync } = view.shards[0].nodes[1]
+    return view.ok && view.etcdConnected === true && inSync === true && lag === 0 && view
+  })
+  const nodes = [
+    { address: first.address, role: 'primary', self: true },
+    { address: second.address, role: 'replica' },
+  ]
+  t.has(shards, [{ slots: [[0, 16383]], nodes }])
+  const scrape = await primary.text('/metrics')
+  t.equal(metric(scrape, `cluster_shard_slots{shard="${shards[0].id}"}`), 16384)
+  t.equal(scrape.match(/^millrace_cluster_node_in_sync\{/gm)?.length, 2)
+})
