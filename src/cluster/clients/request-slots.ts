@@ -41,9 +41,10 @@ export class RequestSlots {
   readonly #commands: readonly { readonly position: number; readonly keys: readonly KeySpec[] }[]
 
   constructor(table: CommandTable) {
-    this.#commands = table.rows.map(({ spec: { keys } }) => ({
+    this.#commands = table.rows.map(({ name, spec: { keys } }) => ({
       position: fixedPosition(keys),
-      keys: keys.map(key => ({ ...key, flags: [] })),
+      // A client may unsubscribe on any node.
+      keys: name === 'sunsubscribe' ? [] : keys.map(key => ({ ...key, flags: [] })),
     }))
   }
 

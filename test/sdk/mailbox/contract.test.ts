@@ -29,7 +29,7 @@ async function contract(t: Test, backend: Backend): Promise<void> {
 await contract(t, memoryBackend())
 await onEachDeployment(t, 'the contract', async (t, deployment) => {
   const client = await deployment.connect()
-  const durability = deployment.name === 'millrace' ? undefined : 'trusted'
+  const durability = deployment.name.startsWith('millrace') ? undefined : 'trusted'
   await contract(t, serverBackend('day buckets', client, 'scripts', durability))
   await contract(t, serverBackend('streams', client, 'streams', durability))
 })

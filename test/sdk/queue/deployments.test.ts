@@ -116,7 +116,7 @@ const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> 
   },
   'the documented rights suffice, also without channels': async (t, deployment) => {
     const rules = />secret([^`]+)/.exec(textOf('docs/queue.md'))![1].trim().split(/\s+/)
-    if (deployment.name === 'cluster') rules.push('+eval', '+cluster|slots', '+cluster|info')
+    if (deployment.name.endsWith('cluster')) rules.push('+eval', '+cluster|slots', '+cluster|info')
     await deployment.onEveryNode('SCRIPT', 'FLUSH')
     for (const [i, fewer] of [[], ['resetchannels'], ['-@pubsub', '-type']].entries()) {
       await useEveryStep(t, await open(t, await user(deployment, `user${i}`, [...rules, ...fewer]), 's'))
@@ -218,7 +218,12 @@ const CASES: Record<string, (t: Test, deployment: Deployment) => Promise<void>> 
     const producer = await open(t, deployment.client(), 'full')
     await producer.storage.publish('a')
     await enqueue(producer, 0, 1)
-    await deployment.onEveryNode('CONFIG', 'SET', deployment.name === 'millrace' ? 'max-disk-bytes' : 'maxmemory', 1)
+    await deployment.onEveryNode(
+      'CONFIG',
+      'SET',
+      deployment.name.startsWith('millrace') ? 'max-disk-bytes' : 'maxmemory',
+      1,
+    )
     await eventually('publishing is refused', () =>
       producer.storage.publish('b').then(
         () => false,
