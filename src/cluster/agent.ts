@@ -275,7 +275,7 @@ export class ClusterAgent implements LocalNode, ShardHooks {
       new PrimaryRole({
         values: this.#values,
         sequence: () => replication.sequence,
-        reachesEtcd: () => this.store.failure === undefined,
+        reachesEtcd: () => this.store.isCurrent,
         journalFails: () => dataset.store.writeFault !== undefined,
         scheduleCommit: () => executor.tick.schedule(),
       }),

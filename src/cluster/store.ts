@@ -25,6 +25,7 @@ export interface Change {
 
 const POLL_MS = 1000
 const REWATCH_MS = 250
+const CURRENT_MS = 2500
 
 export class ClusterStore {
   readonly etcd: EtcdClient
@@ -38,6 +39,7 @@ export class ClusterStore {
   #reading: Promise<unknown> = Promise.resolve()
   #nextRead: Promise<Topology> | undefined
   #readRevision = 0
+  #readAtMs = -Infinity
   #wentBack = false
 
   /** Does not connect yet. @throws UsageError */
@@ -47,6 +49,11 @@ export class ClusterStore {
       throw new UsageError("A cluster name has 1 to 64 letters, digits, '_', '.' or '-'")
     this.#prefix = `/millrace/${name}/`
     this.etcd = new EtcdClient(options)
+  }
+
+  /** A recent read has succeeded. `failure` is set later: only when every endpoint has timed out. */
+  get isCurrent(): boolean {
+    return this.failure === undefined && performance.now() - this.#readAtMs < CURRENT_MS
   }
 
   /** Resolves with a view that has every change committed before this call. */
@@ -114,10 +121,12 @@ export class ClusterStore {
 
   async #refresh(): Promise<Topology> {
     this.#nextRead = undefined
+    const startMs = performance.now()
     // etcd reads every key of a range, so idle polls would cost it the square of the number of nodes.
     const isIdle = this.failure === undefined && (await this.etcd.revision(this.#prefix)) === this.#readRevision
     const topology = isIdle ? this.topology : await this.#read(this.topology)
     this.failure = undefined
+    this.#readAtMs = startMs
     if (topology === this.topology) return topology
     this.topology = topology
     for (const listener of this.#listeners) listener(topology)

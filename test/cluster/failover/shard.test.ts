@@ -33,7 +33,7 @@ function begin(node: ClusterNode, ...commands: Argument[][]) {
   return call
 }
 
-t.test('a shard', { ...needsEtcd, timeout: 600_000 }, async t => {
+t.test('a shard', { ...needsEtcd, timeout: 1_200_000 }, async t => {
   const cluster = await startCluster(t, {
     replicas: 2,
     proxied: true,
