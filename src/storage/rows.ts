@@ -103,8 +103,11 @@ export interface PageCache {
   unloadParts(bytes: number): number
   /** Adds something that was just read or has just become resident. */
   admit(item: Evictable): void
-  /** As admit(), of a page that was read, perhaps never to be used again. Its `usedTick` is that of its last use. */
-  admitRead(item: Evictable): void
+  /**
+   * As admit(), of a page that was read, perhaps never to be used again. Its `usedTick` is that of its last use.
+   * @param treeBytes the size of all pages of its tree
+   */
+  admitRead(item: Evictable, treeBytes?: number): void
   /** Notes a use. Inlined by callers as `item.usedTick = cache.tick`. */
   readonly tick: number
   /** Corrects the byte count of an item that grew or shrank by `delta`. */

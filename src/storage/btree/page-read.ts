@@ -9,11 +9,11 @@ import type { PageNode } from './page-node.js'
 import { decodePageRow } from '../pages/page-row.js'
 
 /** Reads the page of `node` into the cache. @throws what Rows.read() and decodePageOf() do */
-export function loadPage<K, P extends Page<K>>(node: PageNode<K, P>, rows: Rows): P {
+export function loadPage<K, P extends Page<K>>(node: PageNode<K, P>, rows: Rows, treeBytes?: number): P {
   const page = decodePageOf(node, rows.read(Table.Pages, node.rowKey()), node.count, node.bodyBytes)
   node.resident = page
   node.cachedBytes = page.memoryBytes
-  rows.cache.admitRead(node)
+  rows.cache.admitRead(node, treeBytes)
   return page
 }
 

@@ -343,7 +343,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     if (misses.armed && Math.abs(items) > node.count) {
       misses.expect(this.#pagesBeside(node, items), () => this.#loadAhead(node))
     }
-    return loadPage(node, this.rows)
+    return loadPage(node, this.rows, this.bodyBytes)
   }
 
   /** Loads the page of a node that was in the tree a while ago. */

@@ -95,10 +95,12 @@ export class ClockCache implements PageCache {
     else if (this.bytesUsed > this.#roomBytes) this.#evict(this.#rest > 0 ? STEPS_AT_REST : STEPS_PER_ADMISSION)
   }
 
-  admitRead(item: Evictable): void {
+  admitRead(item: Evictable, treeBytes = 0): void {
     const bytes = item.cachedBytes
     const probationMax = Math.min(PROBATION_BYTES_MAX, this.#roomBytes * PROBATION_SHARE_MAX)
-    if (this.bytesUsed + bytes + probationMax > this.#roomBytes && item.usedTick < this.#reads.soonTick) {
+    // A scan of a tree that cannot fit would fill the cache with pages that are gone before their next use.
+    const isFull = Math.max(this.bytesUsed + bytes + probationMax, treeBytes) > this.#roomBytes
+    if (isFull && item.usedTick < this.#reads.soonTick) {
       this.#probationBytes += bytes
       while (this.#probationBytes > probationMax && this.#probation.length > 0) this.#endProbation()
       this.#probation.push({ item, bytes })
@@ -149,7 +151,7 @@ export class ClockCache implements PageCache {
     this.#admittedBytes = 0
     this.#admittedItems = 0
     // After a DEL or a flush the list would keep pages of what has gone, and no read may come to push them out.
-    if (this.#probationBytes > 0 && this.bytesUsed < this.#roomBytes / 2)
+    if (this.#probationBytes > 0 && this.bytesUsed < this.#roomBytes / 2 && this.#probation.at(-1)!.item.cacheSlot < 0)
       this.#probation.length = this.#probationBytes = 0
     if (this.bytesUsed <= this.#roomBytes || this.#rest-- > 0) return
     const before = this.bytesUsed

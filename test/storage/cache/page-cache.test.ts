@@ -113,6 +113,18 @@ t.test('a scan drives out nothing, and what is read again soon stays', async t =
   t.same([long.resident, lately.resident], [false, true])
 })
 
+t.test('a scan fills an empty cache only if its tree fits', async t => {
+  const usedAfterScan = (treeBytes: number): number => {
+    const cache = new ClockCache(10_000)
+    for (let i = 0; i < 70; i++) {
+      cache.admitRead(new Item(100), treeBytes)
+      cache.advance()
+    }
+    return cache.bytesUsed
+  }
+  t.same([7000, 20_000].map(usedAfterScan), [7000, 2500])
+})
+
 t.test('what is reserved for others leaves the budget, up to a third of it, whatever that is set to', async t => {
   const cache = new ClockCache(3000)
   const usedWith = (reservedBytes?: number): number => {
