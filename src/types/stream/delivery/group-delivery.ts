@@ -106,6 +106,10 @@ export class GroupDelivery implements PelObserver {
     return this.index.hasLanes || this.index.hasPayloads
   }
 
+  get allowsBuffering(): boolean {
+    return this.policy.orderBy === undefined && !this.tracksOwned
+  }
+
   onDelivered(deliveredMs: number): void {
     const { ackWait } = this.policy
     if (ackWait === undefined) return

@@ -140,7 +140,7 @@ export class GroupContents implements ConsumerHome {
   mayBuffer(firstId: StreamId, count: number, consumer: Consumer): boolean {
     const buffered = this.bufferedCount
     if (this.pendingCount > buffered || buffered + count > BUFFERED_DELIVERIES_MAX) return false
-    if (this.#observer !== undefined || this.rows.writeBuffers === undefined) return false
+    if (this.#observer?.allowsBuffering === false || this.rows.writeBuffers === undefined) return false
     if (this.#bypassesLeft > 0) {
       this.#bypassesLeft--
       return false
@@ -155,6 +155,7 @@ export class GroupContents implements ConsumerHome {
     this.rows.touch(consumer)
     const buffer = this.#buffer ?? this.#openBuffer()
     buffer.add(runs, consumer, nowMs)
+    this.#observer?.onDelivered(nowMs)
   }
 
   #openBuffer(): DeliveryBuffer {
@@ -168,6 +169,7 @@ export class GroupContents implements ConsumerHome {
 
   /** Returns how many of `ids` were pending. */
   acknowledge(ids: StreamIdList): number {
+    if (this.#observer?.allowsBuffering === false) this.flushDeliveries()
     if (this.bufferedCount === 0) return this.pendingCount === 0 ? 0 : this.pel().removeAll(ids)
     const removed = this.#buffer!.removeAll(ids)
     // The record is dirty already, so this may follow the change.
@@ -185,7 +187,13 @@ export class GroupContents implements ConsumerHome {
   #flush(buffer: DeliveryBuffer): void {
     const { onChange } = this
     this.onChange = ignore
-    this.rows.misses.suspended(() => buffer.moveTo(this.#pel ?? this.#openPel()))
+    this.rows.misses.suspended(() => {
+      const pel = this.#pel ?? this.#openPel()
+      // It knows of these deliveries already.
+      pel.observer = undefined
+      buffer.moveTo(pel)
+      pel.observer = this.#observer
+    })
     this.onChange = onChange
   }
 
