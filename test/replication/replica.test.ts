@@ -196,7 +196,7 @@ t.test('a write in the transaction that promotes replaces an expired key, also i
 
 t.test('consumers get a whole CONSUMERTTL after a promotion', async t => {
   const clock = new FakeClock(Date.now())
-  const { server, connect } = await startInProcess(t, tempDir(t), { shutdownTimeout: 0 }, { clock })
+  const { server, connect } = await startInProcess(t, tempDir(t), { shutdownTimeout: 0 }, undefined, { clock })
   const client = await connect()
   server.timers.manual = true
   const consumersAfter = async (ms: number): Promise<string> => {
