@@ -73,7 +73,7 @@ export async function startEtcd(t: Teardown, { members = 1, scheme = 'http', arg
   const peerPorts = ports.map(port => port + 1)
   const urls = ports.map(port => `${scheme}://127.0.0.1:${port}`)
   // A lone member would otherwise wait up to a second to elect itself.
-  const quick = members === 1 ? ['--heartbeat-interval=50', '--election-timeout=250'] : []
+  const quick = members === 1 ? ['--heartbeat-interval=50', '--election-timeout=250'] : ['--pre-vote']
   const processes = ports.map((port, i) => {
     const command = ['etcd', ...etcdArguments(join(dir, String(i)), urls[i], peerPorts, i), ...quick, ...args]
     const member = Object.assign(new LocalProcess(`etcd${i}`, command, ETCD_READY), { port })
@@ -141,6 +141,7 @@ export interface ClusterOptions {
   readonly replicas?: number
   readonly spares?: number
   readonly etcdMembers?: number
+  readonly etcdArgs?: string[]
   /** Directives for every node. */
   readonly args?: readonly string[]
   /** Routes the links among nodes and spares, and theirs to etcd, through `network`. */
@@ -256,7 +257,7 @@ async function proxyDirectives({ network, etcd }: TestCluster, ports: number[], 
 
 export async function startCluster(t: Teardown, options: ClusterOptions = {}): Promise<TestCluster> {
   const { shards = 1, replicas = 0, spares = 0, etcdMembers, proxied = false, create = true } = options
-  const cluster = new TestCluster(t, await startEtcd(t, { members: etcdMembers }), options)
+  const cluster = new TestCluster(t, await startEtcd(t, { members: etcdMembers, args: options.etcdArgs }), options)
   const count = shards * (replicas + 1)
   const ports = await Promise.all(Array.from({ length: count + spares }, () => reservePort()))
   const args = await Promise.all(ports.map(async (_, i) => (proxied ? proxyDirectives(cluster, ports, i) : [])))

@@ -23,6 +23,7 @@ const command = new Command('node --import tsx test/cluster/checker/run.ts')
   .addOption(new Option('--faults <name...>', 'only these, in turn').choices(Object.keys(FAULTS)))
   .option('--moves <share>', 'of rounds that move a slot', Number, 0.4)
   .option('--etcd <share>', 'of rounds with an etcd fault', Number, 0.2)
+  .option('--keep-logs', 'also after a run that passes')
   .parse()
 const options = command.opts()
 const random = new Seeded(~options.seed)
@@ -88,7 +89,7 @@ const passed = await withTeardown(async t => {
     const details = problems.filter(one => one.rule === rule).map(one => one.detail)
     console.log(`${rule}: ${details.length}\n  ${details.slice(0, 5).join('\n  ')}`)
   }
-  if (problems.length > 0) saveLogs(checker)
+  if (problems.length > 0 || options.keepLogs) saveLogs(checker)
   return problems.length === 0
 })
 console.log(passed ? '1 passed, 0 failed' : '0 passed, 1 failed')
