@@ -1,19 +1,19 @@
 -- Writes the group of one record for one user, or finds out that it need not or must not be written.
--- ARGV from `at`: seq, seq in decimal, seq - 1 in decimal, day, retention in seconds, seconds the clock is ahead,
+-- ARGV[at..last]: seq, seq in decimal, seq - 1 in decimal, day, retention in seconds, seconds the clock is ahead,
 -- 'buckets' or 'stream', then per event the member of the bucket, or the ID of the entry and its value.
 -- Answers 'appended', 'replayed' (the same again), 'replaced', 'expired' or 'trimmed'; or nil and the error.
 
-local function fill(events_key, at, offset)
+local function fill(events_key, at, last, offset)
   if ARGV[at + 6] == 'stream' then
-    for i = at + 7, #ARGV, 2 do redis.call('XADD', events_key, ARGV[i], 'e', ARGV[i + 1]) end
+    for i = at + 7, last, 2 do redis.call('XADD', events_key, ARGV[i], 'e', ARGV[i + 1]) end
     return
   end
-  if #ARGV == at + 7 then
+  if last == at + 7 then
     redis.call('ZADD', events_key, offset, ARGV[at + 7])
     return
   end
   local words = {}
-  for i = at + 7, #ARGV do
+  for i = at + 7, last do
     words[#words + 1] = offset
     words[#words + 1] = ARGV[i]
   end
@@ -21,15 +21,15 @@ local function fill(events_key, at, offset)
 end
 
 -- Whether the stored group is to the byte the one that is here.
-local function is_same(stored, at)
+local function is_same(stored, at, last)
   if ARGV[at + 6] == 'stream' then
-    if #stored * 2 ~= #ARGV - at - 6 then return false end
+    if #stored * 2 ~= last - at - 6 then return false end
     for i = 1, #stored do
       if stored[i][1] ~= ARGV[at + 5 + 2 * i] or stored[i][2][2] ~= ARGV[at + 6 + 2 * i] then return false end
     end
     return true
   end
-  if #stored ~= #ARGV - at - 6 then return false end
+  if #stored ~= last - at - 6 then return false end
   for i = 1, #stored do
     if stored[i] ~= ARGV[at + 6 + i] then return false end
   end
@@ -37,14 +37,14 @@ local function is_same(stored, at)
 end
 
 -- A stream takes no entry below its last: what follows the group is lifted off and put back.
-local function replace_in_stream(events_key, at)
+local function replace_in_stream(events_key, at, last)
   local tail = redis.call('XRANGE', events_key, ARGV[at + 1] .. '-0', '+')
   local below = ARGV[at + 2] .. '-18446744073709551615'
   for i = 1, #tail do redis.call('XDEL', events_key, tail[i][1]) end
   -- Newer servers refuse a last ID below the current max-deleted-entry-id, so that is lowered in a call of its own.
   redis.call('XSETID', events_key, '18446744073709551615-0', 'MAXDELETEDID', below)
   redis.call('XSETID', events_key, below)
-  fill(events_key, at)
+  fill(events_key, at, last)
   for i = 1, #tail do
     if string.match(tail[i][1], '^%d+') ~= ARGV[at + 1] then
       redis.call('XADD', events_key, tail[i][1], unpack(tail[i][2]))
@@ -52,18 +52,18 @@ local function replace_in_stream(events_key, at)
   end
 end
 
-local function rewrite(events_key, at, offset)
+local function rewrite(events_key, at, last, offset)
   local isStream = ARGV[at + 6] == 'stream'
   local stored = isStream and redis.call('XRANGE', events_key, ARGV[at + 1], ARGV[at + 1])
     or redis.call('ZRANGEBYSCORE', events_key, offset, offset)
-  if is_same(stored, at) then return 'replayed' end
+  if is_same(stored, at, last) then return 'replayed' end
   if isStream then
     need('XSETID', events_key, '0')
     need('XADD', events_key, '*', 'e', '')
-    replace_in_stream(events_key, at)
+    replace_in_stream(events_key, at, last)
   else
     redis.call('ZREMRANGEBYSCORE', events_key, offset, offset)
-    fill(events_key, at, offset)
+    fill(events_key, at, last, offset)
   end
   return 'replaced'
 end
@@ -107,10 +107,11 @@ local function state_of(meta_key, days_key, index_key, prefix, day, now)
   return state
 end
 
-local function append(meta_key, days_key, index_key, events_key, at)
+-- `time` is the server's clock in seconds, if the caller has read it.
+local function append(meta_key, days_key, index_key, events_key, at, last, time)
   local seq, day, ahead = ARGV[at], ARGV[at + 3], tonumber(ARGV[at + 5])
   local prefix, offset, day_number = string.sub(seq, 1, 4), tonumber(string.sub(seq, 5), 16), tonumber(day)
-  local now = tonumber(redis.call('TIME')[1]) + ahead
+  local now = (time or tonumber(redis.call('TIME')[1])) + ahead
   if day_number > math.floor(now / DAY_S) + 30 then
     return nil, redis.error_reply('MBXFUTURE day ' .. day .. ' lies more than 30 days ahead')
   end
@@ -146,7 +147,7 @@ local function append(meta_key, days_key, index_key, events_key, at)
     if offset > state.max then return nil, broken(seq .. ' lies above bucket_max_seq of its day') end
     if stream_key and redis.call('EXISTS', stream_key) == 0 then return nil, broken('the stream is gone') end
     if state.plan then commit(state.plan, meta_key, days_key, index_key, stream_key, prefix) end
-    local outcome = rewrite(events_key, at, offset)
+    local outcome = rewrite(events_key, at, last, offset)
     local newest = tonumber(redis.call('ZRANGE', index_key, -1, -1, 'WITHSCORES')[2])
     redis.call('EXPIREAT', index_key, string.format('%d', newest - ahead))
     redis.call('EXPIREAT', events_key, string.format('%d', (stream_key and newest or expiry) - ahead))
@@ -168,7 +169,7 @@ local function append(meta_key, days_key, index_key, events_key, at)
   end
 
   if state.plan then commit(state.plan, meta_key, days_key, index_key, stream_key, prefix) end
-  fill(events_key, at, offset)
+  fill(events_key, at, last, offset)
   redis.call('ZADD', index_key, expiry, seq)
   if isActive then
     redis.call('HSET', meta_key, 'bucket_max_seq:' .. day, seq, 'highest_seq', seq)

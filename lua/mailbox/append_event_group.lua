@@ -15,5 +15,5 @@ if not blob then return fault end
 local ws
 ws, fault = lanes(blob)
 if not ws then return fault end
-local outcome, refused = append(KEYS[2], KEYS[3], KEYS[4], KEYS[5], 2)
+local outcome, refused = append(KEYS[2], KEYS[3], KEYS[4], KEYS[5], 2, #ARGV)
 return outcome or refused

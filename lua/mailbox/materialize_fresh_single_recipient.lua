@@ -7,6 +7,7 @@
 -- include ../client/_checks.lua
 -- include _need.lua
 -- include _watermark.lua
+-- include _lowest_lane.lua
 -- include _retention.lua
 -- include _promote.lua
 -- include _append.lua
@@ -14,21 +15,10 @@
 local blob, layout = watermark(KEYS[1], ARGV[1])
 if not blob then return layout end
 local expected, offset = tonumber(ARGV[2]) or EMPTY, tonumber(ARGV[3])
-local w, floor = lane(blob, 0)
-if not w then return damaged('lane 0: ' .. floor) end
-if #blob ~= LANE_BYTES then
-  local equal, past = true, w >= offset
-  local first = string.sub(blob, 1, LANE_BYTES)
-  for i = 1, LANES - 1 do
-    local other, fault = lane(blob, i * LANE_BYTES)
-    if not other then return damaged('lane ' .. i .. ': ' .. fault) end
-    past = past and other >= offset
-    equal = equal and string.sub(blob, i * LANE_BYTES + 1, (i + 1) * LANE_BYTES) == first
-  end
-  if past then return 'past' end
-  if not equal then return 'diverged' end
-end
+local w, floor, equal = lowest_lane(blob)
+if not w then return floor end
 if w >= offset then return 'past' end
+if not equal then return 'diverged' end
 if w ~= expected then return 'gap' end
 
 local seen = redis.call('ZSCORE', KEYS[2], ARGV[4])
@@ -37,7 +27,7 @@ if KEYS[7] and not seen then isDuplicate = redis.call('ZSCORE', KEYS[7], ARGV[4]
 local outcome = 'duplicate'
 if not isDuplicate then
   local fault
-  outcome, fault = append(KEYS[3], KEYS[4], KEYS[5], KEYS[6], 5)
+  outcome, fault = append(KEYS[3], KEYS[4], KEYS[5], KEYS[6], 5, #ARGV)
   if not outcome then return fault end
   if not seen then redis.call('ZADD', KEYS[2], ARGV[3], ARGV[4]) end
 end

@@ -199,10 +199,11 @@ export class ScriptCalls {
   #readRequest(bytes: number): void {
     const { argc, wire } = this.#state
     const request = argc > this.#placed.starts.length ? new Request(argc) : this.#placed
-    this.#request = request
+    // Storing a reference costs a write barrier, even if it does not change.
+    if (this.#request !== request) this.#request = request
     if (request !== this.#placed) return void parseOne(wire, 0, request, bytes)
     request.argc = argc
-    request.buffer = wire
+    if (request.buffer !== wire) request.buffer = wire
     request.to = bytes
   }
 

@@ -1,6 +1,7 @@
 #include "lua/lua_library.h"
 
 #include <algorithm>
+#include <charconv>
 #include <cmath>
 #include <cstdint>
 #include <cstdio>
@@ -8,6 +9,7 @@
 #include <cstring>
 #include <ctime>
 #include <random>
+#include <string_view>
 
 #include "lua/lua_host.h"
 
@@ -70,8 +72,21 @@ void AddQuoted(lua_State* L, luaL_Buffer* out, int argument) {
   luaL_addchar(out, '"');
 }
 
+// Formats "%d" and "%.0f" of a positive integer without printf. False for any other conversion or value.
+bool AddInteger(lua_State* L, luaL_Buffer* out, char letter, std::string_view spec, int argument) {
+  if (!(letter == 'd' && spec == "%") && !(letter == 'f' && spec == "%.0")) return false;
+  const lua_Number number = luaL_checknumber(L, argument);
+  if (!(number >= 1 && number < 0x1p63)) return false;
+  const int64_t integer = static_cast<int64_t>(number);
+  if (static_cast<lua_Number>(integer) != number) return false;
+  char digits[20];
+  luaL_addlstring(out, digits, std::to_chars(digits, digits + sizeof(digits), integer).ptr - digits);
+  return true;
+}
+
 // Adds argument `argument` as `letter` with the conversion in spec[0, length).
 void AddItem(lua_State* L, luaL_Buffer* out, char letter, char* spec, size_t length, int argument) {
+  if (AddInteger(L, out, letter, {spec, length}, argument)) return;
   char item[kItemMax];
   int written = 0;
   const auto finish = [&](const char* letters) { strcpy(spec + length, letters); };

@@ -22,7 +22,7 @@ int RaiseText(lua_State* L, const char* text) {
 }
 
 // An argument without a number; returns its length, or kNoArgument when it is neither string nor number.
-[[gnu::noinline]] size_t WireUnknown(lua_State* L, LuaHost* host, int index) {
+[[gnu::noinline]] size_t WireUnknown(lua_State* L, LuaHost* host, int index, bool may_intern) {
   char digits[64];
   const char* bytes = digits;
   size_t length = 0;
@@ -32,7 +32,7 @@ int RaiseText(lua_State* L, const char* text) {
   else return kNoArgument;
   const size_t from = host->wire_used;
   WireBulk(L, host, bytes, length);
-  if (type != LUA_TSTRING) return length;
+  if (type != LUA_TSTRING || !may_intern) return length;
   host->atoms.Note(L, index, length, host->wire + from, host->wire_used - from, host->board->known);
   return length;
 }
@@ -46,15 +46,16 @@ bool WireArguments(lua_State* L, LuaHost* host, int first = 1) {
   host->atoms.BeginCall();
   // Not the host's own count: for all the compiler knows, each byte written might change that.
   size_t used = host->wire_used;
+  const bool may_intern = count <= kPlacesMax;
   for (size_t i = 0; i < count; i++) {
     const int index = first + static_cast<int>(i);
-    const uint16_t number = host->atoms.Find(lua_topointer(L, index));
+    const uint16_t number = may_intern ? host->atoms.Find(lua_topointer(L, index)) : 0;
     size_t length = 0;
     if (number != 0 && used + Atoms::kBulkBytesMax <= host->wire_capacity) {
       used += host->atoms.CopyBulk(number, host->wire + used, &length);
     } else {
       host->wire_used = used;
-      length = WireUnknown(L, host, index);
+      length = WireUnknown(L, host, index, may_intern);
       if (length == kNoArgument) return false;
       used = host->wire_used;
     }

@@ -16,6 +16,7 @@ export type MailboxScript =
   | 'convert_watermarks'
   | 'finish_rebuild'
   | 'gc_completed_dispatch'
+  | 'materialize_fresh_batch'
   | 'materialize_fresh_single_recipient'
   | 'promote'
   | 'raise_epoch'

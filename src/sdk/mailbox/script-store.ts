@@ -7,6 +7,7 @@ import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { checkedEvents, DAY_S, RETENTION_S_MAX } from './event-group.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'
+import { runInBatches } from './fresh-batches.js'
 import { CorruptEntry, errorFromReply, ForeignEpoch, MailboxError, Malformed } from './mailbox-error.js'
 import { MailboxKeys } from './mailbox-keys.js'
 import { epochOf, formatSeq, logOffsetOf, mailboxSeq } from './mailbox-seq.js'
@@ -87,11 +88,15 @@ export abstract class ScriptStore implements MailboxStore {
   }
 
   async appendAll(groups: readonly EventGroup[], epoch: number): Promise<(AppendOutcome | MailboxError)[]> {
-    return this.#runEach(groups, group => this.#appendCall(group, epoch))
+    if (groups.length === 0) return []
+    const calls = groups.map(group => this.#appendCall(group, epoch))
+    return this.#outcomes(await this.#scripts.runAll(calls, 'mailbox'))
   }
 
   async materializeFresh(records: readonly FreshRecord[]): Promise<(FreshOutcome | MailboxError)[]> {
-    return this.#runEach(records, record => this.#freshCall(record))
+    if (records.length === 0) return []
+    const calls = records.map(record => this.#freshCall(record))
+    return this.#outcomes(await runInBatches(this.#scripts, calls, 'mailbox'))
   }
 
   async rangeScan(request: RangeRequest): Promise<RangePage> {
@@ -186,12 +191,7 @@ export abstract class ScriptStore implements MailboxStore {
     }
   }
 
-  async #runEach<Item, Outcome extends string>(
-    items: readonly Item[],
-    callOf: (item: Item) => MailboxCall,
-  ): Promise<(Outcome | MailboxError)[]> {
-    if (items.length === 0) return []
-    const replies = await this.#scripts.runAll(items.map(callOf), 'mailbox')
+  #outcomes<Outcome extends string>(replies: readonly unknown[]): (Outcome | MailboxError)[] {
     return replies.map(reply => {
       if (reply instanceof MailboxError) return reply
       if (reply instanceof Error) throw reply

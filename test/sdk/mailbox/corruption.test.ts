@@ -36,6 +36,11 @@ const CALLS: readonly MailboxCall[] = [
     args: [1, 5, 6, 'dispatch', ...APPEND],
   },
   {
+    script: 'materialize_fresh_batch',
+    keys: [WM, 'd:{7}', 'e:{7}', 'm:{7}', 'y:{7}', 'i:{7}', 'b:{7}'],
+    args: [1, 3 + APPEND.length, 5, 6, 'dispatch', ...APPEND],
+  },
+  {
     script: 'raise_epoch',
     keys: [REGISTRY, 'bd:{7}', 's:{7}', WM, 'd:{7}', 'e:{7}'],
     args: ['take', 'b', 'E1', 1, '', '', 60, '', '', 0],
