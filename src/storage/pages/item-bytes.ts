@@ -1,7 +1,7 @@
 // The bytes of one item: varint key bytes, varint value bytes, key, value. Comparing and copying them where they lie.
 // Used by: item-page, which says where items are.
 
-import { copyBytes, putLatin1 } from '../../base/copy-bytes.js'
+import { putLatin1 } from '../../base/copy-bytes.js'
 import { LENGTH_BYTES_MAX, lengthAt, putLength, skipLength } from './length-prefix.js'
 
 /**
@@ -23,12 +23,28 @@ export function itemBytesMax(key: Buffer, value: Content): number {
 
 /** Writes an item at `at`; returns the offset behind it. */
 export function putItem(bytes: Buffer, at: number, key: Buffer, value: Content): number {
-  const to = copyBytes(key, 0, key.length, bytes, putLength(bytes, putLength(bytes, at, key.length), value.length))
-  return typeof value === 'string' ? putLatin1(value, bytes, to) : copyBytes(value, 0, value.length, bytes, to)
+  const to = putAll(key, bytes, putLength(bytes, putLength(bytes, at, key.length), value.length))
+  return typeof value === 'string' ? putLatin1(value, bytes, to) : putAll(value, bytes, to)
+}
+
+/** Not copyBytes(): pages and keys vary too much for its cache of views, and would evict those of the request. */
+function putAll(source: Buffer, target: Buffer, at: number): number {
+  const { length } = source
+  if (length > BYTES_HERE_MAX) target.set(source, at)
+  else for (let i = 0; i < length; i++) target[at + i] = source[i]
+  return at + length
 }
 
 /** Where the item at `at` ends, or -1 when it does not end within the bytes. */
 export function itemEnd(bytes: Uint8Array, at: number): number {
+  if (at + 1 < bytes.length && (bytes[at] | bytes[at + 1]) < 128) {
+    const end = at + 2 + bytes[at] + bytes[at + 1]
+    return end <= bytes.length ? end : -1
+  }
+  return longItemEnd(bytes, at)
+}
+
+function longItemEnd(bytes: Uint8Array, at: number): number {
   const to = keyOffset(bytes, at)
   if (to > bytes.length || to - at > LENGTH_BYTES_MAX * 2) return -1
   const end = to + lengthAt(bytes, at) + lengthAt(bytes, skipLength(bytes, at))
@@ -70,7 +86,8 @@ export function compareKeyAt(bytes: Buffer, at: number, key: Buffer): number {
 /** How many bytes the keys of two items have in common at their start. */
 export function commonKeyBytes(bytes: Uint8Array, a: number, b: number): number {
   const shorter = Math.min(lengthAt(bytes, a), lengthAt(bytes, b))
-  const [keyA, keyB] = [keyOffset(bytes, a), keyOffset(bytes, b)]
+  const keyA = keyOffset(bytes, a)
+  const keyB = keyOffset(bytes, b)
   let common = 0
   while (common < shorter && bytes[keyA + common] === bytes[keyB + common]) common++
   return common

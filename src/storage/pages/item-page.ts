@@ -58,6 +58,14 @@ const STEP = 8
 /** So many items are gone through by the addon: its call costs as much as a few of them here. */
 const AT_ONCE_MIN = 16
 const NO_BYTES = Buffer.alloc(0)
+const NO_PLACES = new Uint32Array(0)
+/** A page is hot if it needs a new buffer again within this many reallocations of all pages. Its buffer doubles. */
+const HOT_REALLOCATIONS = 16
+const COUNTER_MASK = 2 ** 30 - 1
+/** Room for the item that overflows a page and makes it split. */
+const OVERFLOW_BYTES_MAX = 512
+
+let reallocations = HOT_REALLOCATIONS
 
 export class ItemPage implements Page<Buffer> {
   // What a search looks at comes first, to lie together.
@@ -76,9 +84,10 @@ export class ItemPage implements Page<Buffer> {
   #used: number
   /** Bytes of [0, used) that no place refers to. */
   #wasted = 0
+  #reallocatedAt = 0
 
   constructor(bytes: Buffer, itemsExpected: number) {
-    this.#places = new Uint32Array(itemsExpected * WORDS)
+    this.#places = itemsExpected === 0 ? NO_PLACES : new Uint32Array(itemsExpected * WORDS)
     this.#bytes = bytes
     this.#used = bytes.length
   }
@@ -130,39 +139,47 @@ export class ItemPage implements Page<Buffer> {
       if (side !== 0) return side < 0 ? 0 : count
     }
     const prefix = prefixOf(key, 0, key.length, this.#skip)
+    const places = this.#places
     let low = 0
     let high = count
     if (count > STEP) {
       let at = this.#guess(prefix)
-      if (this.#isBelow(at, prefix, key)) {
-        low = at + 1
-        for (let step = STEP; (at += step) < count; step *= 2) {
-          if (!this.#isBelow(at, prefix, key)) {
-            high = at
-            break
-          }
+      for (let step = STEP; at >= low && at < high; step *= 2) {
+        if (places[at * WORDS] < prefix) {
           low = at + 1
-        }
-      } else {
-        high = at
-        for (let step = STEP; (at -= step) >= 0; step *= 2) {
-          if (this.#isBelow(at, prefix, key)) {
-            low = at + 1
-            break
-          }
+          at += step
+        } else {
           high = at
+          at -= step
         }
       }
     }
     while (low < high) {
       const middle = (low + high) >>> 1
-      if (this.#isBelow(middle, prefix, key)) low = middle + 1
+      if (places[middle * WORDS] < prefix) low = middle + 1
       else high = middle
+    }
+    return low < count && places[low * WORDS] === prefix ? this.#lowerBoundInRun(low, key) : low
+  }
+
+  /** Searches the items that have the same prefix as `first`. Queues work at the ends, so those are tried first. */
+  #lowerBoundInRun(first: number, key: Buffer): number {
+    if (this.#compareAt(first, key) >= 0) return first
+    const places = this.#places
+    const prefix = places[first * WORDS]
+    let low = first + 1
+    let high = this.count
+    if (low === high || places[low * WORDS] !== prefix) return low
+    for (let at = high - 1; low < high; at = (low + high) >>> 1) {
+      if (places[at * WORDS] === prefix && this.#compareAt(at, key) < 0) low = at + 1
+      else high = at
     }
     return low
   }
 
   isAt(index: number, key: Buffer): boolean {
+    // A different prefix saves reading the key, which is a cache miss.
+    if (this.#places[index * WORDS] !== prefixOf(key, 0, key.length, this.#skip)) return false
     return this.#compareAt(index, key) === 0
   }
 
@@ -241,7 +258,9 @@ export class ItemPage implements Page<Buffer> {
     places[index * WORDS + OFFSET] = at
     this.count = count + 1
     // Between two keys that share their first bytes every key does.
-    if (index === 0 || index === count) this.#sharesLess()
+    if (index !== 0 && index !== count) return
+    if (count > 0 && index === count && (this.#skip === 0 || this.#sideOf(key) === 0)) this.#setEnds()
+    else this.#sharesLess()
   }
 
   replace(index: number, value: Content): void {
@@ -277,10 +296,14 @@ export class ItemPage implements Page<Buffer> {
     const { bodyBytes } = this
     this.removeRange(at, this.count)
     right.#wasted = right.#used - (bodyBytes - this.bodyBytes)
-    right.#rewrite(0)
+    // Appends split off a few items: the left page is then nearly full, and the right one is about to fill.
+    const isAppend = this.bodyBytes >= this.#bytes.length - (this.#bytes.length >> ROOM_SHIFT)
+    const isHot = isAppend && this.#isHot
+    right.#compact(isHot ? Math.max(right.bodyBytes, ITEM_BODY_BYTES_MAX + OVERFLOW_BYTES_MAX) : right.bodyBytes)
+    if (isHot) right.#reallocatedAt = reallocations
     right.#setPrefixes()
     this.#setPrefixes()
-    this.#rewrite(0)
+    if (!isAppend) this.#compact(this.bodyBytes)
     return right
   }
 
@@ -315,12 +338,6 @@ export class ItemPage implements Page<Buffer> {
 
   #compareAt(index: number, key: Buffer): number {
     return compareKeyAt(this.#bytes, this.#offset(index), key)
-  }
-
-  /** True when the key of the item is below `key`, whose prefix is `prefix`. */
-  #isBelow(index: number, prefix: number, key: Buffer): boolean {
-    const other = this.#places[index * WORDS]
-    return other < prefix || (other === prefix && this.#compareAt(index, key) < 0)
   }
 
   /** The item where a key of this prefix would be, were all prefixes evenly spread. There are items. */
@@ -399,7 +416,9 @@ export class ItemPage implements Page<Buffer> {
 
   #growPlaces(): void {
     const { count } = this
-    const items = count + (count <= DOUBLED_ITEMS_MAX ? count : count >> GROWTH_SHIFT)
+    const grown = count + (count <= DOUBLED_ITEMS_MAX ? count : count >> GROWTH_SHIFT)
+    const fitting = Math.min(this.#bytes.length, ITEM_BODY_BYTES_MAX) / (this.bodyBytes / (count + 1))
+    const items = Math.max(grown, count < PLACES_MIN ? 0 : Math.ceil(fitting) + 1)
     const places = new Uint32Array(Math.max(PLACES_MIN, items) * WORDS)
     places.set(this.#places)
     this.#places = places
@@ -441,22 +460,33 @@ export class ItemPage implements Page<Buffer> {
     this.#wasted += itemEnd(this.#bytes, at) - at
   }
 
-  /** Moves the items to a new buffer with room for `bytes` more; with 0, to one of exactly their size. */
+  get #isHot(): boolean {
+    return ((reallocations - this.#reallocatedAt) & COUNTER_MASK) < HOT_REALLOCATIONS
+  }
+
+  /** Moves the items to a new buffer with room for `bytes` more. */
   #rewrite(bytes: number): void {
+    const isHot = this.#isHot
+    this.#reallocatedAt = reallocations = (reallocations + 1) & COUNTER_MASK
     // Leaving waste behind costs a look at each item: it is done when there is much, or when nothing else is left.
     const isFull = this.#used * 2 > ITEM_BODY_BYTES_MAX
-    const asItIs = bytes > 0 && (this.#wasted === 0 || (!isFull && this.#wasted * WASTE_PARTS <= this.#used))
+    const asItIs = this.#wasted === 0 || (!isFull && this.#wasted * WASTE_PARTS <= this.#used)
     const needed = (asItIs ? this.#used : this.bodyBytes) + bytes
-    const room = asItIs || bytes === 0 ? 0 : Math.min(needed, ITEM_BODY_BYTES_MAX) >> ROOM_SHIFT
-    const grown = needed + (needed <= DOUBLED_BYTES_MAX ? needed : needed >> GROWTH_SHIFT)
-    const roomy = bytes === 0 ? 0 : Math.max(Math.min(grown, ITEM_BODY_BYTES_MAX), CAPACITY_BYTES_MIN)
-    const fresh = Buffer.allocUnsafeSlow(Math.max(needed + room, roomy))
-    if (asItIs) this.#bytes.copy(fresh, 0, 0, this.#used)
-    else {
-      this.#used = this.#copyItems(fresh)
-      this.#wasted = 0
-      this.#offsetsInOrder(fresh)
-    }
+    const room = asItIs ? 0 : Math.min(needed, ITEM_BODY_BYTES_MAX) >> (isHot ? 0 : ROOM_SHIFT)
+    const grown = needed + (isHot || needed <= DOUBLED_BYTES_MAX ? needed : needed >> GROWTH_SHIFT)
+    const full = ITEM_BODY_BYTES_MAX + Math.min(bytes, OVERFLOW_BYTES_MAX)
+    const capacity = Math.max(needed + room, Math.min(grown, full), CAPACITY_BYTES_MIN)
+    if (!asItIs) return this.#compact(capacity)
+    const fresh = Buffer.allocUnsafeSlow(capacity)
+    this.#bytes.copy(fresh, 0, 0, this.#used)
+    this.#bytes = fresh
+  }
+
+  #compact(capacity: number): void {
+    const fresh = Buffer.allocUnsafeSlow(capacity)
+    this.#used = this.#copyItems(fresh)
+    this.#wasted = 0
+    this.#offsetsInOrder(fresh)
     this.#bytes = fresh
   }
 

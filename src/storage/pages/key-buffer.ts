@@ -1,7 +1,7 @@
 // Buffers for keys that are looked up and not kept: one of each short length, used again and again, because a Buffer of
 // its own costs more than the look-up's first steps. Used by: types/hashed, types/zset.
 
-const LENGTH_MAX = 128
+const LENGTH_MAX = 512
 
 export class KeyBuffer {
   readonly #buffers: (Buffer | undefined)[] = []

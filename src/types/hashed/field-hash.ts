@@ -2,6 +2,7 @@
 // each tree, so that nobody can prepare names that share a place, and stored with it: the order on the disk depends on
 // it. The function is frozen with it (docs/format/hash.md).
 
+import { putLatin1 } from '../../base/copy-bytes.js'
 import { KeyBuffer, putWord } from '../../storage/pages/key-buffer.js'
 
 export const SEED_BYTES = 8
@@ -22,6 +23,8 @@ const keys = new KeyBuffer()
 export class FieldHash {
   readonly #a: number
   readonly #b: number
+  #lastA = 0
+  #lastB = 0
 
   /**
    * @param seed SEED_BYTES bytes
@@ -40,13 +43,13 @@ export class FieldHash {
   keyOf(field: string): Buffer {
     const { length } = field
     const key = keys.ofLength(HASH_BYTES + length)
+    putLatin1(field, key, HASH_BYTES)
     let a = this.#a
     let b = this.#b
     let stem = a ^ b
     for (let i = 0; i < length; i++) {
       if (i === length - SUFFIX_BYTES) stem = a ^ b
-      const c = field.charCodeAt(i)
-      key[HASH_BYTES + i] = c
+      const c = key[HASH_BYTES + i]
       a = Math.imul(a ^ c, 0x01000193)
       b = Math.imul(b ^ c, 0x5bd1e995)
       b = (b << 13) | (b >>> 19)
@@ -54,8 +57,17 @@ export class FieldHash {
     a = mixed(a ^ b)
     b = mixed(b + a)
     if (this.clustered) a = (mixed(stem) & CLUSTER_MASK) | (a & ~CLUSTER_MASK)
-    putWord(key, 0, a)
-    putWord(key, 4, b)
+    putWord(key, 0, (this.#lastA = a))
+    putWord(key, 4, (this.#lastB = b))
+    return key
+  }
+
+  /** Repeats this object's last keyOf(), which must have been of `field`, without hashing again. */
+  repeatKey(field: string): Buffer {
+    const key = keys.ofLength(HASH_BYTES + field.length)
+    putLatin1(field, key, HASH_BYTES)
+    putWord(key, 0, this.#lastA)
+    putWord(key, 4, this.#lastB)
     return key
   }
 }

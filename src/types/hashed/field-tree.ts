@@ -8,7 +8,7 @@ import { itemCodec } from '../../storage/pages/item-page.js'
 import type { ItemPage } from '../../storage/pages/item-page.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
 import { OrderedPages } from '../../storage/btree/ordered-pages.js'
-import type { Position } from '../../storage/btree/ordered-pages.js'
+import type { PageNode, Position } from '../../storage/btree/ordered-pages.js'
 import { PAGE_KIND } from '../../storage/pages/page.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
 import { wholePages } from '../../storage/btree/whole-pages.js'
@@ -35,7 +35,10 @@ export class FieldTree implements Fields, Trees {
   readonly #pages: OrderedPages<Buffer, ItemPage>
   /** What was looked up last, and where it is: a change mostly follows a look-up. Void after every change. */
   #lastField: string | undefined
-  #last: Position<Buffer, ItemPage> | undefined
+  /** Where that field is or belongs; no node if it would be the first. */
+  #node: PageNode<Buffer, ItemPage> | undefined = undefined
+  #index = 0
+  #isPresent = false
 
   private constructor(rows: Rows, owner: StoreObject, hash: FieldHash, touchHead: () => void, root?: Buffer) {
     this.#hash = hash
@@ -56,7 +59,7 @@ export class FieldTree implements Fields, Trees {
 
   /** A new tree with the fields of `other`, page by page. */
   static copyOf(other: FieldTree, rows: Rows, owner: StoreObject, touchHead: () => void): FieldTree {
-    const copy = new FieldTree(rows, owner, other.#hash, touchHead)
+    const copy = new FieldTree(rows, owner, new FieldHash(other.#hash.seed, other.#hash.clustered), touchHead)
     copyPages(CODEC, other.#pages, copy.#pages)
     return copy
   }
@@ -82,61 +85,81 @@ export class FieldTree implements Fields, Trees {
   }
 
   get(field: string): Buffer | undefined {
-    const found = this.#find(field)
-    return found === undefined ? undefined : this.#pages.page(found.node).valueAt(found.index)
+    const node = this.#find(field)
+    return node === undefined ? undefined : this.#pages.page(node).valueAt(this.#index)
   }
 
   /** The value as a number, of a tree whose values putNumber() writes. */
   numberOf(field: string): number | undefined {
-    const found = this.#find(field)
-    return found === undefined ? undefined : this.#pages.page(found.node).numberAt(found.index)
+    const node = this.#find(field)
+    return node === undefined ? undefined : this.#pages.page(node).numberAt(this.#index)
   }
 
   set(field: string, value: Content): boolean {
-    const found = this.#find(field)
-    if (found === undefined) {
+    const node = this.#find(field)
+    if (node === undefined) {
       this.#insert(field, value)
       return true
     }
     // The same value again makes nothing dirty: a member added twice, say.
-    if (!this.#pages.page(found.node).holds(found.index, value)) {
+    if (!this.#pages.page(node).holds(this.#index, value)) {
       this.#lastField = undefined
-      this.#pages.willChange(found.node).replace(found.index, value)
-      this.#pages.changed(found.node)
+      this.#pages.willChange(node).replace(this.#index, value)
+      this.#pages.changed(node)
     }
     return false
   }
 
   /** As set(), of a number that numberOf() gives: eight bytes, big-endian, changed in place. */
   putNumber(field: string, value: number): void {
-    const found = this.#find(field)
-    if (found === undefined) {
+    const node = this.#find(field)
+    if (node === undefined) {
       number.writeDoubleBE(value)
       this.#insert(field, number)
-    } else this.#pages.willChange(found.node).putNumber(found.index, value)
+    } else this.#pages.willChange(node).putNumber(this.#index, value)
   }
 
   delete(field: string): boolean {
-    const found = this.#find(field)
-    if (found === undefined) return false
+    const node = this.#find(field)
+    if (node === undefined) return false
     this.#lastField = undefined
-    this.#pages.willChange(found.node).removeRange(found.index, found.index + 1)
-    this.#pages.changed(found.node)
+    this.#pages.willChange(node).removeRange(this.#index, this.#index + 1)
+    this.#pages.changed(node)
     return true
   }
 
-  #find(field: string): Position<Buffer, ItemPage> | undefined {
-    if (field === this.#lastField) return this.#last
-    this.#last = this.#pages.find(this.#hash.keyOf(field))
-    this.#lastField = field
-    return this.#last
+  /** The node that holds the field, at #index. */
+  #find(field: string): PageNode<Buffer, ItemPage> | undefined {
+    if (field !== this.#lastField) this.#locate(field)
+    return this.#isPresent ? this.#node : undefined
   }
 
+  #locate(field: string): void {
+    // Reading a page may throw.
+    this.#lastField = undefined
+    const pages = this.#pages
+    const key = this.#hash.keyOf(field)
+    const node = pages.nodeFor(key)
+    if (node === undefined || pages.isBefore(key, node)) {
+      this.#node = undefined
+      this.#isPresent = false
+    } else {
+      const page = pages.page(node)
+      const index = page.lowerBound(key)
+      this.#node = node
+      this.#index = index
+      this.#isPresent = index < page.count && page.isAt(index, key)
+    }
+    this.#lastField = field
+  }
+
+  /** Inserts the field that #find() has just missed. */
   #insert(field: string, value: Content): void {
     this.#lastField = undefined
-    const key = this.#hash.keyOf(field)
-    const node = this.#pages.nodeForInsert(key)
-    this.#pages.page(node).set(key, value)
+    const key = this.#hash.repeatKey(field)
+    const node = this.#node ?? this.#pages.nodeForInsert(key)
+    this.#pages.willChange(node).insert(this.#node === undefined ? 0 : this.#index, key, value)
+    this.#node = undefined
     this.#pages.changed(node)
   }
 
@@ -201,6 +224,7 @@ export class FieldTree implements Fields, Trees {
   }
 
   check(inspection: Inspection): boolean {
+    this.#lastField = undefined
     return checkTree(this.#pages, inspection, {
       items: 'fields',
       each: (page, { what }) => {

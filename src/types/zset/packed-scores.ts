@@ -71,8 +71,13 @@ export class PackedScores implements ScoredMembers {
     const kept = score === 0 && this.form === ZSET_FORM.listpack ? 0 : score
     if (old !== undefined) this.delete(member, old)
     const at = this.#place(kept, member)
-    this.#members.splice(at, 0, member)
-    this.#scores.splice(at, 0, kept)
+    if (at > 0 && at === this.#members.length) {
+      this.#members.push(member)
+      this.#scores.push(kept)
+    } else {
+      this.#members.splice(at, 0, member)
+      this.#scores.splice(at, 0, kept)
+    }
     this.#byMember.set(member, kept)
     this.#bytes += member.length
   }
@@ -154,8 +159,8 @@ export class PackedScores implements ScoredMembers {
     const scores = this.#scores
     let low = 0
     let high = scores.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
+    // The last member is tried first: most are added in order.
+    for (let middle = high - 1; low < high; middle = (low + high) >>> 1) {
       const other = scores[middle]
       if (other < score || (other === score && this.#members[middle] < member)) low = middle + 1
       else high = middle
