@@ -124,7 +124,31 @@ export function copyWords(read: DataView, from: number, to: number, write: DataV
 
 /** bytes[from, to) as a string of one character per byte. */
 export function latin1Of(bytes: Buffer, from: number, to: number): string {
-  return latin1Slice.call(bytes, from, to)
+  return to - from <= 8 ? tinyText(bytes, from, to - from) : latin1Slice.call(bytes, from, to)
+}
+
+/** IDs and counters are mostly this short, and fromCharCode needs no call into C++. */
+function tinyText(b: Buffer, at: number, length: number): string {
+  switch (length) {
+    case 1:
+      return String.fromCharCode(b[at])
+    case 2:
+      return String.fromCharCode(b[at], b[at + 1])
+    case 3:
+      return String.fromCharCode(b[at], b[at + 1], b[at + 2])
+    case 4:
+      return String.fromCharCode(b[at], b[at + 1], b[at + 2], b[at + 3])
+    case 5:
+      return String.fromCharCode(b[at], b[at + 1], b[at + 2], b[at + 3], b[at + 4])
+    case 6:
+      return String.fromCharCode(b[at], b[at + 1], b[at + 2], b[at + 3], b[at + 4], b[at + 5])
+    case 7:
+      return String.fromCharCode(b[at], b[at + 1], b[at + 2], b[at + 3], b[at + 4], b[at + 5], b[at + 6])
+    case 8:
+      return String.fromCharCode(b[at], b[at + 1], b[at + 2], b[at + 3], b[at + 4], b[at + 5], b[at + 6], b[at + 7])
+    default:
+      return ''
+  }
 }
 
 /** Writes a string of one character per byte to `target` at `at`, which must have room; returns where it ends. */

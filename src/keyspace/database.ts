@@ -53,6 +53,11 @@ export class Database {
     return this.#slot.directory.size
   }
 
+  /** If not, a name that nameOf() does not know is no key. */
+  get hasClosedKeys(): boolean {
+    return this.#slot.keys.size < this.#slot.directory.size
+  }
+
   /** Number of keys with an expiry. */
   get expiringCount(): number {
     return this.#slot.directory.expiries.size

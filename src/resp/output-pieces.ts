@@ -6,6 +6,7 @@
 // again; (3) an open deferred header lies whole in one piece, the one its number names.
 
 import { assert } from '../base/assert.js'
+import { bulkBytesMax, putBulk } from '../base/bulk.js'
 import { copyIntoView, putLatin1, viewOf } from '../base/copy-bytes.js'
 import { digitsOf, putHeader, putLineEnd } from '../base/decimal.js'
 import { ID_BULK_BYTES_MAX, putIdBulk } from '../base/id-bulk.js'
@@ -130,6 +131,12 @@ export class OutputPieces {
   protected textBody(text: string): void {
     this.#room(text.length + 2)
     this.#at = putLineEnd(this.#chunk, putLatin1(text, this.#chunk, this.#at))
+  }
+
+  /** A whole number in [0, 2^53] as a bulk string. */
+  protected integerBulk(value: number): void {
+    this.#room(bulkBytesMax(value))
+    this.#at = putBulk(this.#chunk, this.#at, value)
   }
 
   /** A copy of the bytes, CR LF. */

@@ -90,6 +90,7 @@ export class ReplyWriter extends OutputPieces implements Reply {
   }
 
   double(value: number): void {
+    if (this.protocol === 2 && value > 0 && Number.isSafeInteger(value)) return this.integerBulk(value)
     const text = formatDouble(value)
     if (this.protocol === 2) this.latin1(text)
     else this.line(COMMA, text)

@@ -1,7 +1,7 @@
 // One command as it was received: the bytes of the connection's buffer plus where each argument lies. A view: valid
 // until the parser is fed again. Scripts and the journal's replay fill the same structure.
 
-import { copyBytes } from '../base/copy-bytes.js'
+import { copyBytes, latin1Of } from '../base/copy-bytes.js'
 import { digitsOf } from '../base/decimal.js'
 import type { Atom, Atoms } from './atoms.js'
 import type { LargeArgument } from './large-argument.js'
@@ -18,6 +18,8 @@ declare global {
 /** Up to so many V8 keeps in its own heap, where they are cheap to make. */
 const ARGS_ROOM = 16
 const ARGS_KEPT = 4096
+/** The arguments of longer commands are bulk data, which would only flush the cache of names. */
+const CACHED_ARGS_MAX = 128
 
 export class Request {
   /** Bytes that hold the command. */
@@ -71,8 +73,10 @@ export class Request {
 
   /** Argument `i` as a latin1 string: one character per byte, lossless. */
   text(i: number): string {
-    if (this.atoms === undefined) return shortText(this.buffer, this.starts[i], this.lengths[i])
-    return this.atoms.text(i, this)
+    if (this.atoms !== undefined) return this.atoms.text(i, this)
+    const start = this.starts[i]
+    if (this.argc > CACHED_ARGS_MAX) return latin1Of(this.buffer, start, start + this.lengths[i])
+    return shortText(this.buffer, start, this.lengths[i])
   }
 
   /** A copy of argument `i` that may be kept. */

@@ -327,3 +327,13 @@ t.test('what a large script has made large is as small as before after one colle
   state.collect()
   t.ok(state.bytes < before + 4096, `${before} bytes, then ${state.bytes}`)
 })
+
+t.test('string.format prints integers as printf does', async t => {
+  const state = stateOf(() => '')
+  // A width of 1 changes no output, but always takes the path through printf.
+  const script = `for _, n in ipairs({0, -1 / math.huge, 0.5, 1, -1, 2.5, 3.5, '12', 2^53, 2^63 - 1024, 2^63, 1 / 0}) do
+    if string.format('%d %.0f', n, n) ~= string.format('%1d %1.0f', n, n) then return tostring(n) end
+  end
+  return string.format('%d %.0f', 7, 2^53)`
+  t.equal(run(state, script), '$18\r\n7 9007199254740992\r\n')
+})

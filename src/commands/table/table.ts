@@ -30,6 +30,9 @@ export class TableRow {
   readonly runsCommands: boolean
   /** Rows of a container's subcommands. */
   readonly children: NameIndex<TableRow> | undefined
+  // Specs have many shapes, so reading these from the spec is a megamorphic load.
+  readonly #parse: CommandSpec<unknown>['parse']
+  readonly #run: CommandSpec<unknown>['run']
 
   constructor(
     readonly spec: CommandSpec<unknown>,
@@ -37,6 +40,8 @@ export class TableRow {
     readonly index: number,
     readonly parent: TableRow | undefined,
   ) {
+    this.#parse = spec.parse
+    this.#run = spec.run
     this.name = spec.name
     this.arity = spec.arity
     this.flags = spec.flags
@@ -49,7 +54,7 @@ export class TableRow {
 
   /** Parses the request and runs the command. */
   perform(ctx: CommandContext, request: Request): void {
-    this.spec.run(ctx, this.spec.parse(new Args(request, this.argsAt, ctx.db)))
+    this.#run(ctx, this.#parse(new Args(request, this.argsAt, ctx.db)))
   }
 
   /** Whether a request of `argc` arguments, all names included, has the right number of them. */

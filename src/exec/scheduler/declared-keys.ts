@@ -64,7 +64,10 @@ function preloadKeys({ rows }: Keyspace, row: TableRow, request: Request, db: Da
   const positions = keysOf(row.spec, request)
   if (positions === undefined || positions.length === 0) return
   rows.misses.gather(Math.min(positions.length, DECLARED_MAX), i => {
-    const value = db.held(request.text(positions[i]))?.value
+    const at = positions[i]
+    const openName = db.nameOf(request.buffer, request.starts[at], request.lengths[at])
+    if (openName === undefined && !db.hasClosedKeys) return
+    const value = db.held(openName ?? request.text(at))?.value
     value?.preload?.()
     if (value?.type === 'stream' && row.runsCommands) preloadLikely(value as Stream)
   })

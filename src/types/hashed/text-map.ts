@@ -52,7 +52,8 @@ export class TextMap {
 
   #placeOf(key: string): number {
     const pairs = this.#pairs
-    for (let at = 0; at < pairs.length; at += 2) if (pairs[at] === key) return at
+    const { length } = key
+    for (let at = 0; at < pairs.length; at += 2) if (pairs[at].length === length && pairs[at] === key) return at
     return -1
   }
 
