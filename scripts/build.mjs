@@ -1,5 +1,5 @@
-// npm run build: compiles src/ into dist/, and joins the server's modules into one function with its bytecode, which
-// dist/millrace.js runs (docs/design/runtime.md).
+// npm run build: compiles src/ and console/ into dist/, and joins the server's modules into one function with its
+// bytecode, which dist/millrace.js runs (docs/design/runtime.md).
 
 import { spawnSync } from 'node:child_process'
 import { chmodSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
@@ -10,6 +10,7 @@ import { setFlagsFromString } from 'node:v8'
 import { Script } from 'node:vm'
 import { rollup } from 'rollup'
 import { buildCommonJs } from './build-commonjs.mjs'
+import { buildConsole } from './build-console.mjs'
 import { manifest } from './install/npm-packages.mjs'
 import { programTarget } from './install/program.mjs'
 import { withPlainMembers } from './plain-members.mjs'
@@ -38,6 +39,7 @@ for (const library of LIBRARIES) {
 }
 writeFileSync(join(dist, 'main.js'), "import './cli/main.js'\n")
 await buildCommonJs(dist, ['index', ...LIBRARIES.map(library => `${library}/index`)])
+await buildConsole()
 
 /** Modules find the addon, the checkpoint's thread and package.json from where they lie themselves. */
 const ownPlaces = {

@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { Stamp } from './stamp.mjs'
 import { root, runStep } from './steps.mjs'
 
-const INPUTS = ['src', 'scripts', 'package.json', 'tsconfig.json', 'tsconfig.build.json']
+const INPUTS = ['src', 'console', 'scripts', 'package.json', 'tsconfig.json', 'tsconfig.build.json']
 
 export const programTarget = {
-  tools: ['typescript', 'rollup', '@types/node', '@types/redis-parser'],
+  tools: ['typescript', 'rollup', '@types/node', '@types/redis-parser', 'esbuild', 'react', 'react-dom', 'uplot'],
   stamp: () => new Stamp('dist/millrace.js', INPUTS, process.version),
   async build() {
     // The output of a deleted source file must not be packed.

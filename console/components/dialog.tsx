@@ -1,0 +1,127 @@
+// Modal dialogs, and the confirmation that every action goes through. A dialog keeps the data that it was opened
+// with, so polling cannot change what the user confirms.
+
+import { useEffect, useLayoutEffect, useRef } from 'react'
+import type { ReactNode } from 'react'
+import type { Action, StreamRef } from '../../src/http/api.js'
+import { refreshAll } from '../lib/query.js'
+import { route } from '../lib/route.js'
+import { Store, useStore } from '../lib/store.js'
+import { useSubmit } from './form.js'
+import type { FormValues } from './form.js'
+import { Name } from './layout.js'
+import { ErrorNotice } from './status.js'
+
+const TOAST_MS = 8000
+
+const current = new Store<ReactNode>(null)
+const toast = new Store({ text: '' })
+
+export const openDialog = (dialog: ReactNode): void => current.set(dialog)
+export const closeDialog = (): void => current.set(null)
+route.subscribe(closeDialog)
+
+export function DialogHost(): ReactNode {
+  const dialog = useStore(current)
+  const message = useStore(toast)
+  useEffect(() => closeDialog, [])
+  useEffect(() => {
+    const timer = setTimeout(() => message.text && toast.set({ text: '' }), TOAST_MS)
+    return () => clearTimeout(timer)
+  }, [message])
+  return (
+    <>
+      {dialog}
+      <div role="status">{message.text && <p className="toast">{message.text}</p>}</div>
+    </>
+  )
+}
+
+export function Dialog({ title, busy, children }: { title: string; busy?: boolean; children: ReactNode }): ReactNode {
+  const ref = useRef<HTMLDialogElement>(null)
+  useLayoutEffect(() => {
+    const dialog = ref.current!
+    dialog.showModal()
+    // Closing it before its removal returns the focus to the button that opened it.
+    return () => dialog.close()
+  }, [])
+  return (
+    <dialog
+      ref={ref}
+      aria-label={title}
+      onCancel={event => (busy && event.cancelable ? event.preventDefault() : closeDialog())}
+    >
+      <h2>{title}</h2>
+      {children}
+    </dialog>
+  )
+}
+
+interface ConfirmProps {
+  readonly title: string
+  readonly target: StreamRef & { readonly group?: string }
+  readonly verb: string
+  readonly destructive?: boolean
+  /** Resolves to the message that reports the result. */
+  readonly run: (values: FormValues) => Promise<string>
+  readonly children: ReactNode
+}
+
+export function Confirm({ title, target, verb, destructive, run, children }: ConfirmProps): ReactNode {
+  const { busy, error, onSubmit } = useSubmit(async values => {
+    const opened = current.get()
+    toast.set({ text: await run(values) })
+    if (current.get() === opened) closeDialog()
+    refreshAll()
+  })
+  return (
+    <Dialog title={title} busy={busy}>
+      <form className="stack" onSubmit={onSubmit}>
+        <p className="muted">
+          <Name value={target.stream} />
+          {target.group !== undefined && (
+            <>
+              {' '}
+              / <Name value={target.group} />
+            </>
+          )}{' '}
+          · database {target.db}
+        </p>
+        {children}
+        <ErrorNotice error={error} />
+        <div className="row end">
+          <button type="button" disabled={busy} onClick={closeDialog}>
+            Cancel
+          </button>
+          <button className={destructive ? 'primary critical' : 'primary'} disabled={busy}>
+            {verb}
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  )
+}
+
+interface ActionButtonProps {
+  readonly action: Action
+  readonly on: { readonly allowed: readonly Action[] }
+  readonly label: string
+  readonly dialog: ReactNode
+  readonly primary?: boolean
+  /** Why the action makes no sense at the moment. */
+  readonly unavailable?: string | false
+}
+
+export function ActionButton({ action, on, label, dialog, primary, unavailable }: ActionButtonProps): ReactNode {
+  const obstacle = on.allowed.includes(action) ? unavailable || undefined : 'You are not permitted to do this here'
+  return (
+    <button
+      className={primary && !obstacle ? 'primary' : undefined}
+      disabled={obstacle !== undefined}
+      title={obstacle}
+      onClick={() => openDialog(dialog)}
+    >
+      {label}
+    </button>
+  )
+}

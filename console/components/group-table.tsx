@@ -1,0 +1,67 @@
+// Consumer groups with their health and its reasons.
+
+import type { ReactNode } from 'react'
+import type { GroupHealth, Severity } from '../../src/http/api.js'
+import { capitalize, count, duration } from '../lib/format.js'
+import { groupHref } from '../lib/route.js'
+import { Name } from './layout.js'
+import { Badge, Empty } from './status.js'
+import type { Tone } from './status.js'
+import { Table } from './table.js'
+import type { Column } from './table.js'
+
+export const SEVERITIES: Readonly<Record<Severity, { tone: Tone; label: string }>> = {
+  stuck: { tone: 'critical', label: 'Stuck' },
+  warning: { tone: 'warning', label: 'Warning' },
+  ok: { tone: 'ok', label: 'Healthy' },
+}
+
+export function SeverityBadge({ severity }: { severity: Severity }): ReactNode {
+  return <Badge tone={SEVERITIES[severity].tone}>{SEVERITIES[severity].label}</Badge>
+}
+
+const oldestMs = ({ oldestPendingMs, oldestUnreadMs }: GroupHealth): number | null =>
+  oldestPendingMs === null ? oldestUnreadMs : Math.max(oldestPendingMs, oldestUnreadMs ?? 0)
+
+const COLUMNS: readonly Column<GroupHealth>[] = [
+  { label: 'Status', kind: 'compact', cell: row => <SeverityBadge severity={row.severity} /> },
+  {
+    label: 'Stream / group',
+    kind: 'name',
+    cell: row => (
+      <>
+        <a href={groupHref(row)}>
+          <Name value={row.stream} /> / <Name value={row.group} />
+        </a>
+        {row.db !== 0 && <small>database {row.db}</small>}
+      </>
+    ),
+  },
+  {
+    label: 'Reason',
+    kind: 'wide',
+    cell: ({ reasons: [first, ...others] }) =>
+      first === undefined ? (
+        <span className="muted">No problems found</span>
+      ) : (
+        <>
+          <bdi>{capitalize(first)}</bdi>
+          <small>{capitalize(others.join('; '))}</small>
+        </>
+      ),
+  },
+  { label: 'Unread', kind: 'number', cell: row => count(row.lag) },
+  { label: 'Pending', kind: 'number', cell: row => count(row.pending) },
+  { label: 'Oldest', kind: 'number', cell: row => duration(oldestMs(row)) },
+  { label: 'Dead', kind: 'number', cell: row => count(row.deadLetters) },
+  { label: 'Consumers', kind: 'number', cell: row => count(row.consumers) },
+]
+
+export function GroupTable({ groups }: { groups: readonly GroupHealth[] }): ReactNode {
+  const empty = (
+    <Empty title="No consumer groups to show">
+      Create one with <code>XGROUP CREATE stream group 0 MKSTREAM</code>.
+    </Empty>
+  )
+  return <Table rows={groups} columns={COLUMNS} rowKey={groupHref} empty={empty} />
+}

@@ -1,0 +1,70 @@
+// Typed requests to the server's JSON API.
+
+import type { ApiFailure, GetRoutes, GroupRef, Page, PostRoutes, StreamRef } from '../../src/http/api.js'
+import { queryString } from './route.js'
+import { Store } from './store.js'
+
+const TIMEOUT_MS = 30_000
+export const PAGE_SIZE = 50
+const PAGE_FILL_MS = 500
+
+export class ApiError extends Error {
+  constructor(
+    readonly code: ApiFailure['code'] | 'unreachable',
+    message: string,
+  ) {
+    super(message)
+  }
+}
+
+/** Set once the server asks for a login. */
+export const loginRequired = new Store(false)
+
+async function request<T>(path: string, init: RequestInit): Promise<T> {
+  let response: Response
+  let body: unknown
+  try {
+    // A relative path works under a proxy's prefix. Unlike the page's URL, this base never has credentials.
+    const url = new URL(`.${path}`, location.origin + location.pathname)
+    response = await fetch(url, { ...init, signal: AbortSignal.timeout(TIMEOUT_MS) })
+    body = await response.json()
+  } catch {
+    const advice = init.method === 'POST' ? 'Check whether the action took effect before you repeat it.' : 'Retrying…'
+    throw new ApiError('unreachable', `The server did not answer. ${advice}`)
+  }
+  if (response.ok) return body as T
+  if (response.status === 401 && path !== '/api/login') loginRequired.set(true)
+  const { code = 'internal', message = `HTTP status ${response.status}` } = body as Partial<ApiFailure>
+  throw new ApiError(code, message)
+}
+
+export function get<P extends keyof GetRoutes>(path: P, input: GetRoutes[P]['input']): Promise<GetRoutes[P]['output']> {
+  return request(path + queryString(input), {})
+}
+
+export function post<P extends keyof PostRoutes>(
+  path: P,
+  input: PostRoutes[P]['input'],
+): Promise<PostRoutes[P]['output']> {
+  return request(path, { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(input) })
+}
+
+/** Joins the short pages of a filtered list. The result is empty only at the end of the list. */
+export async function fillPage<T>(
+  cursor: string | undefined,
+  signal: AbortSignal,
+  load: (paging: { cursor?: string; count: number }) => Promise<Page<T>>,
+): Promise<Page<T>> {
+  const deadline = performance.now() + PAGE_FILL_MS
+  let items: readonly T[] = []
+  for (;;) {
+    const { items: more, next } = await load({ cursor, count: PAGE_SIZE - items.length })
+    items = items.concat(more)
+    const enough = items.length >= (performance.now() < deadline ? PAGE_SIZE : 1)
+    if (next === null || enough || signal.aborted) return { items, next }
+    cursor = next
+  }
+}
+
+export const streamRef = ({ db, stream }: StreamRef): StreamRef => ({ db, stream })
+export const groupRef = ({ db, stream, group }: GroupRef): GroupRef => ({ db, stream, group })

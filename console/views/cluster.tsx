@@ -1,0 +1,136 @@
+// Shards with their slots, roles and replication lag. Outside cluster mode, the primary and its replicas.
+
+import type { ReactNode } from 'react'
+import type { ClusterNode, ClusterShard, ClusterView as Cluster } from '../../src/http/api.js'
+import { Card, Heading, Stat } from '../components/layout.js'
+import { Badge, Empty, Loaded, Notice } from '../components/status.js'
+import { Table } from '../components/table.js'
+import type { Column } from '../components/table.js'
+import { capitalize, count, MISSING, plural } from '../lib/format.js'
+import { useGet } from '../lib/query.js'
+
+const SLOTS = 16_384
+const RANGES_SHOWN = 4
+
+const slotCount = ({ slots }: ClusterShard): number => slots.reduce((sum, [first, last]) => sum + last - first + 1, 0)
+const percent = (slots: number): string => `${(100 * slots) / SLOTS}%`
+
+function nodeStatus({ online, inSync, role }: ClusterNode): ReactNode {
+  if (online === false) return <Badge tone="critical">Offline</Badge>
+  if (inSync === false) return <Badge tone="warning">Not in sync</Badge>
+  if (inSync && role === 'replica') return <Badge tone="ok">In sync</Badge>
+  return online ? <Badge tone="ok">Online</Badge> : <Badge tone="neutral">Unknown</Badge>
+}
+
+const COLUMNS: readonly Column<ClusterNode>[] = [
+  {
+    label: 'Node',
+    kind: 'wide',
+    cell: node => (
+      <>
+        <bdi title={node.id}>{node.address}</bdi> {node.self && <Badge tone="neutral">This node</Badge>}
+      </>
+    ),
+  },
+  { label: 'Role', kind: 'text', cell: node => capitalize(node.role) },
+  { label: 'Status', kind: 'text', cell: nodeStatus },
+  {
+    label: 'Replication lag',
+    kind: 'number',
+    cell: node => (node.role === 'primary' || node.lag === null ? MISSING : plural(node.lag, 'record')),
+  },
+]
+
+function Nodes({ nodes }: { nodes: readonly ClusterNode[] }): ReactNode {
+  const empty = (
+    <Empty title="No nodes">
+      Add one with <code>millrace cluster add</code>.
+    </Empty>
+  )
+  return (
+    <div className="nodes">
+      <Table rows={nodes} columns={COLUMNS} rowKey={node => `${node.id} ${node.address}`} empty={empty} />
+    </div>
+  )
+}
+
+function Shard({ shard }: { shard: ClusterShard }): ReactNode {
+  const ranges = shard.slots
+    .slice(0, RANGES_SHOWN)
+    .map(range => range.join('–'))
+    .join(', ')
+  const facts = [
+    plural(slotCount(shard), 'slot'),
+    shard.slots.length > RANGES_SHOWN ? `${ranges}, …` : ranges,
+    shard.epoch !== null && `epoch ${shard.epoch}`,
+  ]
+  return (
+    <Card title={`Shard ${shard.id}`} tools={<span className="muted">{facts.filter(Boolean).join(' · ')}</span>}>
+      <div className="slots" aria-hidden>
+        {shard.slots.map(([first, last]) => (
+          <i key={first} style={{ left: percent(first), width: percent(last - first + 1) }} />
+        ))}
+      </div>
+      <Nodes nodes={shard.nodes} />
+    </Card>
+  )
+}
+
+function Topology({ enabled, etcdConnected, shards }: Cluster): ReactNode {
+  const nodes = shards.flatMap(shard => shard.nodes)
+  if (!enabled) {
+    return (
+      <Card title="Replication">
+        <Nodes nodes={nodes} />
+        <footer className="muted">
+          Cluster mode is off. Add a replica with <code>--replicaof</code>, or try shards with{' '}
+          <code>millrace cluster dev</code>.
+        </footer>
+      </Card>
+    )
+  }
+  return (
+    <>
+      {etcdConnected === false && (
+        <Notice tone="warning" title="This node cannot reach etcd">
+          Healthy shards keep serving, but failover needs etcd, and this view may be out of date.
+        </Notice>
+      )}
+      <dl className="stats">
+        <Stat label="Shards" value={count(shards.length)} />
+        <Stat
+          label="Nodes"
+          value={count(nodes.length)}
+          note={`${nodes.filter(node => node.online === false).length} offline`}
+        />
+        <Stat
+          label="Slots assigned"
+          value={count(shards.reduce((sum, shard) => sum + slotCount(shard), 0))}
+          note={`of ${count(SLOTS)}`}
+        />
+      </dl>
+      {shards.length === 0 && (
+        <Empty title="No shards yet">
+          Form the cluster with <code>millrace cluster create</code>.
+        </Empty>
+      )}
+      {shards.map(shard => (
+        <Shard key={shard.id} shard={shard} />
+      ))}
+    </>
+  )
+}
+
+export function ClusterView(): ReactNode {
+  const query = useGet('/api/cluster', {})
+  const { data } = query
+  return (
+    <>
+      <Heading
+        title="Cluster"
+        badge={data && <Badge tone={data.ok ? 'ok' : 'critical'}>{data.ok ? 'Serving' : 'Degraded'}</Badge>}
+      />
+      <Loaded query={query}>{cluster => <Topology {...cluster} />}</Loaded>
+    </>
+  )
+}

@@ -1,0 +1,94 @@
+// A stream's entries: paged from an ID or a time, followed live, or one at a time.
+
+import type { ReactNode } from 'react'
+import type { Entry, StreamRef } from '../../src/http/api.js'
+import { Breadcrumb } from '../components/breadcrumb.js'
+import { useSubmit } from '../components/form.js'
+import { Card, Heading } from '../components/layout.js'
+import { EntryId, FieldList, FieldPreview } from '../components/payload.js'
+import { Empty, ErrorNotice, Loaded } from '../components/status.js'
+import { PagedTable } from '../components/table.js'
+import type { Column } from '../components/table.js'
+import { PAGE_SIZE } from '../lib/client.js'
+import { parsePosition, timeOfId } from '../lib/format.js'
+import { ONCE, useGet } from '../lib/query.js'
+import { setParams, streamHref, useRoute } from '../lib/route.js'
+
+export function Entries({ target }: { target: StreamRef }): ReactNode {
+  const { params } = useRoute()
+  const { from, cursor } = params
+  const live = params.live === '1'
+  const order = params.order === 'asc' ? 'asc' : 'desc'
+  const query = useGet('/api/entries', { ...target, order, from, cursor, count: PAGE_SIZE }, live ? 1000 : ONCE)
+  const { error, onSubmit } = useSubmit(async ({ position }) =>
+    setParams({ from: position.trim() === '' ? undefined : parsePosition(position), live: undefined }),
+  )
+  const columns: Column<Entry>[] = [
+    { label: 'ID', kind: 'compact', cell: row => <EntryId id={row.id} stream={target} /> },
+    { label: 'Fields', kind: 'payload', cell: row => <FieldPreview entry={row} /> },
+  ]
+  const tools = (
+    <>
+      <form className="row" role="search" onSubmit={onSubmit}>
+        <input
+          key={from}
+          name="position"
+          aria-label="Start at an ID or time"
+          placeholder="ID or YYYY-MM-DD HH:MM"
+          autoComplete="off"
+          defaultValue={(from !== undefined && /^\d+000$/.test(from) && timeOfId(from)) || from}
+        />
+        <button>Go</button>
+      </form>
+      <select
+        aria-label="Order"
+        value={order}
+        onChange={event => setParams({ order: event.target.value, live: undefined })}
+      >
+        <option value="desc">Newest first</option>
+        <option value="asc">Oldest first</option>
+      </select>
+      <button
+        aria-pressed={live}
+        onClick={() => setParams({ live: live ? undefined : 1, from: undefined, order: undefined })}
+      >
+        Live tail
+      </button>
+    </>
+  )
+  const empty =
+    from === undefined ? (
+      <Empty title="This stream is empty">
+        {live ? 'Waiting for new entries…' : 'Add an entry, or turn on the live tail to watch for new ones.'}
+      </Empty>
+    ) : (
+      <Empty title={`No entries ${order === 'asc' ? 'after' : 'before'} this point`}>
+        Reverse the order to look the other way.
+      </Empty>
+    )
+  return (
+    <Card title="Entries" tools={tools}>
+      <ErrorNotice error={error} />
+      <PagedTable query={query} columns={columns} rowKey={row => row.id} empty={empty} />
+    </Card>
+  )
+}
+
+export function EntryView({ target, id }: { target: StreamRef; id: string }): ReactNode {
+  const query = useGet('/api/entry', { ...target, id }, ONCE)
+  return (
+    <>
+      <Heading title={id} parents={<Breadcrumb {...target} />}>
+        <span className="muted">{timeOfId(id)}</span>
+        <a href={streamHref(target, { from: id })}>Show in stream</a>
+      </Heading>
+      <Loaded query={query}>
+        {entry => (
+          <div className="card padded">
+            <FieldList entry={entry} />
+          </div>
+        )}
+      </Loaded>
+    </>
+  )
+}

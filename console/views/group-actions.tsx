@@ -1,0 +1,116 @@
+// The dialogs that acknowledge, release, redrive and rewind a group's entries.
+
+import type { ReactNode } from 'react'
+import type { GroupDetail } from '../../src/http/api.js'
+import { Confirm } from '../components/dialog.js'
+import { Field } from '../components/form.js'
+import type { FormValues } from '../components/form.js'
+import { groupRef, post } from '../lib/client.js'
+import { entryCount, localTime, parseCount, parsePosition, plural, timeOfId } from '../lib/format.js'
+
+const REWIND_DEFAULT_MS = 300_000
+
+interface Selection {
+  readonly group: GroupDetail
+  readonly ids: readonly string[]
+  readonly onDone: () => void
+}
+
+export function AckDialog({ group, ids, onDone }: Selection): ReactNode {
+  const run = async (): Promise<string> => {
+    const { count } = await post('/api/ack', { ...groupRef(group), ids })
+    onDone()
+    return `Acknowledged ${entryCount(count)}.`
+  }
+  return (
+    <Confirm title={`Acknowledge ${entryCount(ids.length)}`} target={group} verb="Acknowledge" run={run} destructive>
+      <p>Acknowledged entries count as done. This group will not retry them, even if no worker has finished them.</p>
+      <pre>{ids.join(', ')}</pre>
+    </Confirm>
+  )
+}
+
+export function ReleaseDialog({ group, ids, onDone }: Selection): ReactNode {
+  const hasNoPolicy = group.policy !== null && Object.values(group.policy).every(value => value === null)
+  const run = async (): Promise<string> => {
+    const { count } = await post('/api/release', { ...groupRef(group), ids })
+    onDone()
+    return `Released ${entryCount(count)}.`
+  }
+  return (
+    <Confirm title={`Release ${entryCount(ids.length)}`} target={group} verb="Release" run={run}>
+      <p>
+        Released entries lose their consumer, and the attempt does not count. If that consumer is still working, they
+        may be processed twice.
+      </p>
+      {hasNoPolicy && (
+        <p>
+          This group has no delivery policy, so a worker must claim them, as with <code>XAUTOCLAIM</code>.
+        </p>
+      )}
+      <pre>{ids.join(', ')}</pre>
+    </Confirm>
+  )
+}
+
+export function RedriveDialog({ group }: { group: GroupDetail }): ReactNode {
+  const run = async (values: FormValues): Promise<string> => {
+    // One call may move fewer than requested. The fixed total ends the loop even if the letters keep failing.
+    const wanted = parseCount(values.count)
+    let moved = 0
+    while (moved < wanted) {
+      const { count } = await post('/api/redrive', { ...groupRef(group), count: wanted - moved })
+      if (count === 0) break
+      moved += count
+    }
+    return `Sent ${plural(moved, 'dead letter')} back to the group.`
+  }
+  return (
+    <Confirm title="Redrive dead letters" target={group} verb="Redrive" run={run}>
+      <p>
+        Dead letters return to this group, oldest first, with a fresh delivery count. Fix the cause first, or they will
+        fail again.
+      </p>
+      <Field
+        label="Number of letters"
+        name="count"
+        type="number"
+        min={1}
+        defaultValue={group.deadLetters || 100}
+        required
+      />
+    </Confirm>
+  )
+}
+
+export function RewindDialog({ group }: { group: GroupDetail }): ReactNode {
+  const position = group.lastDeliveredId
+  const positionMs = Number.parseInt(position)
+  const run = async (values: FormValues): Promise<string> => {
+    const toMs = Number(parsePosition(values.time))
+    if (toMs > positionMs)
+      throw new Error(
+        'That time is after the group’s position, so unread entries could be skipped. Choose an earlier one.',
+      )
+    await post('/api/rewind', { ...groupRef(group), toMs })
+    return `The group now reads from ${localTime(toMs)}.`
+  }
+  const suggested = localTime(Math.max(0, Math.min(positionMs, group.nowMs) - REWIND_DEFAULT_MS)).replace(' ', 'T')
+  return (
+    <Confirm title="Rewind the group" target={group} verb="Rewind" run={run} destructive>
+      <p>
+        Every stored entry from this time on is delivered again, even if it was acknowledged. The group has read up to{' '}
+        {timeOfId(position) || position}.
+      </p>
+      <Field
+        label="Read again from"
+        hint={`Time zone: ${Intl.DateTimeFormat().resolvedOptions().timeZone}`}
+        name="time"
+        type="datetime-local"
+        step={1}
+        defaultValue={suggested}
+        required
+      />
+    </Confirm>
+  )
+}

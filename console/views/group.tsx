@@ -1,0 +1,121 @@
+// One consumer group: its diagnosis, figures and consumers, and tabs for its entries and policy.
+
+import type { ReactNode } from 'react'
+import type { ConsumerInfo, GroupDetail, GroupRef } from '../../src/http/api.js'
+import { Breadcrumb } from '../components/breadcrumb.js'
+import { ActionButton } from '../components/dialog.js'
+import { SEVERITIES, SeverityBadge } from '../components/group-table.js'
+import { Card, Heading, Name, Stat, Tabs } from '../components/layout.js'
+import { Badge, Empty, Loaded, Notice } from '../components/status.js'
+import { Table } from '../components/table.js'
+import type { Column } from '../components/table.js'
+import { streamRef } from '../lib/client.js'
+import { bytes, capitalize, count, duration, plural } from '../lib/format.js'
+import { useGet } from '../lib/query.js'
+import { groupHref, streamHref, useRoute } from '../lib/route.js'
+import { DeadLetters } from './dead-letters.js'
+import { RedriveDialog, RewindDialog } from './group-actions.js'
+import { Pending } from './pending.js'
+import { GroupPolicyCard } from './policy.js'
+import { Scheduled } from './scheduled.js'
+
+const ago = (ms: number | null): string => (ms === null ? 'Never' : `${duration(ms)} ago`)
+const oldest = (ms: number | null): string => (ms === null ? 'none waiting' : `oldest ${duration(ms)}`)
+
+function Consumers({ group }: { group: GroupDetail }): ReactNode {
+  const columns: Column<ConsumerInfo>[] = [
+    {
+      label: 'Consumer',
+      kind: 'wide',
+      cell: ({ name }) => (
+        <a href={groupHref(group, { tab: 'pending', consumer: name })}>
+          <Name value={name} />
+        </a>
+      ),
+    },
+    { label: 'Pending', kind: 'number', cell: row => count(row.pending) },
+    { label: 'Last seen', kind: 'number', cell: row => ago(row.idleMs) },
+    { label: 'Last delivery', kind: 'number', cell: row => ago(row.inactiveMs) },
+  ]
+  const empty = (
+    <Empty title="No consumers">
+      Start a worker that reads this group with <code>XREADGROUP</code>.
+    </Empty>
+  )
+  const omitted = group.consumers - group.consumerList.length
+  return (
+    <Card title="Consumers">
+      <Table rows={group.consumerList} columns={columns} rowKey={row => row.name} empty={omitted > 0 ? null : empty} />
+      {omitted > 0 && <footer className="muted">{plural(omitted, 'consumer')} not shown</footer>}
+    </Card>
+  )
+}
+
+function Details({ group }: { group: GroupDetail }): ReactNode {
+  const [reason, ...otherReasons] = group.reasons.map(capitalize)
+  const tabs = [
+    { id: 'consumers', label: 'Consumers', total: group.consumers, content: <Consumers group={group} /> },
+    { id: 'pending', label: 'Pending', total: group.pending, content: <Pending group={group} /> },
+    { id: 'trimmed', label: 'Trimmed', total: group.trimmedPending, content: <Pending group={group} trimmedOnly /> },
+    { id: 'dead', label: 'Dead letters', total: group.deadLetters, content: <DeadLetters group={group} /> },
+    { id: 'scheduled', label: 'Scheduled', content: <Scheduled target={streamRef(group)} nowMs={group.nowMs} /> },
+    { id: 'policy', label: 'Policy', content: <GroupPolicyCard group={group} /> },
+  ]
+  const unread = streamHref(group, { order: 'asc', cursor: group.lastDeliveredId })
+  return (
+    <>
+      {reason && (
+        <Notice tone={SEVERITIES[group.severity].tone} title={reason}>
+          {otherReasons.map(text => (
+            <p key={text}>{text}</p>
+          ))}
+        </Notice>
+      )}
+      <dl className="stats">
+        <Stat
+          label="Unread (lag)"
+          value={count(group.lag)}
+          note={group.lag > 0 ? <a href={unread}>{oldest(group.oldestUnreadMs)}</a> : 'up to date'}
+        />
+        <Stat label="Pending" value={count(group.pending)} note={oldest(group.oldestPendingMs)} />
+        <Stat
+          label="Dead letters"
+          value={count(group.deadLetters)}
+          note={plural(group.redelivered, 'redelivery', 'redeliveries')}
+        />
+        <Stat label="Delivery state" value={bytes(group.deliveryBytes)} note={plural(group.consumers, 'consumer')} />
+      </dl>
+      <Tabs tabs={tabs} selected={useRoute().params.tab} link={tab => groupHref(group, { tab })} />
+    </>
+  )
+}
+
+export function GroupView({ target }: { target: GroupRef }): ReactNode {
+  const query = useGet('/api/group', target)
+  const { data } = query
+  return (
+    <>
+      <Heading
+        title={target.group}
+        parents={<Breadcrumb {...target} />}
+        badge={data && <SeverityBadge severity={data.severity} />}
+      >
+        {data && (
+          <>
+            {data.allowed.length === 0 && <Badge tone="neutral">Read-only</Badge>}
+            <ActionButton action="rewind" on={data} label="Rewind" dialog={<RewindDialog group={data} />} />
+            <ActionButton
+              action="redrive"
+              on={data}
+              label="Redrive"
+              dialog={<RedriveDialog group={data} />}
+              primary={data.deadLetters > 0}
+              unavailable={data.policy?.deadLetter === null && 'This group has no dead-letter stream'}
+            />
+          </>
+        )}
+      </Heading>
+      <Loaded query={query}>{group => <Details group={group} />}</Loaded>
+    </>
+  )
+}

@@ -1,0 +1,133 @@
+// The overview: the server's live plots, and the consumer groups ranked by trouble.
+
+import type { ReactNode } from 'react'
+import type { Overview } from '../../src/http/api.js'
+import { Chart } from '../components/chart.js'
+import type { ChartSpec } from '../components/chart.js'
+import { GroupTable, SEVERITIES } from '../components/group-table.js'
+import { Card, Heading } from '../components/layout.js'
+import { Badge, Loaded, Notice } from '../components/status.js'
+import { ApiError, get } from '../lib/client.js'
+import { bytes, capitalize, compact, duration, latency, plural } from '../lib/format.js'
+import { useGet, useQuery } from '../lib/query.js'
+
+const SAMPLES_MAX = 600
+
+const RATES: ChartSpec = {
+  title: 'Commands',
+  format: compact,
+  series: [
+    ['commands', 'all'],
+    ['adds', 'add'],
+    ['reads', 'read'],
+    ['acks', 'ack'],
+    ['errors', 'errors'],
+  ],
+}
+const LATENCY: ChartSpec = {
+  title: 'Latency',
+  format: latency,
+  series: [
+    ['latencyP99Us', 'p99'],
+    ['latencyP50Us', 'median'],
+  ],
+}
+const MEMORY: ChartSpec = { title: 'Memory', format: bytes, series: [['memoryBytes', 'used']] }
+const DISK: ChartSpec = {
+  title: 'Disk',
+  format: bytes,
+  series: [
+    ['diskBytes', 'used'],
+    ['journalBytes', 'journal'],
+  ],
+}
+
+async function loadOverview(_signal: AbortSignal, previous?: Overview): Promise<Overview> {
+  const latest = await get('/api/overview', { sinceMs: previous?.samples.at(-1)?.atMs })
+  // The server's clock may have stepped back.
+  const kept =
+    previous?.samples.filter(({ atMs }) => atMs <= latest.nowMs && atMs > latest.nowMs - SAMPLES_MAX * 1000) ?? []
+  return { ...latest, samples: kept.concat(latest.samples) }
+}
+
+function Charts({ samples, health, memoryBudgetBytes, diskQuotaBytes, diskAvailableBytes }: Overview): ReactNode {
+  const diskNote = diskQuotaBytes === null ? `${bytes(diskAvailableBytes)} free` : `of ${bytes(diskQuotaBytes)} quota`
+  return (
+    <>
+      {health.state !== 'ready' && (
+        <Notice tone="critical" title={capitalize(health.state.replace('-', ' '))}>
+          {capitalize(health.message)}
+        </Notice>
+      )}
+      <div className="charts">
+        <Chart spec={RATES} samples={samples} note="per second" />
+        <Chart spec={LATENCY} samples={samples} note="99th percentile" />
+        <Chart
+          spec={MEMORY}
+          samples={samples}
+          note={memoryBudgetBytes > 0 ? `of ${bytes(memoryBudgetBytes)} budget` : 'no budget'}
+        />
+        <Chart spec={DISK} samples={samples} note={diskNote} />
+      </div>
+    </>
+  )
+}
+
+function Ranking(): ReactNode {
+  const query = useGet('/api/groups', { count: 100 })
+  const totals = Object.entries(SEVERITIES).map(([severity, { tone, label }]) => {
+    const { groups = [], truncated } = query.data ?? {}
+    const total = groups.filter(group => group.severity === severity).length
+    const isCut = truncated && groups.at(-1)?.severity === severity
+    return (
+      total > 0 && (
+        <Badge key={severity} tone={tone}>
+          {label}: {total}
+          {isCut && '+'}
+        </Badge>
+      )
+    )
+  })
+  return (
+    <Card title="Consumer groups" tools={totals}>
+      <Loaded query={query}>
+        {({ groups, scanning, truncated }) => (
+          <>
+            {scanning && (
+              <Notice tone="neutral">The server is still scanning its streams, so some groups may be missing.</Notice>
+            )}
+            <GroupTable groups={groups} />
+            {truncated && (
+              <footer className="muted">These groups need attention most. Find the others under Streams.</footer>
+            )}
+          </>
+        )}
+      </Loaded>
+    </Card>
+  )
+}
+
+export function OverviewView(): ReactNode {
+  const query = useQuery('overview', loadOverview, 1000)
+  const { data, error } = query
+  return (
+    <>
+      <Heading title="Overview">
+        {data && (
+          <span className="muted">
+            {capitalize(data.role)} · up {duration(data.uptimeMs)} · {plural(data.clients, 'client')}
+          </span>
+        )}
+        {data?.health.state === 'ready' && !error && <Badge tone="ok">Server ready</Badge>}
+      </Heading>
+      {error instanceof ApiError && error.code === 'forbidden' ? (
+        <Notice tone="neutral">
+          To see the server’s plots, your user needs permission to run <code>INFO</code>.
+        </Notice>
+      ) : (
+        <Loaded query={query}>{overview => <Charts {...overview} />}</Loaded>
+      )}
+      <Ranking />
+    </>
+  )
+}

@@ -1,0 +1,92 @@
+// A group's pending entries, with filters and a selection to acknowledge or release.
+
+import { useState } from 'react'
+import type { ReactNode } from 'react'
+import type { GroupDetail, PendingEntry } from '../../src/http/api.js'
+import { ActionButton } from '../components/dialog.js'
+import { Card, Name } from '../components/layout.js'
+import { EntryId } from '../components/payload.js'
+import { Badge, Empty, Notice } from '../components/status.js'
+import { PagedTable } from '../components/table.js'
+import type { Column } from '../components/table.js'
+import { fillPage, get, groupRef } from '../lib/client.js'
+import { count, duration } from '../lib/format.js'
+import { ONCE, useQuery } from '../lib/query.js'
+import { groupHref, useRoute } from '../lib/route.js'
+import { AckDialog, ReleaseDialog } from './group-actions.js'
+
+const STATE_COLUMNS: readonly Column<PendingEntry>[] = [
+  {
+    label: 'Consumer',
+    kind: 'text',
+    cell: row =>
+      row.consumer === null ? <span className="muted">Waiting for delivery</span> : <Name value={row.consumer} />,
+  },
+  { label: 'Payload', kind: 'text', cell: row => (row.trimmed ? <Badge tone="warning">Trimmed</Badge> : 'Stored') },
+  { label: 'Idle', kind: 'number', cell: row => duration(row.idleMs) },
+  { label: 'Deliveries', kind: 'number', cell: row => count(row.deliveries) },
+]
+const NONE_PENDING = (
+  <Empty title="Nothing is pending">Entries appear here from their delivery until they are acknowledged.</Empty>
+)
+const NONE_TRIMMED = (
+  <Empty title="No payload is missing">Entries appear here if they are trimmed or deleted while pending.</Empty>
+)
+const TRIMMED_ADVICE = (
+  <Notice tone="neutral">
+    These entries were deleted from the stream while pending. Acknowledge them to free their delivery state.
+  </Notice>
+)
+
+export function Pending({ group, trimmedOnly }: { group: GroupDetail; trimmedOnly?: boolean }): ReactNode {
+  const { consumer, cursor } = useRoute().params
+  const [checked, setChecked] = useState<readonly string[]>([])
+  const filter = { ...groupRef(group), consumer, trimmedOnly }
+  // The search for trimmed entries may walk the whole pending list, so it is not polled.
+  const query = useQuery(
+    [filter, cursor],
+    signal => fillPage(cursor, signal, paging => get('/api/pending', { ...filter, ...paging })),
+    trimmedOnly ? ONCE : undefined,
+  )
+  const visible = query.data?.items.map(row => row.id) ?? []
+  const ids = visible.filter(id => checked.includes(id))
+  const toggle = (id: string): void => setChecked(ids.includes(id) ? ids.filter(other => other !== id) : [...ids, id])
+  const columns: Column<PendingEntry>[] = [
+    {
+      label: 'Select',
+      kind: 'compact',
+      cell: ({ id }) => (
+        <input type="checkbox" aria-label={`Select ${id}`} checked={ids.includes(id)} onChange={() => toggle(id)} />
+      ),
+    },
+    { label: 'ID', kind: 'name', cell: row => <EntryId id={row.id} stream={row.trimmed ? undefined : group} /> },
+    ...STATE_COLUMNS,
+  ]
+  const selection = { group, ids, onDone: () => setChecked([]) }
+  const button = { on: group, unavailable: ids.length === 0 && 'Select entries first' }
+  const tools = (
+    <>
+      <button disabled={visible.length === 0} onClick={() => setChecked(ids.length > 0 ? [] : visible)}>
+        {ids.length > 0 ? `Deselect ${ids.length}` : 'Select page'}
+      </button>
+      <ActionButton {...button} action="release" label="Release" dialog={<ReleaseDialog {...selection} />} />
+      <ActionButton {...button} action="ack" label="Acknowledge" dialog={<AckDialog {...selection} />} />
+    </>
+  )
+  return (
+    <Card title={trimmedOnly ? 'Pending entries without a payload' : 'Pending entries'} tools={tools}>
+      {consumer !== undefined && (
+        <Notice tone="neutral">
+          Only entries of <Name value={consumer} />. <a href={groupHref(group, { tab: 'pending' })}>Show all</a>
+        </Notice>
+      )}
+      {trimmedOnly && visible.length > 0 && TRIMMED_ADVICE}
+      <PagedTable
+        query={query}
+        columns={columns}
+        rowKey={row => row.id}
+        empty={trimmedOnly ? NONE_TRIMMED : NONE_PENDING}
+      />
+    </Card>
+  )
+}

@@ -1,0 +1,116 @@
+// Shows and edits the policy of a stream or group, beside its counters.
+
+import type { ReactNode } from 'react'
+import type { Counters, GroupDetail, StreamDetail } from '../../src/http/api.js'
+import { ActionButton, Confirm } from '../components/dialog.js'
+import { Field } from '../components/form.js'
+import type { FormValues } from '../components/form.js'
+import { Card } from '../components/layout.js'
+import { Empty } from '../components/status.js'
+import { groupRef, post, streamRef } from '../lib/client.js'
+import { capitalize, count, localTime } from '../lib/format.js'
+import { GROUP_OPTIONS, policyChanges, policyRows, STREAM_OPTIONS } from '../lib/policy-options.js'
+import type { PolicyRow } from '../lib/policy-options.js'
+
+interface PolicyProps {
+  readonly title: string
+  readonly target: StreamDetail | GroupDetail
+  readonly rows: readonly PolicyRow[] | null
+  readonly warning: string
+  readonly save: (policy: object) => Promise<unknown>
+}
+
+function counterText(name: string, value: Counters[string]): string {
+  if (typeof value === 'string') return value
+  return name === 'next-due' && value !== null ? localTime(value) : count(value)
+}
+
+function CounterCard({ counters }: { counters: Counters }): ReactNode {
+  return (
+    <Card title="Counters">
+      <dl className="properties">
+        {Object.entries(counters).map(([name, value]) => (
+          <div key={name}>
+            <dt className="muted">{capitalize(name.replaceAll('-', ' '))}</dt>
+            <dd>
+              <bdi>{counterText(name, value)}</bdi>
+            </dd>
+          </div>
+        ))}
+      </dl>
+    </Card>
+  )
+}
+
+function Policy({ title, target, rows, warning, save }: PolicyProps): ReactNode {
+  if (rows === null)
+    return (
+      <Empty title="The policy is hidden">
+        Your user needs permission to run <code>XCFGGET</code>.
+      </Empty>
+    )
+  const run = async (values: FormValues): Promise<string> => {
+    const changes = policyChanges(rows, values)
+    if (Object.keys(changes).length === 0) return 'The policy is unchanged.'
+    await save(changes)
+    return 'Saved the policy.'
+  }
+  const dialog = (
+    <Confirm title={`Edit the ${title.toLowerCase()}`} target={target} verb="Save" run={run}>
+      <p>{warning} Empty a field to clear its option.</p>
+      <div className="form-grid">
+        {rows.map(({ name, label, hint, choices, text }) => (
+          <Field key={name} {...{ name, label, hint, choices }} defaultValue={text} placeholder="Not set" />
+        ))}
+      </div>
+    </Confirm>
+  )
+  return (
+    <>
+      <Card title={title} tools={<ActionButton action="policy" on={target} label="Edit policy" dialog={dialog} />}>
+        <dl className="properties">
+          {rows.map(({ name, label, hint, choices, text }) => (
+            <div key={name}>
+              <dt>{label}</dt>
+              <dd>
+                {text === '' ? (
+                  <span className="muted">Not set</span>
+                ) : (
+                  <strong>
+                    <bdi>{choices?.[text] ?? text}</bdi>
+                  </strong>
+                )}
+                <small>{hint}</small>
+              </dd>
+            </div>
+          ))}
+        </dl>
+      </Card>
+      <CounterCard counters={target.counters} />
+    </>
+  )
+}
+
+export function StreamPolicyCard({ stream }: { stream: StreamDetail }): ReactNode {
+  return (
+    <Policy
+      title="Stream policy"
+      target={stream}
+      rows={stream.policy && policyRows(STREAM_OPTIONS, stream.policy)}
+      warning="Entries beyond a new limit are deleted at once."
+      save={policy => post('/api/stream-policy', { ...streamRef(stream), policy })}
+    />
+  )
+}
+
+export function GroupPolicyCard({ group }: { group: GroupDetail }): ReactNode {
+  return (
+    <Policy
+      title="Delivery policy"
+      target={group}
+      rows={group.policy && policyRows(GROUP_OPTIONS, group.policy)}
+      warning="Changes also apply to entries that are already pending."
+      save={policy => post('/api/group-policy', { ...groupRef(group), policy })}
+    />
+  )
+}

@@ -1,0 +1,99 @@
+// The searchable list of a database's streams.
+
+import { useEffect, useState } from 'react'
+import type { ReactNode } from 'react'
+import type { StreamSummary } from '../../src/http/api.js'
+import { Card, Heading, Name } from '../components/layout.js'
+import { Empty } from '../components/status.js'
+import { PagedTable } from '../components/table.js'
+import type { Column } from '../components/table.js'
+import { fillPage, get } from '../lib/client.js'
+import { bytes, count, timeOfId } from '../lib/format.js'
+import { ONCE, refreshAll, useQuery } from '../lib/query.js'
+import { setParams, streamHref, useRoute } from '../lib/route.js'
+
+const TYPING_PAUSE_MS = 200
+
+const COLUMNS: readonly Column<StreamSummary>[] = [
+  {
+    label: 'Stream',
+    kind: 'wide',
+    cell: row => (
+      <a href={streamHref(row)}>
+        <Name value={row.stream} />
+      </a>
+    ),
+  },
+  { label: 'Entries', kind: 'number', cell: row => count(row.length) },
+  { label: 'Groups', kind: 'number', cell: row => count(row.groups) },
+  { label: 'Pending', kind: 'number', cell: row => count(row.pending) },
+  { label: 'Payload size', kind: 'number', cell: row => bytes(row.payloadBytes) },
+  {
+    label: 'Delivery state',
+    kind: 'number',
+    cell: ({ deliveryBytes, payloadBytes, pending, length }) => (
+      <>
+        {bytes(deliveryBytes)}
+        {(pending ?? 0) > length && (deliveryBytes ?? 0) > payloadBytes && <small>larger than the payload</small>}
+      </>
+    ),
+  },
+  { label: 'Last entry', kind: 'number', cell: row => timeOfId(row.lastId) || row.lastId },
+]
+
+function useDebounced<T>(value: T): T {
+  const [settled, setSettled] = useState(value)
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(value), TYPING_PAUSE_MS)
+    return () => clearTimeout(timer)
+  }, [value])
+  return settled
+}
+
+export function StreamsView({ db, databases }: { db: number; databases: number }): ReactNode {
+  const { search: typed, cursor } = useRoute().params
+  const search = useDebounced(typed)
+  // A search may walk every key name, so it is not polled.
+  const query = useQuery(
+    [db, search, cursor],
+    signal => fillPage(cursor, signal, paging => get('/api/streams', { db, search, ...paging })),
+    ONCE,
+  )
+  const empty = search ? (
+    <Empty title="No stream matches">
+      Search is case-sensitive. Try a part of the name, or a pattern such as <code>jobs:*</code>.
+    </Empty>
+  ) : (
+    <Empty title="No streams to show">
+      This database has no stream that you can read. Create one with <code>XADD jobs * task hello</code>, or run{' '}
+      <code>millrace demo</code> for a server with sample data.
+    </Empty>
+  )
+  return (
+    <>
+      <Heading title="Streams">
+        <div className="row" role="search">
+          <input
+            type="search"
+            aria-label="Search streams"
+            placeholder="Search by name or pattern"
+            value={typed ?? ''}
+            onChange={event => setParams({ search: event.target.value || undefined }, 'replaceState')}
+          />
+          {databases > 1 && (
+            <select aria-label="Database" value={db} onChange={event => setParams({ db: event.target.value })}>
+              {Array.from({ length: databases }, (_, index) => (
+                <option key={index} value={index}>
+                  db {index}
+                </option>
+              ))}
+            </select>
+          )}
+        </div>
+      </Heading>
+      <Card title={`Database ${db}`} tools={<button onClick={refreshAll}>Refresh</button>}>
+        <PagedTable query={query} columns={COLUMNS} rowKey={row => row.stream} empty={empty} />
+      </Card>
+    </>
+  )
+}

@@ -1,0 +1,36 @@
+// Drives the Chromium on PATH, and records what no page may do: throw, violate its CSP or contact another origin.
+
+import { existsSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { chromium } from 'playwright-core'
+import type { Browser, Page } from 'playwright-core'
+
+export const CHROMIUM = (process.env.PATH ?? '')
+  .split(delimiter)
+  .flatMap(directory => ['chromium', 'chromium-browser'].map(name => join(directory, name)))
+  .find(existsSync)
+
+export function launchBrowser(): Promise<Browser> {
+  // Playwright turns off background networking; the resolver rule stops the look-ups that remain.
+  const args = ['--disable-gpu', '--disable-quic', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1']
+  return chromium.launch({ executablePath: CHROMIUM, args })
+}
+
+export async function watchedPage(browser: Browser, origin: string): Promise<{ page: Page; problems: string[] }> {
+  const page = await browser.newPage({
+    baseURL: origin,
+    viewport: { width: 1100, height: 760 },
+    timezoneId: 'Asia/Tokyo',
+  })
+  const problems: string[] = []
+  page.setDefaultTimeout(120_000)
+  page.on('pageerror', error => problems.push(`error: ${error.message}`))
+  page.on('console', message => {
+    if (/Content.Security.Policy/i.test(message.text())) problems.push(message.text())
+  })
+  page.on('request', request => {
+    const url = request.url()
+    if (!url.startsWith(`${origin}/`) && !url.startsWith('data:')) problems.push(`request: ${url}`)
+  })
+  return { page, problems }
+}
