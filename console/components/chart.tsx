@@ -21,6 +21,7 @@ const PALETTES = {
   dark: { text: '#98a7b5', grid: '#252f39', lines: ['#56c5d8', '#b79af3', '#f0b849', '#62d08d', '#ff8a85'] },
 }
 const POWERS_OF_TWO = Array.from({ length: 52 }, (_, power) => 2 ** power)
+const TIME_STEPS_MS = [10, 20, 30, 60, 120, 300, 600].map(seconds => seconds * 1000)
 const SPAN_MIN_MS = 30_000
 
 function plotOptions(
@@ -46,7 +47,8 @@ function plotOptions(
       {
         ...axis,
         size: 24,
-        space: 65,
+        space: 55,
+        incrs: TIME_STEPS_MS,
         grid: { show: false },
         values: (_plot, ticks) => ticks.map(ms => localTime(ms).slice(11)),
       },

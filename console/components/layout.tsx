@@ -87,7 +87,7 @@ export function Tabs({
       <nav className="tabs" aria-label="Sections">
         {tabs.map(({ id, label, total }) => (
           <a key={id} href={link(id)} aria-current={id === current.id ? 'page' : undefined}>
-            {label} {total ? <span className="badge neutral">{count(total)}</span> : null}
+            {label} {total !== undefined && <span className="badge neutral">{count(total)}</span>}
           </a>
         ))}
       </nav>

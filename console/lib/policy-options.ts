@@ -32,9 +32,9 @@ function choice<T extends string>(choices: Record<T, string>): Codec<T> {
 }
 
 export const GROUP_OPTIONS: PolicyOptions<GroupPolicy> = {
-  ackWaitMs: { ...DURATION, label: 'Ack timeout', hint: 'ACKWAIT: time to acknowledge, such as 30 s' },
+  ackWaitMs: { ...DURATION, label: 'Ack timeout', hint: 'ACKWAIT: time to acknowledge, such as 30s' },
   maxDeliver: { ...COUNT, label: 'Max deliveries', hint: 'MAXDELIVER: attempts before an entry is given up' },
-  backoff: { ...BACKOFF, label: 'Backoff', hint: 'BACKOFF: delay before a retry, such as 1 s to 5 min' },
+  backoff: { ...BACKOFF, label: 'Backoff', hint: 'BACKOFF: delay before a retry, such as 1s to 5min' },
   deadLetter: {
     ...NAME,
     label: 'Dead-letter stream',
@@ -47,7 +47,7 @@ export const GROUP_OPTIONS: PolicyOptions<GroupPolicy> = {
 }
 
 export const STREAM_OPTIONS: PolicyOptions<StreamPolicy> = {
-  maxAgeMs: { ...DURATION, label: 'Max age', hint: 'MAXAGE: deletes entries older than this, such as 7 d' },
+  maxAgeMs: { ...DURATION, label: 'Max age', hint: 'MAXAGE: deletes entries older than this, such as 7d' },
   maxLen: { ...COUNT, label: 'Max length', hint: 'MAXLEN: deletes the oldest entries beyond this number' },
   maxBytes: { ...COUNT, label: 'Max bytes', hint: 'MAXBYTES: deletes the oldest entries beyond this size' },
   drop: {

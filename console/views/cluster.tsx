@@ -6,7 +6,7 @@ import { Card, Heading, Stat } from '../components/layout.js'
 import { Badge, Empty, Loaded, Notice } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
-import { capitalize, count, MISSING, plural } from '../lib/format.js'
+import { capitalize, count, plural } from '../lib/format.js'
 import { useGet } from '../lib/query.js'
 
 const SLOTS = 16_384
@@ -37,7 +37,7 @@ const COLUMNS: readonly Column<ClusterNode>[] = [
   {
     label: 'Replication lag',
     kind: 'number',
-    cell: node => (node.role === 'primary' || node.lag === null ? MISSING : plural(node.lag, 'record')),
+    cell: node => count(node.role === 'primary' ? null : node.lag),
   },
 ]
 
@@ -131,6 +131,7 @@ export function ClusterView(): ReactNode {
         badge={data && <Badge tone={data.ok ? 'ok' : 'critical'}>{data.ok ? 'Serving' : 'Degraded'}</Badge>}
       />
       <Loaded query={query}>{cluster => <Topology {...cluster} />}</Loaded>
+      {data && <small>Lag is the number of journal records behind the primary, or bytes for a Redis replica.</small>}
     </>
   )
 }

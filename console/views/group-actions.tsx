@@ -5,7 +5,7 @@ import type { GroupDetail } from '../../src/http/api.js'
 import { Confirm } from '../components/dialog.js'
 import { Field } from '../components/form.js'
 import type { FormValues } from '../components/form.js'
-import { groupRef, post } from '../lib/client.js'
+import { get, groupRef, post } from '../lib/client.js'
 import { entryCount, localTime, parseCount, parsePosition, plural, timeOfId } from '../lib/format.js'
 
 const REWIND_DEFAULT_MS = 300_000
@@ -26,6 +26,25 @@ export function AckDialog({ group, ids, onDone }: Selection): ReactNode {
     <Confirm title={`Acknowledge ${entryCount(ids.length)}`} target={group} verb="Acknowledge" run={run} destructive>
       <p>Acknowledged entries count as done. This group will not retry them, even if no worker has finished them.</p>
       <pre>{ids.join(', ')}</pre>
+    </Confirm>
+  )
+}
+
+export function AckTrimmedDialog({ group }: { group: GroupDetail }): ReactNode {
+  const run = async (): Promise<string> => {
+    const target = groupRef(group)
+    let total = 0
+    let cursor: string | undefined
+    do {
+      const { items, next } = await get('/api/pending', { ...target, trimmedOnly: true, cursor, count: 200 })
+      if (items.length > 0) total += (await post('/api/ack', { ...target, ids: items.map(row => row.id) })).count
+      cursor = next ?? undefined
+    } while (cursor !== undefined)
+    return `Acknowledged ${entryCount(total)}.`
+  }
+  return (
+    <Confirm title="Acknowledge all trimmed entries" target={group} verb="Acknowledge" run={run} destructive>
+      <p>Every pending entry without a payload will count as done. The other pending entries stay as they are.</p>
     </Confirm>
   )
 }
@@ -99,7 +118,7 @@ export function RewindDialog({ group }: { group: GroupDetail }): ReactNode {
   return (
     <Confirm title="Rewind the group" target={group} verb="Rewind" run={run} destructive>
       <p>
-        Every stored entry from this time on is delivered again, even if it was acknowledged. The group has read up to{' '}
+        Entries from this time on are delivered again, even acknowledged ones. The group has read up to{' '}
         {timeOfId(position) || position}.
       </p>
       <Field

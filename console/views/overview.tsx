@@ -51,7 +51,8 @@ async function loadOverview(_signal: AbortSignal, previous?: Overview): Promise<
 }
 
 function Charts({ samples, health, memoryBudgetBytes, diskQuotaBytes, diskAvailableBytes }: Overview): ReactNode {
-  const diskNote = diskQuotaBytes === null ? `${bytes(diskAvailableBytes)} free` : `of ${bytes(diskQuotaBytes)} quota`
+  const diskNote =
+    diskQuotaBytes === null ? `used, ${bytes(diskAvailableBytes)} free` : `of ${bytes(diskQuotaBytes)} quota`
   return (
     <>
       {health.state !== 'ready' && (

@@ -13,7 +13,7 @@ import { fillPage, get, groupRef } from '../lib/client.js'
 import { count, duration } from '../lib/format.js'
 import { ONCE, useQuery } from '../lib/query.js'
 import { groupHref, useRoute } from '../lib/route.js'
-import { AckDialog, ReleaseDialog } from './group-actions.js'
+import { AckDialog, AckTrimmedDialog, ReleaseDialog } from './group-actions.js'
 
 const STATE_COLUMNS: readonly Column<PendingEntry>[] = [
   {
@@ -62,6 +62,7 @@ export function Pending({ group, trimmedOnly }: { group: GroupDetail; trimmedOnl
     { label: 'ID', kind: 'name', cell: row => <EntryId id={row.id} stream={row.trimmed ? undefined : group} /> },
     ...STATE_COLUMNS,
   ]
+  const hasTrimmed = trimmedOnly && visible.length > 0
   const selection = { group, ids, onDone: () => setChecked([]) }
   const button = { on: group, unavailable: ids.length === 0 && 'Select entries first' }
   const tools = (
@@ -71,6 +72,9 @@ export function Pending({ group, trimmedOnly }: { group: GroupDetail; trimmedOnl
       </button>
       <ActionButton {...button} action="release" label="Release" dialog={<ReleaseDialog {...selection} />} />
       <ActionButton {...button} action="ack" label="Acknowledge" dialog={<AckDialog {...selection} />} />
+      {hasTrimmed && (
+        <ActionButton on={group} action="ack" label="Acknowledge all" dialog={<AckTrimmedDialog group={group} />} />
+      )}
     </>
   )
   return (
@@ -80,7 +84,7 @@ export function Pending({ group, trimmedOnly }: { group: GroupDetail; trimmedOnl
           Only entries of <Name value={consumer} />. <a href={groupHref(group, { tab: 'pending' })}>Show all</a>
         </Notice>
       )}
-      {trimmedOnly && visible.length > 0 && TRIMMED_ADVICE}
+      {hasTrimmed && TRIMMED_ADVICE}
       <PagedTable
         query={query}
         columns={columns}

@@ -31,7 +31,7 @@ function Details({ stream }: { stream: StreamDetail }): ReactNode {
     {
       id: 'scheduled',
       label: 'Scheduled',
-      total: Number(stream.counters.scheduled),
+      total: Number(stream.counters.scheduled) || undefined,
       content: <Scheduled target={target} nowMs={stream.nowMs} />,
     },
     { id: 'policy', label: 'Policy', content: <StreamPolicyCard stream={stream} /> },

@@ -180,6 +180,16 @@ t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH
     t.ok((await readIds('jobs', 10)).includes(idAt(4)), 'the acknowledged entry is delivered again')
   })
 
+  await t.test('all trimmed entries are acknowledged at once', async t => {
+    await seed('audit', 202)
+    await read('audit', 202)
+    await redis.xtrim('audit', 'MAXLEN', 1)
+    await open('group', { stream: 'audit', group: 'workers', tab: 'trimmed' })
+    await button('Acknowledge all').click()
+    await confirm('Acknowledge')
+    t.same(await pending('audit'), [[idAt(201), 'ann']])
+  })
+
   await t.test('a policy edit changes only the edited options', async t => {
     await seed('mail', 0)
     await setGroupPolicy(redis, 'mail', 'workers', { maxDeliver: 3, maxPending: 5 })
@@ -280,7 +290,7 @@ t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH
     }
     await page.route('**/api/cluster', route => route.fulfill({ json }))
     await open('cluster')
-    await sees(t, rows.filter({ hasText: /two:6379.*Replica.*Not in sync.*2,048 records/ }))
+    await sees(t, rows.filter({ hasText: /two:6379.*Replica.*Not in sync.*2,048/ }))
     await sees(t, '100 slots · 0–99 · epoch 4')
     await sees(t, 'cannot reach etcd')
     await page.unrouteAll({ behavior: 'wait' })
