@@ -9,8 +9,10 @@ const FUNCTION_LINES_MAX = 70
 const COLUMNS_MAX = 120
 
 const source = filesIn('src', ['.ts'])
+const consoleSource = filesIn('console', ['.ts', '.tsx'])
 const code = [
   ...source,
+  ...consoleSource,
   ...filesIn('test', ['.ts', '.mjs']),
   ...filesIn('bench', ['.ts', '.mjs']),
   ...filesIn('examples', ['.ts', '.mjs']),
@@ -51,7 +53,7 @@ t.test('no line is wider than the limit', async t => {
 
 t.test('no function is longer than the ceiling', async t => {
   t.same(
-    source.flatMap(path => longFunctions(path, FUNCTION_LINES_MAX)),
+    [...source, ...consoleSource].flatMap(path => longFunctions(path, FUNCTION_LINES_MAX)),
     [],
   )
 })

@@ -16,6 +16,14 @@ export interface Tool {
 /** By name. A word of this table as the first argument is the tool, never a configuration file of that name. */
 export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
   [
+    'demo',
+    {
+      takes: '[--http-port <n>] [--port <n>]',
+      summary: 'Runs a temporary server with the web console and sample workers.',
+      load: async () => (await import('./demo/demo.js')).demoTool,
+    },
+  ],
+  [
     'check',
     {
       takes: '<folder> [--json] [--repair <new folder>]',

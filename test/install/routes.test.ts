@@ -57,6 +57,7 @@ async function checkServer(t: Test, executable: string, node = process.execPath)
     `${build}/Release/libluajit-5.1.so.2`,
     `${build}/lmdb/build/Release/lmdb.node`,
   ])
+  t.match(fs.readFileSync(join(build, '../../dist/console/licenses.txt'), 'utf8'), /^react-dom /m)
   client.close()
   server.kill()
   t.same(await once(server, 'exit'), [0, null])
