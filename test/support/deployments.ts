@@ -13,14 +13,14 @@ import type { ClientOptions } from '../../src/sdk/client/redis-client.js'
 import { findRedisServer, freePort, startRedisServer } from './redis-server.js'
 import { startServer } from './start-server.js'
 
-const NAMES = ['millrace', 'redis', 'redis8', 'valkey', 'cluster', 'sentinel'] as const
+const NAMES = ['millrace', 'millrace-cluster', 'redis', 'redis8', 'valkey', 'cluster', 'sentinel'] as const
 export type DeploymentName = (typeof NAMES)[number]
 
 export type ClientVariant = ClientOptions & { readonly ioredis?: 5 | 6 }
 
 export interface Deployment {
   readonly name: DeploymentName
-  /** Of the primaries: three for the cluster, otherwise one. */
+  /** Of the primaries: three for a cluster, otherwise one. */
   readonly ports: readonly number[]
   /** A new client, which `stop` disconnects. A Cluster is typed as Redis too: they share their command methods. */
   client(variant?: ClientVariant): Redis
@@ -63,7 +63,8 @@ export async function onEachDeployment(
   const chosen = process.env.SDK_DEPLOYMENTS ?? 'millrace,redis,redis8'
   for (const name of chosen === 'all' ? NAMES : (chosen.split(',') as DeploymentName[])) {
     if (!NAMES.includes(name)) throw new Error(`SDK_DEPLOYMENTS: '${name}' is not one of ${NAMES.join(', ')}`)
-    const skip = name !== 'millrace' && !binaryOf(name) && `${BINARY_VARIABLES[name] ?? 'REDIS_SERVER'} is not set`
+    const skip =
+      !name.startsWith('millrace') && !binaryOf(name) && `${BINARY_VARIABLES[name] ?? 'REDIS_SERVER'} is not set`
     await t.test(`${title} on ${name}`, { skip }, async t => {
       const deployment = await startDeployment(name)
       t.teardown(() => deployment.stop())
@@ -103,7 +104,7 @@ function newClient(name: DeploymentName, servers: readonly Server[], { ioredis, 
   const nodes = servers.map(({ port }) => ({ host, port }))
   const options: object = variant
   if (name === 'sentinel') return new Client({ ...options, sentinels: [nodes[1]], name: 'primary' })
-  if (name !== 'cluster') return new Client({ ...options, ...nodes[0] })
+  if (!name.endsWith('cluster')) return new Client({ ...options, ...nodes[0] })
   const { keyPrefix, enableAutoPipelining, enableOfflineQueue, ...rest } = variant
   const clusterOptions = { keyPrefix, enableAutoPipelining, enableOfflineQueue, slotsRefreshTimeout: 30_000 }
   return new Client.Cluster(nodes, { ...clusterOptions, redisOptions: rest as object }) as unknown as Redis
@@ -117,11 +118,22 @@ function binaryOf(name: DeploymentName): string | undefined {
 
 async function startServers(name: DeploymentName): Promise<Server[]> {
   if (name === 'millrace') return [await startServer()]
+  if (name === 'millrace-cluster') return startMillraceCluster()
   const binary = binaryOf(name)
   if (!binary) throw new Error(`no server binary for the deployment '${name}'`)
   if (name === 'cluster') return startCluster(binary)
   const server = await startRedisServer([], binary)
   return name === 'sentinel' ? [server, await startSentinel(binary, server.port, server.folder)] : [server]
+}
+
+async function startMillraceCluster(): Promise<Server[]> {
+  const harness = await import('../cluster/harness.js')
+  const steps: (() => unknown)[] = []
+  const { nodes } = await harness.startCluster({ teardown: step => void steps.unshift(step) }, { shards: 3 })
+  const stop = async (): Promise<void> => {
+    for (const step of steps.splice(0)) await step()
+  }
+  return nodes.map(({ port }) => ({ port, stop }))
 }
 
 async function startCluster(binary: string): Promise<Server[]> {

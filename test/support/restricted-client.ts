@@ -8,7 +8,7 @@ let users = 0
 
 export async function restrictedClient(deployment: Deployment, rules: readonly string[]): Promise<Redis> {
   const username = `restricted-${++users}`
-  const cluster = deployment.name === 'cluster' ? ['+eval', '+cluster|slots', '+cluster|info'] : []
+  const cluster = deployment.name.endsWith('cluster') ? ['+eval', '+cluster|slots', '+cluster|info'] : []
   await deployment.onEveryNode('ACL', 'SETUSER', username, 'on', '>secret', ...rules, ...cluster)
   return deployment.connect({ username, password: 'secret' })
 }

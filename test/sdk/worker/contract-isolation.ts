@@ -82,7 +82,7 @@ export const isolationCases: Cases = {
       authority,
       handler: job => (job.id === 'good' ? handler(job) : Promise.reject(new PermanentFailure('no'))),
     })
-    const limit = at.deployment.name === 'millrace' ? 'max-disk-bytes' : 'maxmemory'
+    const limit = at.deployment.name.startsWith('millrace') ? 'max-disk-bytes' : 'maxmemory'
     await at.deployment.onEveryNode('CONFIG', 'SET', limit, 1)
     t.teardown(() => at.deployment.onEveryNode('CONFIG', 'SET', limit, 0))
     await eventually('writes are refused', () =>

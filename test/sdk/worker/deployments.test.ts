@@ -70,11 +70,11 @@ const CASES: Record<string, (t: Test, redis: Redis, deployment: Deployment) => P
   'a worker starts and drains a full server': async (t, redis, deployment) => {
     await new RedisAuthority(redis, 'old').dispatch({ stream, jobId: 'a', fields: { text: 'a' } })
     await redis.xgroup('CREATE', stream, 'g', 0)
-    const isMillrace = deployment.name === 'millrace'
+    const isMillrace = deployment.name.startsWith('millrace')
     const limit = (bytes: number) =>
       deployment.onEveryNode('CONFIG', 'SET', isMillrace ? 'max-disk-bytes' : 'maxmemory', bytes)
     t.teardown(() => limit(0))
-    if (isMillrace) await redis.config('SET', 'disk-reserve-bytes', '8mb')
+    if (isMillrace) await deployment.onEveryNode('CONFIG', 'SET', 'disk-reserve-bytes', '8mb')
     await limit(isMillrace ? 10 * 2 ** 20 : 1)
     await eventually('writes are refused', async () => (await redis.set('{old}:k', 1).catch(String)) !== 'OK')
     t.same(await drain(redis, 1), { a: 'a' })
@@ -82,7 +82,7 @@ const CASES: Record<string, (t: Test, redis: Redis, deployment: Deployment) => P
 }
 
 await onEachDeployment(t, 'the worker', async (t, deployment) => {
-  const skip = deployment.name === 'cluster' && 'a cluster has one database'
+  const skip = deployment.name.endsWith('cluster') && 'a cluster has one database'
   await t.test('a worker follows select(); a queue warns and stays with its storages', { skip }, async t => {
     const warnings = t.capture(process, 'emitWarning')
     for (const ioredis of [5, 6] as const) {
