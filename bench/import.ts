@@ -1,8 +1,8 @@
 // Time and peak memory of importing one large stream, beside Redis loading the same RDB file. The file is generated
 // from nodes that Redis encoded, so it can be larger than the machine's memory.
 //
-// node --import tsx bench/import.ts [--mib 500] [--budget 512mb] [--no-redis] [--sync]
-// --sync also measures an export and a full sync.
+// node --import tsx bench/import.ts [--mib 500] [--budget 512mb] [--no-redis] [--export] [--sync]
+// --export also measures an export, and --sync a full sync.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -36,6 +36,7 @@ const { values: options } = parseArgs({
     mib: { type: 'string', default: '500' },
     budget: { type: 'string', default: '512mb' },
     'no-redis': { type: 'boolean' },
+    export: { type: 'boolean' },
     sync: { type: 'boolean' },
   },
 })
@@ -166,8 +167,8 @@ try {
   }
   await redis.stop()
   await tool('import', file, '--dir', join(root, 'data'), '--memory-budget', options.budget)
+  if (options.export === true) await tool('export', join(root, 'data'), join(root, 'data', 'export.rdb'))
   if (options.sync === true) {
-    await tool('export', join(root, 'data'), join(root, 'data', 'export.rdb'))
     rmSync(join(root, 'data'), { recursive: true })
     await fullSync(entries)
   }

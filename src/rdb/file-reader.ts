@@ -43,10 +43,10 @@ export class FileReader extends RdbReader {
   }
 
   /** Returns the bytes unpacked since the last call. */
-  endStep(): number {
-    const { spent } = this
-    this.spent = this.scattered = 0
-    return spent
+  endStep(): { bytes: number; appendedBytes: number } {
+    const step = { bytes: this.spent, appendedBytes: this.appended }
+    this.spent = this.appended = this.scattered = 0
+    return step
   }
 
   /** Of everything read so far. */

@@ -31,6 +31,7 @@ export interface ReadLimits {
 export class RdbReader {
   protected at = 0
   protected spent = 0
+  protected appended = 0
   protected scattered = 0
   /** Reused for decompressed strings. */
   protected scratch: Buffer | undefined
@@ -57,6 +58,12 @@ export class RdbReader {
   spend(bytes: number): void {
     this.spent += bytes
     if (this.spent > this.limits.unpackedBytesMax) throw new PayloadError('unpacks to too much')
+  }
+
+  /** As spend(), for bytes that fill new pages in order. */
+  spendAppended(bytes: number): void {
+    this.appended += bytes
+    this.spend(bytes)
   }
 
   /** Accounts for a change at an arbitrary place of a value, which may make a whole page dirty. */

@@ -38,7 +38,7 @@ export function readNode(reader: RdbReader, stream: Stream, firstId: StreamId, p
   const { output, index } = unpack(reader, firstId, packed)
   const live = index[NODE_INDEX.LIVE]
   const final = live * WORDS
-  reader.spend(index[final + END])
+  reader.spendAppended(index[final + END])
   for (let at = WORDS; at <= final; at += WORDS) {
     // The first entry opens a page if necessary; those that fit after it are copied together.
     const first = at

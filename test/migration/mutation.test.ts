@@ -20,7 +20,7 @@ const path = join(tempDir(t), 'input.aof')
 const { server, executor, store } = await openOffline(tempDir(t))
 t.teardown(() => server.close({ save: false }))
 const loader = new FileLoader(executor, Date.now())
-const pacer = new ImportPacer(store, server.memory.budget)
+const pacer = new ImportPacer(store, server.memory.budget, { datasync: () => Promise.resolve() })
 
 function load(bytes: Buffer): void {
   withFile(path, 'w+', fd => {
@@ -65,6 +65,12 @@ async function tryMutations(original: Buffer): Promise<number> {
 t.test(`old encodings (SEED=${rng.seed})`, async t => {
   const file = rdbFile(OLD_ENCODINGS + MODULE_KEY + MODULE_EXTRAS)
   t.ok((await tryMutations(file.fill(0, file.length - 8))) > RUNS / 4)
+})
+
+t.test('a failed background sync fails the import, although the next one succeeds', async t => {
+  let syncs = 0
+  const datasync = (): Promise<void> => (syncs++ === 0 ? Promise.reject(new Error('EIO')) : Promise.resolve())
+  await t.rejects(new ImportPacer(store, server.memory.budget, { datasync }).finish(), /cannot be written. EIO/)
 })
 
 for (const product of PRODUCTS) {

@@ -23,9 +23,9 @@ t.test('the check value is that of the polynomial', async t => {
   t.equal(sumOf(Buffer.alloc(0)), 0n)
 })
 
-t.test('eight bytes at a time or one, the sum is the same', async t => {
+t.test('in blocks or bit by bit, the sum is the same', async t => {
   const random = new Seeded(64)
-  for (let length = 0; length < 40; length++) {
+  for (let length = 0; length < 330; length++) {
     const bytes = random.bytes(length)
     t.equal(sumOf(bytes), plainSumOf(bytes), `${length} bytes`)
   }

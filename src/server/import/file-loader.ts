@@ -46,6 +46,8 @@ export interface LoadStep {
   readonly offset: number
   /** Roughly what the step added to memory. */
   readonly bytes: number
+  /** Of those, the entries of streams. */
+  readonly appendedBytes?: number
 }
 
 export class FileLoader {
@@ -88,7 +90,7 @@ export class FileLoader {
     const reader = new FileReader(file.fd, file.size)
     const loader = new RdbLoader(reader, this.#target(options))
     this.#location = () => loader.location
-    for (const _ of loader.steps()) yield this.#step(reader.offset, reader.endStep())
+    for (const _ of loader.steps()) yield this.#checked({ offset: reader.offset, ...reader.endStep() })
     this.streamDatabase = loader.streamDatabase
     if (loader.isAofBase || /^[*#]/.test(bytesAt(file, reader.offset).latin1Slice())) return reader.offset
     this.#skip('bytes after the end of the RDB data', reader.remaining)
@@ -130,7 +132,7 @@ export class FileLoader {
       running = false
       if (commands % STEP_COMMANDS !== 0 && reader.offset - stepFrom < STEP_BYTES) continue
       this.#executor.keyspace.lazyFreeSome(STEP_COMMANDS)
-      yield this.#step(reader.offset, reader.offset - stepFrom)
+      yield this.#checked({ offset: reader.offset, bytes: reader.offset - stepFrom })
       stepFrom = reader.offset
     }
     if (reader.offset === to && !inTransaction) return
@@ -138,9 +140,9 @@ export class FileLoader {
     throw new PayloadError(`the file is truncated inside a ${part}; --allow-truncated drops the end of the last file`)
   }
 
-  #step(offset: number, bytes: number): LoadStep {
+  #checked(step: LoadStep): LoadStep {
     if (!this.#executor.keyspace.directoryMemory.hasRoomFor(0)) throw new PayloadError('no memory is left for new keys')
-    return { offset, bytes }
+    return step
   }
 
   /** Where the last complete command or transaction ends. */

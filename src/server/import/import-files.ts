@@ -1,9 +1,14 @@
 // Builds a data directory from Redis' files, using a server that does not listen. Data goes straight to checkpoints.
 
 import { closeSync, fstatSync, openSync } from 'node:fs'
+import { open } from 'node:fs/promises'
+import type { FileHandle } from 'node:fs/promises'
+import { join } from 'node:path'
 import { createLog } from '../../base/log.js'
 import { Config } from '../../config/config.js'
 import type { ConfigValues } from '../../config/config.js'
+import { placesIn } from '../../storage/data-folder.js'
+import { DATA_FILE } from '../../storage/lmdb/store-files.js'
 import { MillraceServer } from '../server.js'
 import { FileLoader } from './file-loader.js'
 import type { LoadOptions, SourceFile } from './file-loader.js'
@@ -25,6 +30,7 @@ export interface ImportReport {
   readonly skipped: Readonly<Record<string, number>>
 }
 
+/** For a temporary directory: checkpoints are not synced. */
 export function openOffline(
   dir: string,
   settings: Partial<ConfigValues> = {},
@@ -34,6 +40,7 @@ export function openOffline(
     config,
     log: createLog('warning', { write: () => undefined }),
     measuresProcess: true,
+    bulkLoad: true,
   })
 }
 
@@ -58,15 +65,17 @@ export async function importFiles(
 
 async function load(files: readonly SourceFile[], dir: string, options: ImportOptions): Promise<ImportReport> {
   const { server, executor, store } = await openOffline(dir, options.settings)
+  let storeFile: FileHandle | undefined
   try {
+    storeFile = await open(join(placesIn(dir).store, DATA_FILE), 'r+')
     const loader = new FileLoader(executor, server.clock.nowMs())
-    const pacer = new ImportPacer(store, server.memory.budget)
+    const pacer = new ImportPacer(store, server.memory.budget, storeFile)
     const keepExpired = options.keepExpired === true || files.length > 1
     let bytesBefore = 0
     for (const file of files) {
       const allowTruncated = options.allowTruncated === true && file === files.at(-1)
-      for (const { offset, bytes } of loader.load(file, { ...options, keepExpired, allowTruncated })) {
-        await pacer.pause(bytes)
+      for (const { offset, bytes, appendedBytes } of loader.load(file, { ...options, keepExpired, allowTruncated })) {
+        await pacer.pause(bytes, appendedBytes)
         options.signal?.throwIfAborted()
         options.onProgress?.(bytesBefore + offset)
       }
@@ -82,6 +91,12 @@ async function load(files: readonly SourceFile[], dir: string, options: ImportOp
       skipped: Object.fromEntries(loader.skipped),
     }
   } finally {
-    await server.close({ save: false, now: true })
+    try {
+      await server.close({ save: false, now: true })
+      // Until it is closed, the store may commit the deletion of dropped values.
+      await storeFile?.datasync()
+    } finally {
+      await storeFile?.close()
+    }
   }
 }
