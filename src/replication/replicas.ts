@@ -19,7 +19,7 @@ import type { Offsets, Sender, SenderParts } from './sender.js'
 import { Spool } from './spool.js'
 
 /** After a send, further changes gather for this long unless a client waits for them. */
-const BATCH_MS = 5
+const BATCH_MS = 10
 const PING = requestOf(['ping']).buffer
 const GETACK = requestOf(['REPLCONF', 'GETACK', '*']).buffer
 

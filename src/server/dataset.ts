@@ -23,8 +23,8 @@ import { Keyspace } from '../keyspace/keyspace.js'
 import type { CommandTable } from '../commands/table/table.js'
 import type { Done } from '../storage/wal/acknowledgements.js'
 
-/** Parts of the store that tests replace. */
-export type StoreOverrides = Pick<StoreOptions, 'journalFiles' | 'checkpointSink'>
+/** Parts of the store that tests and imports replace. */
+export type StoreOverrides = Pick<StoreOptions, 'journalFiles' | 'checkpointSink' | 'bulkLoad'>
 
 export interface DatasetParts {
   readonly config: Config

@@ -155,7 +155,11 @@ export class MillraceServer implements Server {
       clock: this.clock,
       table: this.table,
       memory: this.#memory,
-      overrides: { journalFiles: options.journalFiles, checkpointSink: options.checkpointSink },
+      overrides: {
+        journalFiles: options.journalFiles,
+        checkpointSink: options.checkpointSink,
+        bulkLoad: options.bulkLoad,
+      },
       took: this.#took,
       executor: () => this.#executor,
     })

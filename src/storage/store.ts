@@ -57,6 +57,8 @@ export interface StoreOptions extends CheckpointEvents {
   readonly journalFiles?: JournalFiles | undefined
   /** Replaces the checkpoint thread, for tests that control when a checkpoint advances. */
   readonly checkpointSink?: ((environment: Environment) => CheckpointSink) | undefined
+  /** For a directory that is discarded after a crash: checkpoints queue more data and are not synced. */
+  readonly bulkLoad?: boolean | undefined
 }
 
 export class Store implements Rows {
@@ -85,7 +87,7 @@ export class Store implements Rows {
     const folder = new DataFolder(options.folder, options.isCompanion, options.swap)
     let environment: Environment | undefined
     try {
-      environment = new Environment(folder.store)
+      environment = new Environment(folder.store, 'both', undefined, options.bulkLoad)
       const row = environment.read(Table.Meta, POSITION_KEY)
       return new Store(options, folder, environment, row === undefined ? EMPTY_POSITION : decodePosition(row))
     } catch (error) {
@@ -111,7 +113,10 @@ export class Store implements Rows {
       this.#views.refresh()
     }
     const disk = (this.disk = new DiskSpace({ folder, environment, sink, log: options.log }))
-    const writer = trackedWriter(options.checkpointSink?.(environment) ?? new CheckpointThread(folder.store), disk)
+    const writer = trackedWriter(
+      options.checkpointSink?.(environment) ?? new CheckpointThread(folder.store, options.bulkLoad),
+      disk,
+    )
     this.#coordinator = new CheckpointCoordinator(
       { ...options, writer, disk, sink, cache, arena, dirty: this.#dirty, ids: this.#ids, refreshReaders },
       position,

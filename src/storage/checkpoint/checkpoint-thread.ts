@@ -10,9 +10,12 @@ import type { Pack } from './row-pack.js'
 
 /** Packs on their way before the sender is asked to wait. */
 const PACKS_IN_FLIGHT_MAX = 2
+/** A bulk load returns to the event loop seldom, and the writer must not run out meanwhile. */
+const BULK_PACKS_IN_FLIGHT_MAX = 12
 
 export class CheckpointThread {
   readonly #folder: string
+  readonly #packsMax: number
   #worker: Worker | undefined
   #packs: MessagePort | undefined
   #counters = new Int32Array(new SharedArrayBuffer(8))
@@ -21,7 +24,8 @@ export class CheckpointThread {
   #finish: ((reply: WriterReply) => void) | undefined
 
   /** @param folder of the LMDB environment, which must be open in this process already */
-  constructor(folder: string) {
+  constructor(folder: string, bulkLoad = false) {
+    this.#packsMax = bulkLoad ? BULK_PACKS_IN_FLIGHT_MAX : PACKS_IN_FLIGHT_MAX
     this.#folder = folder
   }
 
@@ -42,7 +46,7 @@ export class CheckpointThread {
 
   /** True when the writer is so far behind that the next pack should wait. */
   get isBehind(): boolean {
-    return this.#packsSent - Atomics.load(this.#counters, 1) >= PACKS_IN_FLIGHT_MAX
+    return this.#packsSent - Atomics.load(this.#counters, 1) >= this.#packsMax
   }
 
   /** Memory of a pack that was written. No more are on their way back than were in flight at once. */

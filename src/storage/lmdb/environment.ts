@@ -82,9 +82,10 @@ export class Environment {
    * @param use 'read' makes nothing: then there must be a store already, made by us; 'write' cannot read pages and
    * joins the environment that this process has open
    * @param mapBytes of address space at first
+   * @param noSync for the whole process: commits are not synced, so a power cut can corrupt the store
    * @throws UsageError, CorruptionError, or the system's error
    */
-  constructor(folder: string, use: 'read' | 'write' | 'both' = 'both', mapBytes?: number) {
+  constructor(folder: string, use: 'read' | 'write' | 'both' = 'both', mapBytes?: number, noSync = false) {
     this.#folder = folder
     const { open } = lmdb()
     if (use !== 'write') {
@@ -103,6 +104,7 @@ export class Environment {
       maxReaders: READERS_MAX,
       readOnly: use === 'read',
       overlappingSync: false,
+      noSync,
       encoding: 'binary',
       keyEncoding: 'binary',
     })
