@@ -2,7 +2,7 @@
 
 import { formatId, STREAM_ID_TEXT_BYTES_MAX } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { hasRetention, planRetention } from '../../types/stream/policy/retention.js'
+import { exceedsLimitsAtMs, hasRetention, planRetention } from '../../types/stream/policy/retention.js'
 import type { RetentionStep } from '../../types/stream/policy/retention.js'
 import { RETENTION_DELAY_MS } from '../../types/stream/policy/stream-policy.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
@@ -21,6 +21,8 @@ export function runRetention(ctx: CommandContext, key: string, stream: Stream, p
   const { nowMs } = ctx
   if (!hasRetention(policy.limits) || stream.length === 0) return Infinity
   if (nowMs < policy.retentionPausedUntilMs) return policy.retentionPausedUntilMs
+  const dueMs = policy.retentionPass === undefined ? exceedsLimitsAtMs(stream, policy.limits) : 0
+  if (dueMs > nowMs) return Math.max(dueMs, nowMs + RETENTION_DELAY_MS)
   const pass = (policy.retentionPass ??= { cursor: undefined, spared: 0, writes: policy.writes })
   const step = planRetention(stream, policy.limits, nowMs, pass.cursor)
   if (step.prefix + step.holes.length > 0) apply(ctx, key, stream, policy, step)

@@ -10,29 +10,30 @@ import { addDueEntries, RETRY_MS } from './stream-schedule.js'
 /** How often a timer checks whether the move of its stream's slot has ended. */
 const MOVING_RETRY_MS = 250
 
-/** False when the timer's stream or group no longer exists. @throws PageMiss, ReplyError, CorruptionError */
-export function runTimer(ctx: CommandContext, key: string, timer: Timer): boolean {
+/**
+ * Returns when the timer is due again, in Unix ms, or undefined when its stream or group no longer exists.
+ * @throws PageMiss, ReplyError, CorruptionError
+ */
+export function runTimer(ctx: CommandContext, key: string, timer: Timer): number | undefined {
   if (!ctx.db.mayChange(key)) {
-    if (ctx.db.info(key)?.objectId !== timer.streamId) return false
+    if (ctx.db.info(key)?.objectId !== timer.streamId) return undefined
     ctx.keyspace.timers.move(timer, timer.dueMs, ctx.nowMs + MOVING_RETRY_MS)
-    return true
+    return ctx.nowMs + MOVING_RETRY_MS
   }
   const entry = ctx.db.peek(key)
-  if (entry?.objectId !== timer.streamId) return false
+  if (entry?.objectId !== timer.streamId) return undefined
   const stream = entry.value as Stream
   if (timer.groupId !== 0) {
     const group = stream.group(timer.groupName)
-    if (group?.object.id !== timer.groupId || group.policy === undefined) return false
-    group.policy.fire(timer.dueMs, ctx.nowMs, () =>
+    if (group?.object.id !== timer.groupId || group.policy === undefined) return undefined
+    return group.policy.fire(timer.dueMs, ctx.nowMs, () =>
       ctx.server.durability.reserveExhausted === true ? ctx.nowMs + RETRY_MS : runGroupTimer(ctx, key, stream, group),
     )
-    return true
   }
   const { policy } = stream
-  if (policy === undefined) return false
-  policy.fire(timer.dueMs, ctx.nowMs, () => {
+  if (policy === undefined) return undefined
+  return policy.fire(timer.dueMs, ctx.nowMs, () => {
     const scheduleMs = addDueEntries(ctx, key, stream, policy)
     return Math.min(scheduleMs, runRetention(ctx, key, stream, policy))
   })
-  return true
 }

@@ -1,6 +1,7 @@
 // Runs the due timers of stream policies between commands, in short slices. Each run is one journal record. A timer
 // that needs cold pages steps aside while they are fetched. See docs/design/timers.md.
 
+import { alignedDelayMs } from '../../base/aligned-delay.js'
 import { isAllocationFailure } from '../../base/allocation.js'
 import type { Clock } from '../../base/clock.js'
 import { CorruptionError, ReplyError } from '../../base/errors.js'
@@ -14,6 +15,7 @@ import { ClientSession } from '../clients/session.js'
 import { NO_REQUEST } from '../context.js'
 import type { Executor } from '../executor.js'
 import { fetchMissed, Pins, RUNS_MAX } from '../scheduler/cold-reads.js'
+import { BusyTimers, timerName } from './busy-timers.js'
 import { rebuildTimerIndex } from './index-rebuild.js'
 
 /** A slice may last as long as clients took since the one before, within these bounds. */
@@ -57,6 +59,7 @@ export class TimerDriver implements PolicyTimers {
   /** Stands for no client, so that CLIENT TRACKING NOLOOP hides a timer's changes from nobody. */
   readonly #session: ClientSession
   readonly #cold = new Map<string, ColdRun>()
+  readonly #busy = new BusyTimers()
   /** Undefined for a flushed slot. */
   readonly #databases = new Map<number, Database | undefined>()
   /** Due timers that wait for no fetch. One that has moved meanwhile only runs early. */
@@ -122,7 +125,7 @@ export class TimerDriver implements PolicyTimers {
   #wakeAt(unixMs: number): void {
     if (!this.#started || unixMs > this.#wakeMs || this.#immediate !== undefined) return
     const nowMs = this.#host.clock.nowMs()
-    const delayMs = Math.min(unixMs - nowMs, POLL_MS)
+    const delayMs = Math.min(unixMs - nowMs, alignedDelayMs(POLL_MS))
     this.#cancel()
     this.#wakeMs = nowMs + delayMs
     if (delayMs <= 0) this.#immediate = setImmediate(this.#slice)
@@ -179,23 +182,33 @@ export class TimerDriver implements PolicyTimers {
     const { runner } = this.#host.executor
     this.#host.enforceBudget()
     if (keyspace.timers.incomplete) runner.background(() => this.#rebuildSome(keyspace))
-    // The end of a fetch wakes the driver.
-    if (this.#cold.size + BATCH > COLD_RUNS_MAX) return Infinity
     const { nowMs } = runner.clock
+    const busy = this.#busy.take(nowMs, BATCH / 2)
+    this.#ready = []
+    this.#enqueue(busy.timers, BATCH)
+    // The end of a fetch wakes the driver.
+    if (this.#cold.size + BATCH > COLD_RUNS_MAX) return busy.nextMs
     const max = BATCH + this.#cold.size
-    const isReady = (timer: Timer): boolean => !this.#cold.has(timerName(timer))
     const { timers, nextMs } = keyspace.timers.due(nowMs, max)
-    this.#ready = timers.filter(isReady)
-    if (nextMs < nowMs - RECENT_MS) {
-      const recent = keyspace.timers.due(nowMs, max, nowMs - RECENT_MS).timers.filter(isReady)
-      this.#ready = [...recent.slice(0, BATCH / 2), ...this.#ready].slice(0, BATCH)
-    }
+    if (nextMs < nowMs - RECENT_MS) this.#enqueue(keyspace.timers.due(nowMs, max, nowMs - RECENT_MS).timers, BATCH / 2)
+    this.#enqueue(timers, BATCH)
     return nextMs
+  }
+
+  /** Skips timers that are queued or wait for a fetch. */
+  #enqueue(timers: readonly Timer[], lengthMax: number): void {
+    const queued = new Set(this.#ready.map(timerName))
+    for (const timer of timers) {
+      if (this.#ready.length >= lengthMax) return
+      const name = timerName(timer)
+      if (!this.#cold.has(name) && !queued.has(name)) this.#ready.push(timer)
+    }
   }
 
   /** Their timers are still in the index. */
   #forgetRuns(): void {
     this.#ready = []
+    this.#busy.clear()
     for (const name of this.#cold.keys()) this.#endCold(name)
   }
 
@@ -214,8 +227,9 @@ export class TimerDriver implements PolicyTimers {
     try {
       found = this.#locate(keyspace, timer)
       if (found !== undefined) this.#bind(keyspace, found.db)
-      if (found === undefined || !runTimer(context, found.key, timer))
-        keyspace.timers.move(timer, timer.dueMs, Infinity)
+      const nextMs = found && runTimer(context, found.key, timer)
+      if (nextMs === undefined) keyspace.timers.move(timer, timer.dueMs, Infinity)
+      else this.#busy.ran(timer, nextMs, context.nowMs)
       this.count('timer-runs', 1)
     } catch (error) {
       if (error instanceof PageMiss) return this.#fetch(keyspace, timer, error, found)
@@ -278,8 +292,4 @@ export class TimerDriver implements PolicyTimers {
     this.#databases.set(slot, db)
     return db
   }
-}
-
-function timerName({ streamId, groupId }: Timer): string {
-  return `${streamId}:${groupId}`
 }

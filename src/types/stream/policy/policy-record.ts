@@ -104,13 +104,14 @@ export class PolicyRecord {
 
   /**
    * Runs the handler of the timer that the index has at `indexedMs`, and sets the timer to the time that it returns. A
-   * timer with more work queues behind the others that are due.
+   * timer with more work queues behind the others that are due. Returns the timer's new time.
    */
-  fire(indexedMs: number, nowMs: number, handler: () => number): void {
+  fire(indexedMs: number, nowMs: number, handler: () => number): number {
     this.#requestedMs = Infinity
     const nextMs = handler()
     if (indexedMs !== this.#dueMs) this.index?.move(this.#target, indexedMs, Infinity)
     if (!this.released) this.#setTimer(Math.max(Math.min(nextMs, this.#requestedMs), nowMs))
+    return this.#dueMs
   }
 
   /** Enters its timer in an index that is being rebuilt. */

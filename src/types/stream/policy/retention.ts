@@ -37,6 +37,12 @@ export function hasRetention({ maxage, maxlen, maxbytes }: StreamSettings): bool
   return (maxage ?? maxlen ?? maxbytes) !== undefined
 }
 
+/** The Unix ms from which some entry is beyond a limit, unless the stream is written to. Opens no group. */
+export function exceedsLimitsAtMs(stream: Stream, { maxage, maxlen, maxbytes }: StreamSettings): number {
+  if (stream.length > (maxlen ?? Infinity) || stream.entryBytes > (maxbytes ?? Infinity)) return 0
+  return maxage === undefined ? Infinity : expiryOf(stream.firstId, maxage)
+}
+
 /** @param cursor that of the previous step @throws PageMiss */
 export function planRetention(stream: Stream, limits: StreamSettings, nowMs: number, cursor?: StreamId): RetentionStep {
   const excess = excessEntries(stream, limits, nowMs)
