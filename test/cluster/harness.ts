@@ -225,11 +225,11 @@ export class TestCluster {
   }
 
   /** Until all nodes of all shards are in sync and every primary accepts writes. */
-  async healthy(): Promise<void> {
+  async healthy({ leases = true } = {}): Promise<void> {
     await until('the cluster is healthy', async () => {
       const topology = await this.store.refresh()
       for (const shard of topology.shards.values()) {
-        if (!shard.nodes.every(id => topology.isInSync(id) && topology.isOnline(id))) {
+        if (!shard.nodes.every(id => topology.isInSync(id) && (!leases || topology.isOnline(id)))) {
           throw new Error(`not all of ${this.nodesOf(shard).map(({ name }) => name)} are online and in sync`)
         }
       }

@@ -28,7 +28,12 @@ export const createCommand: Subcommand = {
   },
 }
 
-export async function createCluster(admin: ClusterAdmin, addresses: readonly string[], replicas: number, keepData = false): Promise<void> {
+export async function createCluster(
+  admin: ClusterAdmin,
+  addresses: readonly string[],
+  replicas: number,
+  keepData = false,
+): Promise<void> {
   const count = addresses.length / (replicas + 1)
   if (!Number.isInteger(count)) {
     throw new UsageError(`--replicas ${replicas} needs a multiple of ${replicas + 1} nodes, not ${addresses.length}`)

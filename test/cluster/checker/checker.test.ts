@@ -9,7 +9,8 @@ const { seed } = seeded()
 t.comment(`SEED=${seed}`)
 
 t.test('nothing acknowledged or delivered is lost', needsEtcd, async t => {
-  const checker = await Checker.start(t, { seed, shards: 2, nodeTimeoutMs: 2000, log: line => t.comment(line) })
+  const timeouts = { nodeTimeoutMs: 2000, recoveryTimeoutMs: 20_000 }
+  const checker = await Checker.start(t, { seed, shards: 2, ...timeouts, log: line => t.comment(line) })
   await checker.startLoad()
   await checker.run({ faults: ['kill', 'isolate'], move: true })
   await checker.run({ faults: ['block-inbound', 'pause'] })
@@ -28,7 +29,7 @@ t.test('with fencing off, the checker finds what an isolated primary loses', nee
   const [[primary], [stream]] = [nodes, checker.streams]
   const { added, acks } = stream.history
   network.partition([primary], [...nodes, ...etcd.members])
-  await Promise.all(nodes.map(node => node.call('CONFIG', 'SET', 'cluster-node-timeout', 2000)))
+  await checker.setNodeTimeout(2000)
   await stream.writeAfter(performance.now(), node => node !== primary)
   await stream.writeAfter(performance.now(), node => node === primary)
   const known = added.length

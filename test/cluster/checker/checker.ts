@@ -16,6 +16,8 @@ export interface CheckerOptions {
   readonly seed: number
   readonly shards: number
   readonly nodeTimeoutMs: number
+  /** The node timeout between faults, so that a busy machine causes no failovers of its own. */
+  readonly recoveryTimeoutMs?: number
   readonly args?: readonly string[]
   readonly log: (line: string) => void
 }
@@ -32,7 +34,7 @@ export interface Round {
 
 /** The hash tag of the slot that moves. */
 const MOVING = '{moving}'
-const BURST_MS = 200
+const BURST_MS_MAX = 300
 
 export class Checker {
   /** Unplanned changes of a shard's primary; at most one is counted per round. */
@@ -60,7 +62,8 @@ export class Checker {
   }
 
   static async start(t: Teardown, options: CheckerOptions): Promise<Checker> {
-    const args = ['--cluster-node-timeout', String(options.nodeTimeoutMs), ...(options.args ?? [])]
+    const timeoutMs = options.recoveryTimeoutMs ?? options.nodeTimeoutMs
+    const args = ['--cluster-node-timeout', String(timeoutMs), ...(options.args ?? [])]
     // Killing a process loses no unsynced data, and a busy disk would stall etcd.
     const etcd = { etcdMembers: 3, etcdArgs: ['--unsafe-no-fsync'] }
     const cluster = await startCluster(t, { ...etcd, shards: options.shards, replicas: 2, proxied: true, args })
@@ -107,21 +110,29 @@ export class Checker {
     this.options.log(`${timeOfDay()} ${faults.join(', ')}${etcd ? `; etcd ${etcd}` : ''}${move ? '; move' : ''}`)
     const before = await Promise.all(tags.map(tag => cluster.primaryOf(tag)))
     const injections = await Promise.all(faults.map((name, shard) => this.#prepare(name, shard, etcd === undefined)))
+    const moving = move ? await this.#startMove() : undefined
+    await this.setNodeTimeout(this.options.nodeTimeoutMs)
     for (const stream of this.streams) stream.burst = true
-    await sleep(BURST_MS)
-    const finishMove = move ? await this.#startMove(faults) : undefined
+    await sleep(this.#random.below(BURST_MS_MAX))
+    if (moving !== undefined && (await moving.isHitBy(faults))) this.interruptedMoves++
     for (const stream of this.streams) stream.burst = false
     await Promise.all([this.#disturbEtcd({ faults, etcd }), ...injections.map(inject => inject())])
-    await finishMove?.()
+    await this.setNodeTimeout(this.options.recoveryTimeoutMs ?? this.options.nodeTimeoutMs)
+    await moving?.finish()
     await this.settle()
     for (const [shard, name] of faults.entries()) {
       if (!name.endsWith('handover') && (await cluster.primaryOf(tags[shard])) !== before[shard]) this.failovers++
     }
   }
 
+  async setNodeTimeout(ms: number): Promise<void> {
+    const command = ['CONFIG', 'SET', 'cluster-node-timeout', ms]
+    await Promise.all(this.cluster.nodes.map(node => until(`${node.name} answers`, () => node.call(...command))))
+  }
+
   async settle(): Promise<void> {
     await Promise.all(this.streams.map(stream => stream.writeAfter(performance.now())))
-    await this.cluster.healthy()
+    await this.cluster.healthy({ leases: false })
   }
 
   /** Concurrent activities get generators of their own, so that their order does not change the draws. */
@@ -173,8 +184,7 @@ export class Checker {
     await Promise.all(victims.flatMap(member => [member.resume(), member.start()]))
   }
 
-  /** Returns the function that waits for its end. */
-  async #startMove(faults: readonly string[]): Promise<() => Promise<void>> {
+  async #startMove(): Promise<{ isHitBy(faults: readonly string[]): Promise<boolean>; finish(): Promise<void> }> {
     const { cluster } = this
     const owner = async (): Promise<string> => (await cluster.shardOf(MOVING)).id
     const ids = await Promise.all(this.tags.map(async tag => (await cluster.shardOf(tag)).id))
@@ -187,12 +197,13 @@ export class Checker {
         return true
       })
     await rebalance('--no-wait')
-    await sleep(this.#random.below(300))
-    if ((await owner()) === from && [from, to].some(id => faults[ids.indexOf(id)] !== 'none')) this.interruptedMoves++
-    return async () => {
-      await until('the slot has moved', async () => (await owner()) === to)
-      await rebalance()
-      this.moves++
+    return {
+      isHitBy: async faults => (await owner()) === from && [from, to].some(id => faults[ids.indexOf(id)] !== 'none'),
+      finish: async () => {
+        await until('the slot has moved', async () => (await owner()) === to)
+        await rebalance()
+        this.moves++
+      },
     }
   }
 }

@@ -27,9 +27,12 @@ export type Fault = (target: Target) => Promise<unknown>
 export const PRIMARY_FAULTS: Record<string, Fault> = {
   kill: ({ primary, failover }) => Promise.all([primary.kill(), failover()]),
   pause: ({ primary, failover }) => Promise.all([primary.pause(), failover()]),
-  isolate: ({ primary, partition, others, failover }) => Promise.all([partition([primary], others(primary)), failover()]),
-  'block-outbound': ({ primary, block, others, failover }) => Promise.all([block([primary], others(primary)), failover()]),
-  'block-inbound': ({ primary, block, others, failover }) => Promise.all([block(others(primary), [primary]), failover()]),
+  isolate: ({ primary, partition, others, failover }) =>
+    Promise.all([partition([primary], others(primary)), failover()]),
+  'block-outbound': ({ primary, block, others, failover }) =>
+    Promise.all([block([primary], others(primary)), failover()]),
+  'block-inbound': ({ primary, block, others, failover }) =>
+    Promise.all([block(others(primary), [primary]), failover()]),
   wipe: ({ primary, failover }) => Promise.all([primary.wipe().then(() => primary.start()), failover()]),
   'kill-with-lagging-replica': async ({ primary, replicas, block, wait, failover }) => {
     block([primary], [replicas[0]])

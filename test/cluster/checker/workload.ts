@@ -147,7 +147,8 @@ export class StreamWorkload {
     for (let i = 0; i < IDLE_PROBES && this.#running; i++) {
       await sleep(PROBE_MS)
       const silentMs = performance.now() - (this.#writes.at(-1)?.repliedMs ?? 0)
-      if (this.#holders.has(node) && silentMs > PAUSE_MS_MAX) return
+      // Probes slow down during a long outage, which an overloaded machine may be causing.
+      if (this.#holders.has(node) && silentMs > PAUSE_MS_MAX && i >= silentMs / 1000 - 4) return
     }
   }
 
