@@ -50,6 +50,8 @@ export class Workload {
     await this.#slow()
     await this.#abandoned()
     await this.#trimmed()
+    // The burst of seed data would set the scale of the plots.
+    await this.#redis.config('RESETSTAT')
   }
 
   stop(): void {
