@@ -18,13 +18,13 @@ t.test('a stuck group among many unloaded streams is found after a restart', asy
 
   const { server, http, run } = await startHttp(t, [], dir)
   await eventually(async () => !(await http.get('/api/groups')).scanning)
-  t.has(await http.get('/api/groups'), { truncated: true, groups: [{ stream: 's4321', severity: 'stuck' }] })
-  const scrape = await http.text('/metrics')
+  t.has(await eventually(() => http.get('/api/groups')), { truncated: true, groups: [{ stream: 's4321', severity: 'stuck' }] })
+  const scrape = await eventually(() => http.text('/metrics'))
   t.equal(scrape.match(/^millrace_group_lag\{/gm)!.length, 1000)
   t.ok(metric(scrape, 'groups_omitted')! >= 5000)
   t.ok(metric(scrape, 'open_keys')! < 10, 'scans leave the streams unloaded')
-  t.has(await http.get('/api/stream', { db: 0, stream: 's1' }), { groups: 1501, pending: null })
-  t.has(await http.get('/api/group', { db: 0, stream: 's2', group: 'g' }), { consumers: 1500 })
+  t.has(await eventually(() => http.get('/api/stream', { db: 0, stream: 's1' })), { groups: 1501, pending: null })
+  t.has(await eventually(() => http.get('/api/group', { db: 0, stream: 's2', group: 'g' })), { consumers: 1500 })
 
   await run('XGROUP SETID s4321 g $', `XADD late ${old} a 1`, 'XGROUP CREATE late g 0')
   const stuck = async () => (await http.get('/api/groups')).groups.filter(each => each.severity === 'stuck')

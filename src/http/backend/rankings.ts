@@ -15,10 +15,10 @@ export const LIST_GROUPS: Command = ['XINFO', 'GROUPS', '']
 /** Of all names in a list. Every series of a group repeats them. */
 const NAME_CHARACTERS_MAX = 256 * 1024
 
-export function* describeWorst(ctx: RequestContext, found: Diagnosis[], count: number): Task<GroupHealth[]> {
+export function* describeWorst(ctx: RequestContext, found: Diagnosis[]): Task<GroupHealth[]> {
   const groups: GroupHealth[] = []
   let characters = 0
-  for (const { observation } of found.sort(displayOrder).slice(0, count)) {
+  for (const { observation } of found.sort(displayOrder)) {
     const health = describeGroup(observation, stuckMsOf(ctx))
     if ((characters += health.stream.length + health.group.length) > NAME_CHARACTERS_MAX) break
     groups.push(health)
@@ -39,8 +39,8 @@ export async function rankGroups(
     (db === 0 || client.may(['SELECT', db])) &&
     client.may(['XINFO', 'GROUPS', key])
   const scanner = await monitor.refresh()
-  const found = await reader.run(scanner.list(isVisible))
-  const groups = await reader.run(describeWorst(ctx, found, count))
+  const { first, others } = await reader.run(scanner.list(count, isVisible))
+  const groups = await reader.run(describeWorst(ctx, first))
   const request = requestOf(LIST_GROUPS)
   const seesAll =
     patterns === undefined && client.user.readsEveryKeyWith(reader.executor.table.lookup(request)!, request)
@@ -48,7 +48,7 @@ export async function rankGroups(
   return {
     groups,
     // Groups outside the index have no names to filter by.
-    omitted: found.length - groups.length + (seesAll ? scanner.unindexed : Math.min(scanner.unindexed, 1)),
+    omitted: others + first.length - groups.length + (seesAll ? scanner.unindexed : Math.min(scanner.unindexed, 1)),
     scanning: !scanner.complete,
     oldestObservationMs: groups.reduce((ms, group) => Math.max(ms, nowMs - group.observedAtMs), 0),
   }

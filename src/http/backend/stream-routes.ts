@@ -96,7 +96,7 @@ function* groupsOf(ctx: RequestContext, at: OpenStream): Task<GroupHealth[]> {
     if (diagnosis !== undefined) found.push(diagnosis)
     yield
   }
-  return yield* describeWorst(ctx, found, LISTED_MAX)
+  return yield* describeWorst(ctx, found)
 }
 
 /** Those with the most pending entries. Of very many consumers, only owners of the first pending entries. */

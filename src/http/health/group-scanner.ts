@@ -7,7 +7,7 @@ import { HTTP_GROUPS_MAX } from '../../config/config-options.js'
 import { stampMs } from '../../keyspace/access.js'
 import type { KeyInfo, Keyspace } from '../../keyspace/keyspace.js'
 import { NAME_BYTES_MAX } from '../names.js'
-import { diagnose, worstFirst } from './diagnosis.js'
+import { diagnose, displayOrder, worstFirst } from './diagnosis.js'
 import type { Diagnosis } from './diagnosis.js'
 import { HealthIndex } from './health-index.js'
 import { observe, openGroup } from './observation.js'
@@ -46,15 +46,20 @@ export class GroupScanner {
     return this.#index.groupsOf(db, key)
   }
 
-  /** The indexed groups whose streams still exist. */
-  *list(isVisible: (db: number, key: string) => boolean): Task<Diagnosis[]> {
-    const found: Diagnosis[] = []
-    for (const diagnosis of this.#index.all()) {
+  /** The first `count` visible groups in display order, and how many others the index has. */
+  *list(count: number, isVisible: (db: number, key: string) => boolean): Task<{ first: Diagnosis[]; others: number }> {
+    const first: Diagnosis[] = []
+    let [others, visits] = [0, 0]
+    for (const diagnosis of this.#index.all().sort(displayOrder)) {
+      if (visits++ % KEYS_PER_STEP === 0) yield
       const { db, key, streamId } = diagnosis.observation
-      if (this.#reader.find(db, key)?.objectId === streamId && isVisible(db, key)) found.push(diagnosis)
-      yield
+      if (!isVisible(db, key)) continue
+      // Deleted streams stay indexed for a while. They may inflate the count, but not raise it from 0.
+      if (others === 0 && this.#reader.find(db, key)?.objectId !== streamId) continue
+      if (first.length < count) first.push(diagnosis)
+      else others++
     }
-    return found
+    return { first, others }
   }
 
   *scanAll(): Task<void> {

@@ -14,7 +14,9 @@ type Value = number | boolean | null
 
 interface Series {
   readonly value: number
-  readonly labels: Labels
+  readonly labels?: Labels
+  /** The registry formats each such object only once. */
+  readonly sharedLabels?: Labels
   readonly metricName?: string
 }
 
@@ -50,7 +52,7 @@ class Scrape {
       this.add(
         name,
         help,
-        known.map(({ item, labels }) => ({ value: Number(valueOf(item)), labels })),
+        known.map(({ item, labels }) => ({ value: Number(valueOf(item)), sharedLabels: labels })),
       )
     }
   }
