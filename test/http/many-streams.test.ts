@@ -18,7 +18,10 @@ t.test('a stuck group among many unloaded streams is found after a restart', asy
 
   const { server, http, run } = await startHttp(t, [], dir)
   await eventually(async () => !(await http.get('/api/groups')).scanning)
-  t.has(await eventually(() => http.get('/api/groups')), { truncated: true, groups: [{ stream: 's4321', severity: 'stuck' }] })
+  t.has(await eventually(() => http.get('/api/groups')), {
+    truncated: true,
+    groups: [{ stream: 's4321', severity: 'stuck' }],
+  })
   const scrape = await eventually(() => http.text('/metrics'))
   t.equal(scrape.match(/^millrace_group_lag\{/gm)!.length, 1000)
   t.ok(metric(scrape, 'groups_omitted')! >= 5000)
