@@ -60,6 +60,7 @@ const CONFORMANCE = [
   'unit/bitops',
   'unit/dump',
   'unit/expire',
+  'unit/functions',
   'unit/info',
   'unit/info-command',
   'unit/introspection',
