@@ -26,6 +26,7 @@ const command = new Command('npm run bench -- cluster')
   .addOption(new Option('--only <section...>').choices(Object.keys(SECTIONS)).default(Object.keys(SECTIONS)))
   .option('--rounds <n>', 'per fault, and per load after one to warm up', Number, 3)
   .option('--seconds <n>', 'of each round of load', Number, 1.5)
+  .option('--warm-up <n>', 'seconds of load on each system first', Number, 5)
   .option('--shards <list>', 'cluster sizes for the idle cost', '1,4')
   .option('--idle-seconds <n>', 'how long to measure it', Number, 10)
   .option('--nats <program>', 'the NATS server', 'nats-server')
@@ -69,14 +70,14 @@ async function measureResume(t: Teardown): Promise<void> {
   }
 }
 
-async function runLoad(system: System, { clients, pipeline }: (typeof LOADS)[number]) {
+async function runLoad(system: System, { clients, pipeline }: (typeof LOADS)[number], seconds = options.seconds) {
   const producers = await Promise.all(Array.from({ length: clients }, () => system.producer(pipeline)))
   const before = system.pids.map(cpuSecondsOf)
   const startMs = performance.now()
   let entries = 0
   await Promise.all(
     producers.map(async ({ send, close }) => {
-      for (; performance.now() - startMs < options.seconds * 1000; entries += pipeline) await send()
+      for (; performance.now() - startMs < seconds * 1000; entries += pipeline) await send()
       close()
     }),
   )
@@ -97,6 +98,7 @@ async function measureXadd(t: Teardown): Promise<void> {
   const record = async (): Promise<number> => (await cluster.topology()).revisionOf(`shards/${shard.id}`)
   const shard = await cluster.shardOf(KEY)
   const revision = await record()
+  for (const system of systems) await runLoad(system, LOADS[0], options.warmUp)
   printHead('Clients × pipeline | Three copies | Entries/s | Range | CPU per entry: primary, µs | All processes, µs')
   for (const load of LOADS) {
     const results = systems.map((): Awaited<ReturnType<typeof runLoad>>[] => [])
@@ -147,7 +149,7 @@ async function measureIdleCluster(t: Teardown, shards: number): Promise<void> {
 }
 
 if (needsEtcd.skip) command.error(`error: ${needsEtcd.skip}`)
-for (const name of ['rounds', 'seconds', 'idleSeconds']) {
+for (const name of ['rounds', 'seconds', 'warmUp', 'idleSeconds']) {
   if (!(options[name] > 0)) command.error(`error: ${name} must be a number above 0`)
 }
 if (!/^[1-9]\d?(,[1-9]\d?)*$/.test(options.shards)) command.error('error: --shards takes a list such as 1,4')

@@ -60,7 +60,8 @@ async function runRounds(checker: Checker): Promise<Violation[]> {
     console.log(
       `== ${Math.round(process.uptime())} s: ${failovers} failovers, ${etcdFaults} etcd faults, ` +
         `${moves} moves (${interruptedMoves} hit by a fault); ${totals.added} added, ${totals.delivered} delivered, ` +
-        `${totals.acked} acked; ${violations.length} violations; resume ${describeTimes([...resumeMs.values()].flat())}`,
+        `${totals.acked} acked; ${violations.length} violations; ` +
+        `resume ${describeTimes([...resumeMs.values()].flat())}`,
     )
     if (violations.length > 0) return violations
   }

@@ -11,9 +11,9 @@ import type { StreamState, Violation } from './history.js'
 
 type Entry = [id: string, fields: [name: string, value: string]]
 
-const PAUSE_MS_MAX = 200
+const PAUSE_MS_MAX = 400
 const PROBE_MS = 100
-const IDLE_PROBES = 15
+const IDLE_PROBES = 20
 const SCRIPT = "return redis.call('XADD', KEYS[1], ARGV[1], 'v', ARGV[2])"
 
 export const timeOfDay = (): string => new Date().toISOString().slice(11, 23)
