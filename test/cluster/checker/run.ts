@@ -21,7 +21,7 @@ const command = new Command('node --import tsx test/cluster/checker/run.ts')
   .option('--seed <n>', 'repeats a sequence of faults', Number, seeded().seed)
   .option('--node-timeout <ms>', 'cluster-node-timeout', Number, 1000)
   .addOption(new Option('--faults <name...>', 'only these, in turn').choices(Object.keys(FAULTS)))
-  .option('--moves <share>', 'of rounds that move a slot', Number, 0.4)
+  .option('--moves <share>', 'of rounds that move a slot', Number, 0.3)
   .option('--etcd <share>', 'of rounds with an etcd fault', Number, 0.2)
   .option('--keep-logs', 'also after a run that passes')
   .parse()
@@ -33,7 +33,7 @@ function drawRound(index: number): Round {
     { length: options.shards },
     (_, shard): string =>
       options.faults?.[(index * options.shards + shard) % options.faults.length] ??
-      random.pick(Object.keys(random.chance(0.6) ? PRIMARY_FAULTS : OTHER_FAULTS)),
+      random.pick(Object.keys(random.chance(0.7) ? PRIMARY_FAULTS : OTHER_FAULTS)),
   )
   const etcd = random.chance(options.etcd) ? random.pick(ETCD_FAULTS) : undefined
   if (etcd !== undefined && faults.length > 1) faults[random.below(faults.length)] = 'none'
