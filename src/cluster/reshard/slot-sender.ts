@@ -2,7 +2,6 @@
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { SLOT_MOVE_VERSION } from '../../commands/table/slot-moves.js'
-import { settingsEffect } from '../../replication/apply-state.js'
 import { requestOf } from '../../resp/request.js'
 import type { StoreSnapshot } from '../../storage/lmdb/store-snapshot.js'
 import type { Topology } from '../topology.js'
@@ -106,10 +105,9 @@ export class SlotSender {
     this.#check()
     backlog.startAfter(snapshot)
     const frames = new FrameWriter()
-    frames.add(clock.nowMs(), settingsEffect(config.values).buffer)
     let sentUs = clock.monotonicUs()
     let sliceStartUs = sentUs
-    for (const effect of exportSlots(snapshot, this.#slots, () => progress.copiedKeys++)) {
+    for (const effect of exportSlots(snapshot, this.#slots, config.values, () => progress.copiedKeys++)) {
       if (effect !== undefined) frames.add(clock.nowMs(), requestOf(effect).buffer)
       const nowUs = clock.monotonicUs()
       if (frames.bytes >= CHUNK_BYTES || nowUs - sentUs > SILENCE_US_MAX) {

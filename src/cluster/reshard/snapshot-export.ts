@@ -4,6 +4,8 @@ import { CorruptionError } from '../../base/errors.js'
 import { hashSlot } from '../../base/hash-slot.js'
 import { formatDouble } from '../../base/numbers.js'
 import { wholeMs } from '../../commands/shared/expire-time.js'
+import { journaledLimits, NODE_LIMITS_COMMAND } from '../../commands/stream/node-limits.js'
+import type { WriteSettings } from '../../commands/table/settings.js'
 import { DatabaseMap } from '../../keyspace/database-map.js'
 import { decodeDirectoryRow, directoryPrefix } from '../../keyspace/directory-row.js'
 import type { DirectoryRow } from '../../keyspace/directory-row.js'
@@ -31,8 +33,10 @@ const CACHE_BYTES = 2 * 1024 * 1024
 export function* exportSlots(
   snapshot: Pick<Rows, 'read' | 'scan'>,
   slots: ReadonlySet<number>,
+  settings: WriteSettings,
   onKey: () => void,
 ): Generator<Effect | undefined> {
+  yield limitsEffect(settings)
   const rows = new ReadRows(snapshot)
   rows.cache.bytesMax = CACHE_BYTES
   const map = new DatabaseMap(rows, 1)
@@ -44,7 +48,7 @@ export function* exportSlots(
       continue
     }
     try {
-      for (const effect of exportKey(rows, row)) {
+      for (const effect of exportKey(rows, row, settings)) {
         yield effect
         rows.cache.advance()
       }
@@ -56,22 +60,22 @@ export function* exportSlots(
   }
 }
 
-function* exportKey(rows: Rows, row: DirectoryRow): Generator<Effect | undefined> {
+function* exportKey(rows: Rows, row: DirectoryRow, settings: WriteSettings): Generator<Effect | undefined> {
   if (row.quarantined) throw new CorruptionError('it is quarantined')
   if (row.typeCode === streamType.code) yield* exportStream(rows, row.name, row.objectId)
   else {
     const value = typeByCode(row.typeCode)!.load(rows, row.objectId)
-    yield* exportValue(row.name, value)
+    yield* exportValue(row.name, value, settings)
     value.unload()
   }
   if (row.expireAtMs !== 0) yield ['PEXPIREAT', row.name, wholeMs(row.expireAtMs)]
 }
 
-function exportValue(key: string, value: KeyValue): Iterable<Effect | undefined> {
+function exportValue(key: string, value: KeyValue, settings: WriteSettings): Iterable<Effect | undefined> {
   if (value instanceof HashValue) return exportHash(key, value)
   if (value instanceof SetValue) return batched(['SADD', key], members(value))
   if (value instanceof ListValue) return batched(['RPUSH', key], elements(value))
-  if (value instanceof ZsetValue) return batched(['ZADD', key], scoredMembers(value))
+  if (value instanceof ZsetValue) return exportZset(key, value, settings)
   if (value instanceof PiecedString) return exportChunks(key, value)
   return [['SET', key, (value as StringValue).bytes()]]
 }
@@ -81,6 +85,19 @@ function* exportChunks(key: string, string: PiecedString): Generator<Effect> {
   for (let at = 0; at < string.length; at += EFFECT_BYTES) {
     yield ['APPEND', key, string.bytes(at, Math.min(at + EFFECT_BYTES, string.length))]
   }
+}
+
+function limitsEffect(settings: WriteSettings): Effect {
+  return [NODE_LIMITS_COMMAND, ...journaledLimits(settings)]
+}
+
+function* exportZset(key: string, zset: ZsetValue, settings: WriteSettings): Generator<Effect> {
+  const members = batched(['ZADD', key], scoredMembers(zset))
+  if (zset.encoding === 'listpack') return yield* members
+  // Starting out as a listpack would turn a score of -0 into 0.
+  yield limitsEffect({ ...settings, zsetMaxListpackEntries: 0 })
+  yield* members
+  yield limitsEffect(settings)
 }
 
 function* exportHash(key: string, hash: HashValue): Generator<Effect | undefined> {

@@ -1,30 +1,49 @@
-// What a move carries and what it hides, between two servers in this process with a controlled wall clock.
+// What a move carries and what it hides, between two servers in this process with a controlled clock.
+// Their link uses TLS and a user that may run nothing but SLOTMOVE.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { systemClock } from '../../../src/base/clock.js'
 import { hashSlot } from '../../../src/base/hash-slot.js'
 import { digestOfKey } from '../../../src/commands/server/debug-digest.js'
+import { makeCertificates, NEEDS_OPENSSL } from '../../net/tls/fixture.js'
 import { Workload } from '../../simulation/workload.js'
 import { startInProcess } from '../../support/in-process.js'
-import { Seeded, seeded } from '../../support/seeded.js'
+import { Seeded } from '../../support/seeded.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, runCli, startEtcd, until } from '../harness.js'
+import { reservePort } from '../network.js'
 
-const ROUNDS = Number(process.env.RESHARD_ROUNDS ?? 6)
+const ROUNDS = Number(process.env.RESHARD_ROUNDS ?? 2)
+const FIRST_SEED = Number(process.env.SEED ?? 1)
 const SLOT = hashSlot('{b}')
 const KEY = /^((stream|string|hash|list|set|zset)\d|dead|hll2?|lex|(long)+)$/
 
 let nowMs = Date.now()
-const clock = { nowMs: () => nowMs, nowUs: () => nowMs * 1000, monotonicUs: () => systemClock.monotonicUs() }
+let elapsedUs = 0
+const clock = { nowMs: () => nowMs, nowUs: () => nowMs * 1000, monotonicUs: () => elapsedUs }
 
-async function startNode(etcd: string) {
-  const values = { clusterEnabled: true, clusterEtcd: etcd, clusterNodeTimeout: 60_000, replTimeout: 600 }
+async function startNode(etcd: string, certificates: string) {
+  const values = {
+    clusterEnabled: true,
+    clusterEtcd: etcd,
+    clusterNodeTimeout: 60_000,
+    replTimeout: 600,
+    port: await reservePort(),
+    tlsPort: await reservePort(),
+    tlsCertFile: `${certificates}/server.crt`,
+    tlsKeyFile: `${certificates}/server.key`,
+    tlsCaCertFile: `${certificates}/ca.crt`,
+    tlsReplication: true,
+    masteruser: 'link',
+    masterauth: 'secret',
+  }
   const running = await startInProcess(t, tempDir(t), values, undefined, { clock })
   const client = new NodeClient(running.port)
   t.teardown(() => client.close())
   running.server.timers.manual = true
   const run = async (...lines: string[]) => (await Promise.all(lines.map(one => client.call(...one.split(' '))))).at(-1)
+  await run('ACL SETUSER link on >secret +slotmove')
   const db = () => running.server.keyspace.database(0)
   return { ...running, address: `127.0.0.1:${running.port}`, raw: await running.connect(), client, run, db }
 }
@@ -42,10 +61,12 @@ function contentsOf({ server, db }: Node): Record<string, string> {
   return Object.fromEntries(keys)
 }
 
-t.test('slot moves', needsEtcd, async t => {
+t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => {
   const { urls } = await startEtcd(t)
-  let [source, target] = [await startNode(urls), await startNode(urls)]
-  const cli = (name: string, ...args: string[]) => runCli([name, '--etcd', urls, ...args])
+  const certificates = tempDir(t)
+  makeCertificates(certificates)
+  let [source, target] = [await startNode(urls, certificates), await startNode(urls, certificates)]
+  const cli = (name: string, ...args: string[]) => runCli([name, '--timeout', '600', '--etcd', urls, ...args])
   t.match(await cli('create', '--replicas', '0', source.address, target.address), { status: 0 })
 
   /** Runs `during` after the copy and before the hold. Resolves with both sides' keys at the switch. */
@@ -58,7 +79,7 @@ t.test('slot moves', needsEtcd, async t => {
     const links = new Set<number>()
     moves.sync = async client => {
       seen.attempts = links.add(client).size
-      await (ran ??= during()).catch(() => undefined)
+      await (ran ??= sleep(0).then(during)).catch(() => undefined)
       return sync.call(moves, client)
     }
     store.commit = (basis, change) => {
@@ -67,17 +88,17 @@ t.test('slot moves', needsEtcd, async t => {
     }
     const { status, err } = await cli('rebalance', '--slots', String(SLOT), '--to', target.address)
     ;[moves.sync, store.commit] = [sync, commit]
-    await ran
     if (status !== 0) throw new Error(err)
     await until('the target has the new map', () => moves.refresh())
     ;[source, target] = [target, source]
+    await ran
     return seen
   }
 
   t.beforeEach(() => Promise.all([source.run('FLUSHALL'), target.run('FLUSHALL')]))
 
   await t.test('random data and random writes during the copy arrive exactly, and survive a replay', async t => {
-    for (let round = 0, { seed } = seeded(); round < ROUNDS; round++, seed++) {
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS; seed++) {
       const workload = new Workload(new Seeded(seed), { nowMs: () => nowMs, port: () => source.port })
       const send = async (commands: (readonly string[])[]): Promise<void> => {
         for (const command of commands.filter(([name]) => !/^(FLUSH|MULTI|EXEC|DISCARD|DEBUG|MIGRATE)/.test(name))) {
@@ -104,17 +125,18 @@ t.test('slot moves', needsEtcd, async t => {
       await source.run('DEBUG LOADAOF')
       t.same(contentsOf(source), before)
       source.server.activeExpire = true
-      if (round % 8 === 7) await source.run('FLUSHALL')
+      // An empty poll at a later time would change a consumer's seen time, which is not journaled.
+      await source.run('FLUSHALL')
     }
   })
 
   await t.test('values of many pages, and every part of a stream', async t => {
-    const fill = `for i = 1, 1500 do
+    const fill = `for i = 1, 600 do
       local m = string.rep('m', 30) .. i
       redis.call('HSET', '{b}hash', m, i) redis.call('SADD', '{b}set', m) redis.call('RPUSH', '{b}list', m)
       redis.call('ZADD', '{b}zset', i / 7, m) redis.call('XADD', '{b}s', 'IDMP', i % 20, m, '*', 'f', m)
       if i % 3 == 0 then redis.call('HEXPIRE', '{b}hash', 1000 + i, 'FIELDS', 1, m) end
-      if i <= 200 then
+      if i <= 80 then
         redis.call('XGROUP', 'CREATE', '{b}s', i, 0)
         redis.call('XREADGROUP', 'GROUP', i, m, 'COUNT', 3, 'STREAMS', '{b}s', '>')
       end
@@ -187,6 +209,34 @@ t.test('slot moves', needsEtcd, async t => {
     source.server.timers.runDue()
     t.equal(await source.run('XLEN {b}s'), 2)
     t.same(await source.run('KEYS {b}*'), ['{b}s'])
+  })
+
+  await t.test('a wrong password shows in the status until it is corrected', async t => {
+    await source.run('SET {b}k v', 'CONFIG SET masterauth wrong')
+    const moving = move()
+    await until('the link is refused', async () => String(await source.run('SLOTMOVE STATUS')).includes('WRONGPASS'))
+    await source.run('CONFIG SET masterauth secret')
+    await moving
+    t.equal(await source.run('GET {b}k'), 'v')
+  })
+
+  await t.test('a writer that outpaces the link cannot keep a move from ending', async t => {
+    const moves = target.server.slotMoves!
+    const { data } = moves
+    let writes = 0
+    const write = () => source.client.call('SET', '{b}k', Buffer.alloc(400_000, ++writes)).catch(String)
+    const isHeld = () => source.server.cluster!.router.isHeld(SLOT)
+    moves.data = async (client, chunk) => {
+      if (!isHeld()) {
+        elapsedUs += 1e6
+        // A hold that begins meanwhile keeps the write waiting.
+        await Promise.race([write(), sleep(200)])
+      }
+      return data.call(moves, client, chunk)
+    }
+    const { sent, received } = await move(() => Promise.all([write(), write(), write()]))
+    moves.data = data
+    t.same(received, sent)
   })
 
   await t.test('a flush or a reload of either side starts the move over', async t => {

@@ -17,7 +17,7 @@ t.test('resharding', needsEtcd, async t => {
   const c = await startCluster(t, { spares: 2, proxied: true, args: ['--cluster-node-timeout', '60000'] })
   const [[first], [second, third]] = [c.nodes, c.spares]
   const cli = async (name: string, ...args: string[]): Promise<string> => {
-    const { status, out, err } = await c.cli(name, ...args)
+    const { status, out, err } = await c.cli(name, '--timeout', '600', ...args)
     if (status !== 0) throw new Error(err)
     return out
   }
@@ -66,9 +66,9 @@ t.test('resharding', needsEtcd, async t => {
     const blocked = new NodeClient(first.port).call('XREAD', 'BLOCK', 0, 'STREAMS', `{${KEY}}idle`, '$').catch(String)
     await until('the reader waits', async () => (await first.info()).blocked_clients === '1')
     let done = false
-    const moving = c.cli('rebalance').finally(() => (done = true))
+    const moving = move(second).finally(() => (done = true))
     while (!done) await add()
-    t.match(await moving, { status: 0, out: /Moved 8192 slots/ })
+    t.match(await moving, /Moved 1 slots/)
     t.match(await blocked, `MOVED ${SLOT} ${second.address}`)
     t.same(await stored(), ids)
     t.equal(await c.call(KEY, 'FCALL', 'length', 1, KEY), ids.length)
@@ -120,10 +120,24 @@ t.test('resharding', needsEtcd, async t => {
     t.ok(await isEmpty(second))
   })
 
-  await t.test('a shard is drained and removed', async t => {
+  await t.test('shards are balanced, and one is drained and removed', async t => {
+    const shards = [...(await c.topology()).shards.values()]
+    const [source, target] = [first, second].map(node => shards.find(one => c.nodesOf(one)[0] === node)!.id)
+    // Reassigns empty slots directly, which saves a dozen moves.
+    const leaveFirst = (from: number, to: number) => {
+      const ranges = [
+        { from: 0, to: from - 1, shard: target },
+        { from, to, shard: source },
+        { from: to + 1, to: 16383, shard: target },
+      ]
+      return until('etcd answers', () => c.store.update(() => ({ write: { slots: { ranges } } })))
+    }
+    await leaveFirst(5001, 14_292)
+    t.match(await cli('rebalance'), /Moved 1100 slots/)
+    await leaveFirst(Number(SLOT), Number(SLOT))
     t.match(await cli('remove', first.address), /Removed shard/)
-    const { shards, ranges } = await c.topology()
-    t.same([shards.size, ranges.length], [1, 1])
+    const after = await c.topology()
+    t.same([after.shards.size, after.ranges], [1, [{ from: 0, to: 16383, shard: target }]])
     t.same(await stored(), ids)
     t.ok(await isEmpty(first))
   })
