@@ -292,7 +292,7 @@ export class ExecContext implements CommandContext {
 
   notify(kind: string, event: string, key: string, db: Database = this.db): void {
     const notifier = this.#parts.notifier
-    if (notifier === undefined || (this.replaying && (!this.live || this.keyspace.hides(key)))) return
+    if (notifier === undefined || (this.replaying && !this.live) || this.keyspace.hides(key)) return
     notifier(kind, event, key, db.index)
   }
 
