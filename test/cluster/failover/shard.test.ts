@@ -147,6 +147,16 @@ t.test('a shard', { ...needsEtcd, timeout: 1_200_000 }, async t => {
     for (const { reply } of stale) t.match(await reply, /^UNCONFIRMED /)
   })
 
+  await scenario('replaces a primary that can send but not receive', async (t, [primary, caller, other]) => {
+    const heal = network.block([caller, other, ...etcd.members], [primary])
+    // Longer than the interval of the link's keep-alives.
+    await setTimeouts([caller], 1500)
+    await replaced(primary)
+    await setTimeouts([caller], NEVER)
+    t.equal((await primary.info()).cluster_role, 'primary')
+    heal()
+  })
+
   await scenario('refuses writes below the minimum', async (t, [primary, ...replicas]) => {
     const blocked = begin(primary, ['BLPOP', 'idle', 0])
     await shows(primary, 'blocked_clients', 1)
