@@ -8,6 +8,8 @@ import type { SenderParts } from './sender.js'
 /** Messages are not journaled. A replica that lets more of them wait is disconnected. */
 const QUEUE_BYTES_MAX = 32 << 20
 const QUEUE_ENTRY_BYTES = 160
+/** A primary that cannot hear a replica falls silent, so that the replica notices a one-way partition too. */
+const UNANSWERED_ROUNDS_MAX = 3
 
 export class JournalSender extends Sender {
   readonly kind = 'journal'
@@ -20,7 +22,7 @@ export class JournalSender extends Sender {
   #queuedBytes = 0
   /** The oldest and the newest unsent round. An answer covers all earlier rounds. */
   readonly #rounds: { readonly sequence: number; readonly round: number; readonly frame: Buffer }[] = []
-  #sentRound = 0
+  readonly #unanswered: number[] = []
 
   /** @param sequence the first record to send; undefined for a full sync */
   constructor(parts: SenderParts, sequence: number | undefined) {
@@ -49,7 +51,10 @@ export class JournalSender extends Sender {
   }
 
   roundAnswered(round: number): void {
-    if (round > this.answeredRound && round <= this.#sentRound) this.answeredRound = round
+    const unanswered = this.#unanswered
+    const wasFull = unanswered.length === UNANSWERED_ROUNDS_MAX
+    while (unanswered.length > 0 && unanswered[0] <= round) this.answeredRound = unanswered.shift()!
+    if (wasFull) this.flush()
   }
 
   requestAcknowledgement(synced: boolean): void {
@@ -58,6 +63,7 @@ export class JournalSender extends Sender {
 
   override tick(): void {
     super.tick()
+    if (this.#unanswered.length > 0) return
     if (this.streaming && this.parts.session.transport.unsentBytes === 0) this.send(encodeFrame(FrameType.Ping))
   }
 
@@ -103,11 +109,11 @@ export class JournalSender extends Sender {
 
   /** Copies the next round into the buffer if it is due and fits. Returns the new end. */
   #appendRound(at: number): number {
-    if (this.#rounds.length === 0) return at
+    if (this.#rounds.length === 0 || this.#unanswered.length === UNANSWERED_ROUNDS_MAX) return at
     const { sequence, round, frame } = this.#rounds[0]
     if (sequence > this.#cursor.sequence || at + frame.length > this.buffer.length) return at
     this.#rounds.shift()
-    this.#sentRound = round
+    this.#unanswered.push(round)
     return at + frame.copy(this.buffer, at)
   }
 
