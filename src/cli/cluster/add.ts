@@ -28,13 +28,26 @@ export const addCommand: Subcommand = {
     await admin.topology()
     const shardId = shard === undefined ? undefined : await findShard(admin, shard)
     const nodes = await admin.emptySpares(command.args)
-    for (const group of placeNodes(nodes, length / size)) await join(admin, group, shardId)
+    if (shardId !== undefined) await addReplicas(admin, nodes, shardId)
+    else for (const group of placeNodes(nodes, length / size)) await join(admin, group, undefined)
     await untilInSync(admin, nodes).catch((error: Error) => {
       throw new UsageError(`${error.message}. The nodes are added and keep trying; see: millrace cluster status`)
     })
     if (shardId === undefined) admin.output.out('To move slots to new shards, run: millrace cluster rebalance\n')
     return 0
   },
+}
+
+/** A third node raises the default `cluster-min-in-sync` to 2, so it waits until the shard has two copies. */
+async function addReplicas(admin: ClusterAdmin, nodes: readonly NodeRecord[], shardId: string): Promise<void> {
+  for (const node of nodes) {
+    await admin.until(topology => {
+      const shard = existingShard(topology, shardId)
+      if (shard.nodes.length !== 2 || Object.keys(shard.inSync).length === 2) return undefined
+      return `adding ${admin.addressOf(node)} would stop writes; the shard's replica must first catch up or be removed`
+    })
+    await join(admin, [node], shardId)
+  }
 }
 
 /** @param shardId undefined for a new shard */

@@ -40,8 +40,10 @@ function checkRemovable(admin: ClusterAdmin, topology: Topology, node: NodeRecor
   if (shard?.primary === node.id) {
     throw new UsageError(`${address} is a primary; fail over first, or remove its whole shard with --shard`)
   }
-  if (shard !== undefined && topology.isInSync(node.id) && !topology.isOnline(shard.primary)) {
-    throw new UsageError(`${address} may hold the last copy of its shard, whose primary is offline`)
+  // A member that lost power is not in sync, but can still be elected.
+  if (shard?.inSync[node.id] === undefined) return
+  if (!topology.isOnline(shard.primary) || !topology.isInSync(shard.primary)) {
+    throw new UsageError(`${address} may hold the last copy of its shard, whose primary is offline or has lost data`)
   }
 }
 
