@@ -1,7 +1,6 @@
 // Removes expired keys nobody asks for, and works off what FLUSHALL left behind, in slices bounded by time, `hz` times
 // a second. When more is waiting than a slice could do, the next one comes sooner and takes a larger share.
 
-import { alignedDelayMs } from '../base/aligned-delay.js'
 import type { Clock } from '../base/clock.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 
@@ -94,7 +93,7 @@ export class ExpireCycle {
   #schedule(delayMs: number): void {
     this.#timer = setTimeout(() => {
       const more = this.run()
-      this.#schedule(more ? HURRY_MS : alignedDelayMs(1000 / this.roundsPerSecond))
+      this.#schedule(more ? HURRY_MS : 1000 / this.roundsPerSecond)
     }, delayMs)
     this.#timer.unref()
   }

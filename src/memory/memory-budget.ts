@@ -1,7 +1,6 @@
 // Enforces memory-budget: gives the store its limits and unloads the values that exceed the plan. It never deletes
 // data or refuses a command.
 
-import { alignedDelayMs } from '../base/aligned-delay.js'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Clock } from '../base/clock.js'
 import { availableMemory } from '../base/process-limits.js'
@@ -178,8 +177,7 @@ export class MemoryBudget {
   #poll(): void {
     const hasMore = this.#host.mayUnload() && this.enforce()
     const isBusy = this.#host.store().checkpointRunning
-    const delayMs = hasMore ? 1 : isBusy ? SAMPLE_MS : alignedDelayMs(IDLE_POLL_MS)
-    this.#timer = setTimeout(() => this.#poll(), delayMs).unref()
+    this.#timer = setTimeout(() => this.#poll(), hasMore ? 1 : isBusy ? SAMPLE_MS : IDLE_POLL_MS).unref()
   }
 
   #sample(nowMs: number): void {

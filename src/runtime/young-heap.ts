@@ -19,7 +19,6 @@
 // would let the whole space fill up (20 ms and more). So a collection follows each rise.
 
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
-import { alignedDelayMs } from '../base/aligned-delay.js'
 import { collectYoung } from './collector.js'
 import { garbageLimit } from './garbage-limit.js'
 
@@ -117,7 +116,7 @@ export class YoungHeap {
 
   #lookIn(ms: number): void {
     clearTimeout(this.#timer)
-    this.#timer = setTimeout(() => this.#lookIn(alignedDelayMs(this.look())), ms).unref()
+    this.#timer = setTimeout(() => this.#lookIn(this.look()), ms).unref()
   }
 
   start(): void {

@@ -1,7 +1,6 @@
 // Runs the due timers of stream policies between commands, in short slices. Each run is one journal record. A timer
 // that needs cold pages steps aside while they are fetched. See docs/design/timers.md.
 
-import { alignedDelayMs } from '../../base/aligned-delay.js'
 import { isAllocationFailure } from '../../base/allocation.js'
 import type { Clock } from '../../base/clock.js'
 import { CorruptionError, ReplyError } from '../../base/errors.js'
@@ -125,7 +124,7 @@ export class TimerDriver implements PolicyTimers {
   #wakeAt(unixMs: number): void {
     if (!this.#started || unixMs > this.#wakeMs || this.#immediate !== undefined) return
     const nowMs = this.#host.clock.nowMs()
-    const delayMs = Math.min(unixMs - nowMs, alignedDelayMs(POLL_MS))
+    const delayMs = Math.min(unixMs - nowMs, POLL_MS)
     this.#cancel()
     this.#wakeMs = nowMs + delayMs
     if (delayMs <= 0) this.#immediate = setImmediate(this.#slice)
