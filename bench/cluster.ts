@@ -13,6 +13,7 @@ import type { System } from './cluster-systems.js'
 import { cpuSecondsOf } from './peer.js'
 import { findProgram } from './programs.js'
 
+const LAYOUT = { replicas: 2, etcdMembers: 3, etcdArgs: ['--unsafe-no-fsync=false'] }
 const LOADS = [
   { clients: 50, pipeline: 16 },
   { clients: 4, pipeline: 256 },
@@ -40,7 +41,7 @@ const printRow = (cells: readonly unknown[]): void => console.log(`| ${cells.joi
 const printHead = (line: string): void => console.log(`\n| ${line} |\n|${'---|'.repeat(line.split('|').length)}`)
 
 async function measureResume(t: Teardown): Promise<void> {
-  const cluster = await startCluster(t, { replicas: 2, etcdMembers: 3, proxied: true })
+  const cluster = await startCluster(t, { ...LAYOUT, proxied: true })
   let heal: (() => void) | undefined
   const faults: Record<string, (primary: ClusterNode) => unknown> = {
     'kill -9': primary => primary.kill(),
@@ -92,7 +93,7 @@ async function runLoad(system: System, { clients, pipeline }: (typeof LOADS)[num
 async function measureXadd(t: Teardown): Promise<void> {
   const nats = findProgram(options.nats)
   if (nats === undefined) console.log(`\nJetStream is left out: ${options.nats} was not found.`)
-  const cluster = await startCluster(t, { replicas: 2, etcdMembers: 3 })
+  const cluster = await startCluster(t, LAYOUT)
   const systems = [await millraceSystem(t, cluster), await redisSystem(t)]
   if (nats !== undefined) systems.push(await jetStreamSystem(t, nats))
   const record = async (): Promise<number> => (await cluster.topology()).revisionOf(`shards/${shard.id}`)
@@ -124,7 +125,7 @@ async function measureIdle(): Promise<void> {
 }
 
 async function measureIdleCluster(t: Teardown, shards: number): Promise<void> {
-  const cluster = await startCluster(t, { shards, replicas: 2, etcdMembers: 3, proxied: true })
+  const cluster = await startCluster(t, { shards, ...LAYOUT, proxied: true })
   const { nodes, etcd } = cluster
   const recordBytes = JSON.stringify([...(await cluster.topology()).records]).length
   await sleep(options.idleSeconds * 300)

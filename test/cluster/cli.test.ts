@@ -143,7 +143,9 @@ t.test('passwords and TLS on every link', { skip: needsEtcd.skip || NEEDS_OPENSS
     ['--cluster-enabled', 'yes', '--cluster-etcd', urls, '--cluster-etcd-ca-cert-file', ca, ...PATIENT],
     ['--cluster-etcd-user', 'root', '--cluster-etcd-password', 'etcd-secret'],
     ['--tls-cert-file', cert, '--tls-key-file', key, '--tls-ca-cert-file', ca, '--tls-replication', 'yes'],
-    ['--requirepass', 'secret', '--masterauth', 'secret', '--port', '0'],
+    ['--requirepass', 'secret', '--masteruser', 'node', '--masterauth', 'secret', '--port', '0'],
+    '--user node on >secret +psync +replconf +slotmove +cluster|relay &*'.split(' '),
+    '--user tool on >secret +ping +info +cluster +slotmove'.split(' '),
   ].flat()
   const [a, b] = await Promise.all(
     ['a', 'b'].map(async name => {
@@ -156,7 +158,7 @@ t.test('passwords and TLS on every link', { skip: needsEtcd.skip || NEEDS_OPENSS
   const tls = ['--tls', '--cacert', ca, '--cert', cert, '--pass', 'secret']
   const etcd = ['--etcd', urls, '--etcd-user', 'root', '--etcd-pass', 'etcd-secret']
   const cli = (name: string, ...args: string[]) =>
-    runCli([name, ...etcd, '--etcd-cacert', ca, ...tls, '--cert-key', key, ...args])
+    runCli([name, ...etcd, '--etcd-cacert', ca, ...tls, '--cert-key', key, '--user', 'tool', ...args])
   const viaA = (...args: string[]) => redisCli(...tls, '--key', key, '-c', '-p', String(a.port), ...args)
 
   t.match(await cli('create', '--replicas', '1', a.address, b.address), { status: 0 })

@@ -74,8 +74,10 @@ export async function startEtcd(t: Teardown, { members = 1, scheme = 'http', arg
   const urls = ports.map(port => `${scheme}://127.0.0.1:${port}`)
   // A lone member would otherwise wait up to a second to elect itself.
   const quick = members === 1 ? ['--heartbeat-interval=50', '--election-timeout=250'] : ['--pre-vote']
+  // Killing a process loses no unsynced data, and a busy disk would stall etcd.
+  const flags = [...quick, '--unsafe-no-fsync', ...args]
   const processes = ports.map((port, i) => {
-    const command = ['etcd', ...etcdArguments(join(dir, String(i)), urls[i], peerPorts, i), ...quick, ...args]
+    const command = ['etcd', ...etcdArguments(join(dir, String(i)), urls[i], peerPorts, i), ...flags]
     const member = Object.assign(new LocalProcess(`etcd${i}`, command, ETCD_READY), { port })
     t.teardown(() => member.kill())
     return member

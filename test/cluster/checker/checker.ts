@@ -64,9 +64,7 @@ export class Checker {
   static async start(t: Teardown, options: CheckerOptions): Promise<Checker> {
     const timeoutMs = options.recoveryTimeoutMs ?? options.nodeTimeoutMs
     const args = ['--cluster-node-timeout', String(timeoutMs), ...(options.args ?? [])]
-    // Killing a process loses no unsynced data, and a busy disk would stall etcd.
-    const etcd = { etcdMembers: 3, etcdArgs: ['--unsafe-no-fsync'] }
-    const cluster = await startCluster(t, { ...etcd, shards: options.shards, replicas: 2, proxied: true, args })
+    const cluster = await startCluster(t, { shards: options.shards, replicas: 2, etcdMembers: 3, proxied: true, args })
     const candidates = Array.from({ length: 1000 }, (_, i) => `{${i}}`)
     const { ranges } = await cluster.topology()
     const tags = ranges.map(({ from, to }) => candidates.find(tag => hashSlot(tag) >= from && hashSlot(tag) <= to)!)

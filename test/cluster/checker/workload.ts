@@ -43,7 +43,9 @@ export class StreamWorkload {
   async start(): Promise<void> {
     const { cluster, key } = this
     await until('the group exists', () =>
-      cluster.call(key, 'XGROUP', 'CREATE', key, 'g', 0, 'MKSTREAM').catch(error => /^BUSYGROUP/.test(error.message)),
+      cluster
+        .call(key, 'XGROUP', 'CREATE', key, 'g', 0, 'MKSTREAM')
+        .catch(error => error.message.startsWith('BUSYGROUP')),
     )
     for (const node of cluster.nodes) {
       const [producer, consumer, reader] = [0, 1, 2].map(() => new NodeClient(node.port))
