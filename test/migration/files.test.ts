@@ -11,6 +11,7 @@ import { loadStreamTool } from '../../src/cli/admin/stream-load.js'
 import { Seeded } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'
 import {
+  CRASHES_REDIS7,
   differences,
   imported,
   NOT_PROPAGATED,
@@ -45,7 +46,8 @@ for (const [n, product] of PRODUCTS.entries()) {
       const redis = await startRedis(t, product, [...flags, '--aof-use-rdb-preamble', seed % 2 ? 'no' : 'yes'])
       await redis.client.lines(SAMPLE)
       await rewrite(redis)
-      for (let i = 0; i < 3; i++) await randomCommands(redis, rng, [...TIMED, ...NOT_PROPAGATED])
+      const excluded = [...TIMED, ...NOT_PROPAGATED, ...(product === REDIS7 ? CRASHES_REDIS7 : [])]
+      for (let i = 0; i < 3; i++) await randomCommands(redis, rng, excluded)
       await redis.client.lines(['SAVE', 'CONFIG SET appendonly no'])
       t.same(await differences(redis, await imported(t, join(redis.dir, 'appendonlydir'))), [], 'AOF')
       const millrace = await imported(t, join(redis.dir, 'dump.rdb'))

@@ -10,7 +10,17 @@ import { Seeded } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import type { Teardown } from '../support/temp-dir.js'
-import { differences, NOT_PROPAGATED, PRODUCTS, randomCommands, REDIS7, REDIS8, SAMPLE, startRedis } from './peers.js'
+import {
+  CRASHES_REDIS7,
+  differences,
+  NOT_PROPAGATED,
+  PRODUCTS,
+  randomCommands,
+  REDIS7,
+  REDIS8,
+  SAMPLE,
+  startRedis,
+} from './peers.js'
 import type { Peer, Product } from './peers.js'
 
 const ROUNDS = Number(process.env.MIGRATION_ROUNDS ?? 0) + 3
@@ -80,7 +90,7 @@ for (const [n, product] of PRODUCTS.entries()) {
       const members = [millrace(t), redis(t, product, rng)]
       const [source, target] = inbound ? members.reverse() : members
       const excluded = inbound ? [...NOT_PROPAGATED] : [TIMERS]
-      if (product === REDIS7) excluded.push(FIELD_EXPIRY)
+      if (product === REDIS7) excluded.push(FIELD_EXPIRY, ...CRASHES_REDIS7)
       const lacksRelease = !inbound && product !== REDIS8
       if (lacksRelease) excluded.push(/XCFGSET \S+ GROUP/)
       let primary = await source.start()

@@ -100,6 +100,9 @@ export async function randomCommands(
 /** Commands after which Redis' own AOF and replicas differ from it. A failed BITFIELD still extends its string. */
 export const NOT_PROPAGATED = [/DEBUG POPULATE/, /BITFIELD .*OVERFLOW FAIL/, /XREADGROUP .*[^>]$/]
 
+/** Redis 7.0.15 can corrupt its own streams and crash under a workload with both of these. */
+export const CRASHES_REDIS7 = [/stream-node-max-bytes/, /PFDEBUG/]
+
 function withoutBlocking(commands: Command[]): Command[] {
   const mayBlock = commands.some(command => /^B[LRZ]/.test(command[0]) || command.includes('BLOCK'))
   return mayBlock && commands[0][0] !== 'MULTI' ? [['MULTI'], ...commands, ['EXEC']] : commands
