@@ -116,7 +116,9 @@ export class Applier {
     const { executor } = this.#parts
     const { store } = this.#parts.dataset
     if (executor.held || executor.runner.dead || executor.pause.mode !== undefined) return true
-    if (store.congested || store.writeFault !== undefined || this.#lacksKeyRoom()) return true
+    if (store.congested || store.writeFault !== undefined) return true
+    // A slot move refuses new keys itself, and its deletions are what frees the memory.
+    if (!this.strict && this.#lacksKeyRoom()) return true
     // The disk reserve is used first: the stream may bring the deletions that free space.
     return store.reserveExhausted || (!store.lastCheckpointOk && store.growthRefusal(0) !== undefined)
   }
