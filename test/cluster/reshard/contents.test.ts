@@ -14,7 +14,7 @@ import { NodeClient } from '../client.js'
 import { needsEtcd, runCli, startEtcd, until } from '../harness.js'
 import { reservePort } from '../network.js'
 
-const ROUNDS = Number(process.env.RESHARD_ROUNDS ?? 2)
+const ROUNDS = Number(process.env.RESHARD_ROUNDS ?? 1)
 const FIRST_SEED = Number(process.env.SEED ?? 1)
 const SLOT = hashSlot('{b}')
 const KEY = /^((stream|string|hash|list|set|zset)\d|dead|hll2?|lex|(long)+)$/
@@ -240,7 +240,7 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
   })
 
   await t.test('a flush or a reload of either side starts the move over', async t => {
-    for (const command of ['FLUSHALL', 'DEBUG RELOAD']) {
+    for (const command of process.env.LONG ? ['FLUSHALL', 'DEBUG RELOAD'] : ['FLUSHALL']) {
       for (const atSource of [false, true]) {
         await source.run('SET {b}k v')
         const { attempts } = await move(() => (atSource ? source : target).run(command))
