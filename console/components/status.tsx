@@ -20,6 +20,16 @@ export function Notice({ tone, title, children }: { tone: Tone; title?: string; 
   )
 }
 
+export function WriteRefusal({ reply }: { reply?: string | null }): ReactNode {
+  return (
+    reply && (
+      <Notice tone="critical" title="This node refuses writes">
+        {reply}
+      </Notice>
+    )
+  )
+}
+
 export function Empty({ title, children }: { title: string; children: ReactNode }): ReactNode {
   return (
     <div className="empty">

@@ -3,7 +3,7 @@
 import type { ReactNode } from 'react'
 import type { ClusterNode, ClusterShard, ClusterView as Cluster } from '../../src/http/api.js'
 import { Card, Heading, Stat } from '../components/layout.js'
-import { Badge, Empty, Loaded, Notice } from '../components/status.js'
+import { Badge, Empty, Loaded, Notice, WriteRefusal } from '../components/status.js'
 import { Table } from '../components/table.js'
 import type { Column } from '../components/table.js'
 import { capitalize, count, plural } from '../lib/format.js'
@@ -20,6 +20,12 @@ function nodeStatus({ online, inSync, role }: ClusterNode): ReactNode {
   if (inSync === false) return <Badge tone="warning">Not in sync</Badge>
   if (inSync && role === 'replica') return <Badge tone="ok">In sync</Badge>
   return online ? <Badge tone="ok">Online</Badge> : <Badge tone="neutral">Unknown</Badge>
+}
+
+function clusterStatus({ enabled, ok, writeRefusal, shards }: Cluster): ReactNode {
+  if ((enabled && !ok) || writeRefusal !== null) return <Badge tone="critical">Down</Badge>
+  const isDegraded = shards.some(({ nodes }) => nodes.some(node => node.online === false || node.inSync === false))
+  return isDegraded ? <Badge tone="warning">Degraded</Badge> : <Badge tone="ok">Serving</Badge>
 }
 
 const COLUMNS: readonly Column<ClusterNode>[] = [
@@ -96,6 +102,11 @@ function Topology({ enabled, etcdConnected, shards }: Cluster): ReactNode {
           Healthy shards keep serving, but failover needs etcd, and this view may be out of date.
         </Notice>
       )}
+      {shards.length > 0 && !nodes.some(node => node.self) && (
+        <Notice tone="neutral" title="This node is a spare">
+          Give it a role with <code>millrace cluster add</code>.
+        </Notice>
+      )}
       <dl className="stats">
         <Stat label="Shards" value={count(shards.length)} />
         <Stat
@@ -126,10 +137,8 @@ export function ClusterView(): ReactNode {
   const { data } = query
   return (
     <>
-      <Heading
-        title="Cluster"
-        badge={data && <Badge tone={data.ok ? 'ok' : 'critical'}>{data.ok ? 'Serving' : 'Degraded'}</Badge>}
-      />
+      <Heading title="Cluster" badge={data && clusterStatus(data)} />
+      <WriteRefusal reply={data?.writeRefusal} />
       <Loaded query={query}>{cluster => <Topology {...cluster} />}</Loaded>
       {data && <small>Lag is the number of journal records behind the primary, or bytes for a Redis replica.</small>}
     </>

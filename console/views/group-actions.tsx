@@ -107,10 +107,6 @@ export function RewindDialog({ group }: { group: GroupDetail }): ReactNode {
   const positionMs = Number.parseInt(position)
   const run = async (values: FormValues): Promise<string> => {
     const toMs = Number(parsePosition(values.time))
-    if (toMs > positionMs)
-      throw new Error(
-        'That time is after the group’s position, so unread entries could be skipped. Choose an earlier one.',
-      )
     await post('/api/rewind', { ...groupRef(group), toMs })
     return `The group now reads from ${localTime(toMs)}.`
   }

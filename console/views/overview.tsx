@@ -6,7 +6,7 @@ import { Chart } from '../components/chart.js'
 import type { ChartSpec } from '../components/chart.js'
 import { GroupTable, SEVERITIES } from '../components/group-table.js'
 import { Card, Heading } from '../components/layout.js'
-import { Badge, Loaded, Notice } from '../components/status.js'
+import { Badge, Loaded, Notice, WriteRefusal } from '../components/status.js'
 import { ApiError, get } from '../lib/client.js'
 import { bytes, capitalize, compact, duration, latency, plural } from '../lib/format.js'
 import { useGet, useQuery } from '../lib/query.js'
@@ -119,8 +119,9 @@ export function OverviewView(): ReactNode {
             {capitalize(data.role)} · up {duration(data.uptimeMs)} · {plural(data.clients, 'client')}
           </span>
         )}
-        {data?.health.state === 'ready' && !error && <Badge tone="ok">Server ready</Badge>}
+        {data?.health.state === 'ready' && !data.writeRefusal && !error && <Badge tone="ok">Server ready</Badge>}
       </Heading>
+      <WriteRefusal reply={data?.writeRefusal} />
       {error instanceof ApiError && error.code === 'forbidden' ? (
         <Notice tone="neutral">
           To see the server’s plots, your user needs permission to run <code>INFO</code>.

@@ -6,7 +6,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import type { ClusterView } from '../../src/http/api.js'
 import { getGroupPolicy, getStreamPolicy, nack, schedule, setGroupPolicy } from '../../src/sdk/delivery/index.js'
-import { freePort } from '../support/redis-server.js'
+import { onFreePort } from '../http/fixture.js'
 import { startServer } from '../support/start-server.js'
 import { CHROMIUM, launchBrowser, watchedPage } from './browser.js'
 
@@ -15,10 +15,9 @@ const START_MS = Date.UTC(2024, 0, 1)
 const idAt = (minute: number) => `${START_MS + minute * 60_000}-0`
 
 t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH' }, async t => {
-  const httpPort = await freePort()
-  const server = await startServer({
-    args: ['--bind', '127.0.0.1', '--http-port', String(httpPort), '--requirepass', 'secret'],
-  })
+  const [server, { port: httpPort }] = await onFreePort(port =>
+    startServer({ args: ['--bind', '127.0.0.1', '--http-port', String(port), '--requirepass', 'secret'] }),
+  )
   const redis = new Redis(server.port, '127.0.0.1', { password: 'secret' })
   t.teardown(async () => {
     redis.disconnect()
@@ -249,7 +248,9 @@ t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH
 
   await t.test('the keyboard reaches a binary name; the view and theme survive a reload', async t => {
     await redis.xadd(Buffer.from('raw\xff', 'latin1'), '*', 'found', 'by keyboard')
-    await page.keyboard.type('t/raw')
+    await page.keyboard.type('t/')
+    // Typed by letter, a prefix could show the same row, which the next search would then replace.
+    await page.keyboard.insertText('raw')
     await rows.and(page.locator(':only-child')).getByText('raw\\xff').waitFor()
     for (const key of ['Escape', 'j', 'Enter']) await page.keyboard.press(key)
     await sees(t, 'by keyboard')
@@ -268,6 +269,9 @@ t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH
     await sees(t, alert('Connection lost'))
     await page.unrouteAll()
     await sees(t, firstRow(/This node.*Primary/))
+    await redis.config('SET', 'min-replicas-to-write', 1)
+    await sees(t, 'This node refuses writes')
+    await redis.config('SET', 'min-replicas-to-write', 0)
   })
 
   await t.test('the cluster view renders the shards, roles and lag of a mocked reply', async t => {
@@ -276,6 +280,7 @@ t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH
       enabled: true,
       ok: true,
       etcdConnected: false,
+      writeRefusal: null,
       shards: [
         {
           id: 'a',
@@ -293,6 +298,7 @@ t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH
     await sees(t, rows.filter({ hasText: /two:6379.*Replica.*Not in sync.*2,048/ }))
     await sees(t, '100 slots · 0–99 · epoch 4')
     await sees(t, 'cannot reach etcd')
+    await sees(t, 'Degraded')
     await page.unrouteAll({ behavior: 'wait' })
   })
 
