@@ -88,6 +88,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Replica {{ $labels.replica }} is behind {{ $labels.instance }}.'
+      - alert: MillracePrimaryRefusesWrites
+        expr: millrace_replication_writes_refused == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} refuses writes; check its replicas.'
       - alert: MillraceClusterDown
         expr: millrace_cluster_ok == 0
         for: 1m

@@ -61,6 +61,8 @@ export interface Overview {
   readonly nowMs: number
   readonly health: Health
   readonly role: 'primary' | 'replica'
+  /** As in ClusterView. */
+  readonly writeRefusal: string | null
   readonly uptimeMs: number
   readonly clients: number
   readonly memoryBudgetBytes: number
@@ -260,6 +262,8 @@ export interface ClusterView {
   readonly enabled: boolean
   readonly ok: boolean
   readonly etcdConnected: boolean | null
+  /** The error with which this primary refuses writes, for lack of replicas or of a confirmed role. */
+  readonly writeRefusal: string | null
   readonly shards: readonly ClusterShard[]
 }
 
@@ -316,7 +320,7 @@ export interface PostRoutes {
   '/api/release': Route<GroupRef & { ids: readonly EntryId[] }, { count: number }>
   /** One XREDRIVE, which moves up to 16 MiB. */
   '/api/redrive': Route<GroupRef & { count?: number }, { count: number }>
-  /** The group next reads the entries added at or after `toMs`. */
+  /** The group next reads the entries added at or after `toMs`. A move forward is refused. */
   '/api/rewind': Route<GroupRef & { toMs: number }, { lastDeliveredId: EntryId }>
   /** Takes either `maxLen` or `minId` (an ID or Unix ms). `ackedOnly` spares what a group has not finished. */
   '/api/trim': Route<StreamRef & { maxLen?: number; minId?: string; ackedOnly?: boolean }, { count: number }>

@@ -9,6 +9,7 @@ t.test('a primary and its replica report their shard', needsEtcd, async t => {
   const start = () => onFreePort(port => cluster.addNode(['--http-port', String(port)]))
   const [[first, primary], [second, replica]] = await Promise.all([start(), start()])
   t.has(await eventually(() => primary.get('/api/cluster')), { enabled: true, ok: false })
+  t.equal(metric(await primary.text('/metrics'), 'cluster_shards'), 0, 'a spare is no shard')
   const created = await cluster.cli('create', '--timeout', '200', '--replicas', '1', first.address, second.address)
   t.equal(created.status, 0, 'created', created)
 

@@ -19,6 +19,7 @@ const QUIET: Observation = {
   lag: 0,
   pending: 0,
   unowned: 0,
+  unclaimed: 0,
   trimmedPending: 0,
   consumers: 1,
   position: '',

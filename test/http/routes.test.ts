@@ -111,6 +111,38 @@ t.test('the ranking and the capped series begin with the worst groups', async t 
   )
 })
 
+t.test('a rewind cannot skip unread entries', async t => {
+  await t.rejects(http.post('/api/rewind', { ...group, toMs: 5 }), /^409.*skipped/)
+  await t.rejects(http.post('/api/rewind', { ...group, group: 'absent', toMs: 1 }), /^404/)
+  t.has(await http.get('/api/group', group), { lastDeliveredId: '3-0' })
+})
+
+t.test('released entries are reported if only a claim delivers them', async t => {
+  const reasonsAfter = (line: string) => run(line).then(async () => (await http.get('/api/group', group)).reasons)
+  const waiting = ['1 released entry waits to be claimed']
+  t.same(await reasonsAfter('XNACK jobs g SILENT IDS 1 1-0'), waiting)
+  t.same(await reasonsAfter('XNACK jobs g SILENT IDS 1 2-0 DELAY 9000000'), waiting)
+  t.same(await reasonsAfter('XCFGSET jobs GROUP g MAXDELIVER 9'), [])
+})
+
+t.test('a stream does not inherit the age of the one that it replaces', async t => {
+  const old = `${Date.now() - 3_600_000}-0`
+  for (const removal of ['DEL jobs', 'FLUSHALL']) {
+    for (const id of [old, '*']) {
+      await run(removal, `XADD jobs ${id} a 1`, 'XGROUP CREATE jobs g 0')
+      t.equal((await http.get('/api/group', group)).severity, id === old ? 'stuck' : 'ok', removal)
+    }
+  }
+})
+
+t.test('a primary reports that it lacks the replicas to write', async t => {
+  for (const needed of [1, 0]) {
+    await run(`CONFIG SET min-replicas-to-write ${needed}`)
+    t.equal(metric(await http.text('/metrics'), 'replication_writes_refused'), needed)
+    t.equal((await http.get('/api/overview')).writeRefusal?.split(' ')[0], needed ? 'NOREPLICAS' : undefined)
+  }
+})
+
 async function addOddNames(): Promise<number> {
   const names = ['', '\xff', '\xfe', '\\xff', 'a"b\n', '<b>', '__proto__'].map(name => [name, name])
   names.push(['b,stream:c', 'a'], ['c', 'a,stream:b'])
@@ -221,6 +253,7 @@ t.test('a login follows changes of its user', async t => {
   t.has(await session.get('/api/session'), { user: 'default', loggedIn: true })
   t.match((await session.send('/api/logout', {})).headers['set-cookie'], [/Max-Age=0.*HttpOnly; SameSite=Strict/])
   t.equal(await session.status('/api/overview'), 401)
+  t.equal(await session.basic('', '').status('/metrics'), 200, 'an ended login does not block Basic authentication')
 })
 
 t.test('foreign origins and bad input are refused, and change nothing', async t => {

@@ -1,9 +1,11 @@
 // The routes that change data. Each runs one ordinary command.
 
-import { formatId, ID_MIN, idOf, previousId } from '../../base/stream-id.js'
+import { compareIds, formatId, ID_MIN, idOf, previousId } from '../../base/stream-id.js'
 import type { Action, NewField } from '../api.js'
+import { openGroup } from '../health/observation.js'
 import { HttpError } from '../http-error.js'
 import { fromName } from '../names.js'
+import { notFound, readStream } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
 import type { Command, HttpClient } from './http-client.js'
 import { policyArguments } from './policies.js'
@@ -46,10 +48,18 @@ export const actionHandlers = {
     counting(client, db, ['XNACK', fromName(stream), fromName(group), 'SILENT', 'IDS', ids.length, ...ids]),
   '/api/redrive': ({ client }, { db, stream, group, count }) =>
     counting(client, db, ['XREDRIVE', fromName(stream), fromName(group), ...(count ? ['COUNT', count] : [])]),
-  async '/api/rewind'({ client }, { db, stream, group, toMs }) {
-    const lastDeliveredId = formatId(previousId(idOf(toMs)) ?? ID_MIN)
-    await client.run(db, ['XGROUP', 'SETID', fromName(stream), fromName(group), lastDeliveredId])
-    return { lastDeliveredId }
+  async '/api/rewind'(ctx, { db, stream, group, toMs }) {
+    const [key, name, target] = [fromName(stream), fromName(group), previousId(idOf(toMs)) ?? ID_MIN]
+    const command: Command = ['XGROUP', 'SETID', key, name, formatId(target)]
+    ctx.client.require(db, command)
+    const position = await readStream(ctx, db, key, function* (opened) {
+      return ((yield* openGroup(opened, name)) ?? notFound('group')).lastDeliveredId
+    })
+    if (compareIds(target, position) > 0) {
+      throw new HttpError('refused', "That time is after the group's position, so unread entries could be skipped.")
+    }
+    await ctx.client.run(db, command)
+    return { lastDeliveredId: formatId(target) }
   },
   '/api/trim'({ client }, { db, stream, maxLen, minId, ackedOnly }) {
     if ((maxLen === undefined) === (minId === undefined))

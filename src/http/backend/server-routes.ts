@@ -11,7 +11,7 @@ import { PAGE_ITEMS } from './context.js'
 import type { Handlers } from './context.js'
 import { LIST_GROUPS, rankGroups } from './rankings.js'
 import { commandFigures } from './sampler.js'
-import { clusterView, replicaFigures } from './topology.js'
+import { clusterView, replicaFigures, writeRefusalOf } from './topology.js'
 
 const SECTIONS = ['server', 'clients', 'memory', 'storage', 'delivery', 'stats', 'replication', 'cpu']
 
@@ -59,6 +59,7 @@ export const serverHandlers = {
       nowMs: reader.nowMs(),
       health,
       role: server.replication.isReplica ? 'replica' : 'primary',
+      writeRefusal: writeRefusalOf(server),
       uptimeMs: reader.nowMs() - server.startedAtMs,
       clients: Array.from(server.sessions()).length,
       memoryBudgetBytes: server.config.values.memoryBudget,

@@ -8,6 +8,8 @@ import type { ReplicaFigures } from '../messages.js'
 import { toName } from '../names.js'
 import { addressOf } from './logins.js'
 
+type Topology = Omit<ClusterView, 'writeRefusal'>
+
 export function replicaFigures({ replication }: Server): ReplicaFigures[] {
   const lags = replication.replicaLags?.() ?? []
   // A replica that has reconnected is listed twice until its old link times out.
@@ -15,12 +17,17 @@ export function replicaFigures({ replication }: Server): ReplicaFigures[] {
   return Array.from(byAddress, ([address, figures]) => ({ address, ...figures }))
 }
 
+export function writeRefusalOf({ replication, cluster }: Server): string | null {
+  return replication.isReplica || cluster?.isSpare === true ? null : (replication.admitWrite() ?? null)
+}
+
 export function clusterView(server: Server): ClusterView {
-  return server.cluster === undefined ? replicationView(server) : shardedView(server, server.cluster)
+  const view = server.cluster === undefined ? replicationView(server) : shardedView(server, server.cluster)
+  return { ...view, writeRefusal: writeRefusalOf(server) }
 }
 
 /** Only a primary knows the lag of its replicas. */
-function shardedView({ replication }: Server, cluster: Cluster): ClusterView {
+function shardedView({ replication }: Server, cluster: Cluster): Topology {
   const lags = replication.replicaLags?.() ?? []
   const node = ({ id, ip, port, tlsPort, health }: NodeView, role: ClusterNode['role']): ClusterNode => ({
     id,
@@ -31,7 +38,9 @@ function shardedView({ replication }: Server, cluster: Cluster): ClusterView {
     inSync: health === 'online',
     lag: lags.find(link => link.host === ip && [port, tlsPort].includes(link.port))?.lag ?? null,
   })
-  const shards = cluster.shards().map(({ id, epoch, ranges, primary, replicas }) => ({
+  // Cluster clients see a spare as a shard of its own.
+  const formed = cluster.shards().filter(({ primary }) => !cluster.isSpare || primary.id !== cluster.myId)
+  const shards = formed.map(({ id, epoch, ranges, primary, replicas }) => ({
     id,
     epoch,
     slots: ranges.map(({ from, to }) => [from, to] as const),
@@ -42,7 +51,7 @@ function shardedView({ replication }: Server, cluster: Cluster): ClusterView {
   return { enabled: true, ok, etcdConnected: cluster.info().cluster_etcd_status === 'up', shards }
 }
 
-function replicationView(server: Server): ClusterView {
+function replicationView(server: Server): Topology {
   const { replication, config, tcpPort } = server
   const info = replication.info()
   const node = (address: string, role: ClusterNode['role'], facts: Partial<ClusterNode>): ClusterNode => ({

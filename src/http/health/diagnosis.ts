@@ -70,6 +70,11 @@ const RULES: readonly Rule[] = [
   },
   {
     severity: 'warning',
+    applies: group => group.unclaimed > 0,
+    reason: group => `${counted(group.unclaimed, 'released entry waits', 'released entries wait')} to be claimed`,
+  },
+  {
+    severity: 'warning',
     applies: group => group.firstPendingDeliveries >= MANY_DELIVERIES,
     reason: () => 'the first pending entry has failed repeatedly',
   },

@@ -29,6 +29,8 @@ export interface Observation {
   readonly lag: number
   readonly pending: number
   readonly unowned: number
+  /** Unowned entries that `>` will not deliver. */
+  readonly unclaimed: number
   readonly trimmedPending: number
   readonly consumers: number
   /** Changes whenever the first unread entry may have. */
@@ -69,7 +71,9 @@ export function observe(
   const { policy = {}, record, index } = group.delivery ?? {}
   const lag = group.lag()
   const position =
-    lag === 0 ? '' : [group.number, formatId(group.lastDeliveredId), Number(stream.entriesAdded) - lag].join()
+    lag === 0
+      ? ''
+      : [stream.object.id, group.number, formatId(group.lastDeliveredId), Number(stream.entriesAdded) - lag].join()
   const [first] = group.pendingRange(ID_MIN, ID_MAX)
   const deadLettered = record?.counter('dead-lettered') ?? 0
   const letters = deadLettered - (record?.counter('redriven') ?? 0)
@@ -83,6 +87,7 @@ export function observe(
     lag,
     pending: group.pendingCount,
     unowned: group.releasedCount,
+    unclaimed: countUnclaimed(group),
     trimmedPending: countTrimmed(stream, group),
     consumers: group.consumerCount,
     position,
@@ -129,6 +134,12 @@ function lastReadMs(
   let lastMs = 0
   group.inspectConsumers(({ seenMs }) => (lastMs = Math.max(lastMs, seenMs)))
   return lastMs
+}
+
+function countUnclaimed({ delivery, releasedCount }: ConsumerGroup): number {
+  if (delivery === undefined) return releasedCount
+  if (delivery.hasPolicy) return 0
+  return Object.values(Queue).reduce<number>((count, queue) => count - delivery.index.length(queue), releasedCount)
 }
 
 function countTrimmed(stream: Stream, group: ConsumerGroup): number {

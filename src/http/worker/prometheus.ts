@@ -70,13 +70,18 @@ export function renderMetrics({ health, server, series }: MetricsSnapshot): Prom
   return scrape.registry.metrics()
 }
 
-function addServer(scrape: Scrape, { fields, databases, replicas }: ServerFigures): void {
+function addServer(scrape: Scrape, { fields, databases, replicas, cluster }: ServerFigures): void {
   const role = fields.role === 'master' ? 'primary' : 'replica'
   scrape.one('info', 'Version and role.', 1, { version: fields.millrace_version, role })
   for (const [name, field, help, divisor = 1] of INFO_METRICS) scrape.one(name, help, Number(fields[field]) / divisor)
   scrape.per(databases, ({ db }) => ({ db }))('keys', 'Keys in the database.', ({ keys }) => keys)
   const perLink = scrape.per(role === 'replica' ? [fields.master_link_status] : [], () => ({}))
   perLink('replication_link_up', '1 while this replica follows its primary.', status => status === 'up')
+  scrape.one(
+    'replication_writes_refused',
+    '1 while this primary lacks the replicas or the role to write.',
+    cluster.writeRefusal !== null,
+  )
   const perReplica = scrape.per(replicas, ({ address }) => ({ replica: address }))
   perReplica('replication_online', '1 once the replica has finished its full sync.', replica => replica.online)
   perReplica('replication_lag', 'Unacknowledged journal records; bytes for a Redis replica.', replica => replica.lag)
