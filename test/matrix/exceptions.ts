@@ -11,6 +11,8 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ['script|debug', 'the reference refuses it in a pipeline, which the cells are'],
   ['pfselftest', 'takes the reference seconds; differential/corrections runs it'],
   ['slotmove', 'the reference has no such command; test/cluster/reshard proves it'],
+  ['cluster|myshardid', 'the reference has no such command; test/cluster/clients proves it'],
+  ['cluster|relay', 'sent between nodes; test/cluster/clients proves it'],
   ['ximport', 'internal: unknown to clients'],
   ['xclaimed', 'internal: unknown to clients'],
   ['xdelivered', 'internal: unknown to clients'],
