@@ -102,7 +102,8 @@ t.test('snapshot and changes together are the data', { skip: findRedisServer() =
       await client.command(...words)
     }
   }
-  await client.command('FUNCTION', 'LOAD', "#!lua name=l\nredis.register_function('f', function() return 1 end)")
+  const library = "#!lua name=l\nredis.register_function('f', function() return 1 end)"
+  t.equal(await client.text('FUNCTION', 'LOAD', library), '$1\r\nl\r\n')
   await run()
   const follower = new Follower(ours.port)
   t.teardown(() => follower.close())
