@@ -187,23 +187,7 @@ export class MillraceServer implements Server {
     this.#ports = new PortBindings(values, this.#listener)
     this.#http = this.#newHttpService()
     this.#followConfig()
-    this.#shutdown = new Shutdown({
-      log,
-      clock: this.clock,
-      dataset: this.#dataset,
-      sessions: this.#sessions,
-      executor: this.#executor,
-      scripts: this.scripts,
-      listener: this.#listener,
-      http: this.#http,
-      tasks: [this.tls, this.loopDelay, this.#expireCycle, this.timers, this.#memory, this.#outputLimits],
-      onStopping: options.onStopping,
-      replication: this.replication,
-      clusterNode: this.clusterNode,
-      cluster: this.cluster,
-      slotMoves: this.slotMoves,
-      onStopped: options.onStopped,
-    })
+    this.#shutdown = this.#newShutdown(options)
     this.#outputLimits.watch(this.#sessions, () => this.clock.nowMs())
   }
 
@@ -389,6 +373,26 @@ export class MillraceServer implements Server {
     cycle.roundsPerSecond = this.config.values.hz
     cycle.effort = this.config.values.activeExpireEffort
     return cycle
+  }
+
+  #newShutdown(options: ServerOptions): Shutdown {
+    return new Shutdown({
+      log: this.log,
+      clock: this.clock,
+      dataset: this.#dataset,
+      sessions: this.#sessions,
+      executor: this.#executor,
+      scripts: this.scripts,
+      listener: this.#listener,
+      http: this.#http,
+      tasks: [this.tls, this.loopDelay, this.#expireCycle, this.timers, this.#memory, this.#outputLimits],
+      onStopping: options.onStopping,
+      replication: this.replication,
+      clusterNode: this.clusterNode,
+      cluster: this.cluster,
+      slotMoves: this.slotMoves,
+      onStopped: options.onStopped,
+    })
   }
 
   #newTimerDriver(): TimerDriver {
