@@ -106,7 +106,8 @@ t.test('the device fails under a checkpoint: it says why, and the journal keeps 
   if (one === undefined) return
   t.equal(await one.write(40), undefined)
   one.disk.breakDevice()
-  t.match(await one.client.text('SAVE'), /^-.*EIO|^-.*[Ii]nput\/output|^-.*i\/o error/, 'the error says why')
+  // The file system turns read-only if its own journal meets the failure first.
+  t.match(await one.client.text('SAVE'), /^-.*(EIO|input\/output|i\/o error|read-only)/i, 'the error says why')
   t.match(await one.client.text('INFO', 'persistence'), /rdb_last_bgsave_status:err/)
   t.equal(
     await one.client.text('GET', 'key3'),
