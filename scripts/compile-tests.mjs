@@ -2,13 +2,12 @@
 // and each checkpoint thread in them, would start a loader and ask it for every module: a third of the run's time.
 // Used by: test.mjs.
 
-import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build, transform } from 'esbuild'
 
-const FOLDERS = ['bench', 'examples', 'scripts', 'src', 'test']
+const FOLDERS = ['bench', 'console', 'examples', 'scripts', 'src', 'test']
 /** Looks for its thread's module beside itself. All others find their files from where their source lies. */
 const AT_HOME = 'src/storage/checkpoint/checkpoint-thread.ts'
 
@@ -45,9 +44,4 @@ async function bundleTap(root, folder) {
     outfile: join(folder, 'index.js'),
   })
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ type: 'module', exports: './index.js' }))
-  // tap requires this at run time, and npm nests it with tap's own version of React.
-  const name = 'react-element-to-jsx-string'
-  const resolve = (from, id) => createRequire(from).resolve(id)
-  const manifest = ['@tapjs/core', 'tcompare', `${name}/package.json`].reduce(resolve, join(root, 'package.json'))
-  symlinkSync(dirname(manifest), join(folder, '..', name))
 }

@@ -83,7 +83,7 @@ export function Chart({
   note: string
 }): ReactNode {
   const container = useRef<HTMLDivElement>(null)
-  const plot = useRef<uPlot>(null)
+  const plot = useRef<uPlot | null>(null)
   const [hovered, setHovered] = useState(-1)
   const palette = PALETTES[useStore(theme)]
 

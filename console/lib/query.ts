@@ -1,6 +1,6 @@
 // Loads and polls data for a component: one request at a time, and no polling while the tab is hidden.
 
-import { useEffect, useEffectEvent, useState } from 'react'
+import { useEffect, useLayoutEffect, useRef, useState } from 'react'
 import type { GetRoutes } from '../../src/http/api.js'
 import { ApiError, get } from './client.js'
 import { Store, useStore } from './store.js'
@@ -33,14 +33,14 @@ export function useQuery<T>(
   const [state, setState] = useState<Query<T> & { key?: string }>({})
   const query = state.key === key ? state : {}
 
-  const reload = useEffectEvent(async (signal: AbortSignal) => {
+  const reload = useLatest(async (signal: AbortSignal) => {
     const result = await load(signal, query.data).then(
       data => ({ data }),
       (error: Error) => ({ error, data: isTransient(error) ? query.data : undefined }),
     )
     if (!signal.aborted) setState({ key, ...result })
   })
-  const isDue = useEffectEvent((waitedMs: number) => {
+  const isDue = useLatest((waitedMs: number) => {
     // Each denied request would add to the server's ACL log.
     if (document.hidden || (query.error instanceof ApiError && query.error.code === 'forbidden')) return false
     return waitedMs >= (isTransient(query.error) ? POLL_MS : intervalMs)
@@ -68,4 +68,13 @@ export function useGet<P extends keyof GetRoutes>(
   intervalMs?: number,
 ): Query<GetRoutes[P]['output']> {
   return useQuery([path, input], () => get(path, input), intervalMs)
+}
+
+/** Lets a long-running effect call the `callback` of the latest render. */
+function useLatest<A, R>(callback: (argument: A) => R): (argument: A) => R {
+  const latest = useRef(callback)
+  useLayoutEffect(() => {
+    latest.current = callback
+  })
+  return argument => latest.current(argument)
 }
