@@ -77,7 +77,7 @@ t.test('every source file is imported by another or is an entry', async t => {
     t.ok(
       entries.has(path) ||
         imported.has(path) ||
-        byUrl.includes(`/${name}.js', import.meta.url)`) ||
+        byUrl.includes(`/${name}.js', import.meta.url`) ||
         byUrl.includes(`./${name}.`),
       `${path} is used`,
     )

@@ -105,7 +105,7 @@ function peerOf({ socket, headers, routeOptions }: FastifyRequest, cookiePattern
   const peer = { ip: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 }
   const token = cookiePattern.exec(headers.cookie ?? '')?.[1]
   const encoded = /^Basic +(.*)/i.exec(headers.authorization ?? '')?.[1]
-  // A browser keeps sending what was once typed for /metrics, which must not override a login to the console.
+  // A browser keeps sending what was once typed for /metrics, which must not override a console login.
   if ((token !== undefined && routeOptions.url !== '/metrics') || encoded === undefined) return { ...peer, token }
   const [user, ...rest] = Buffer.from(encoded, 'base64').toString('latin1').split(':')
   return { ...peer, basic: { user, password: rest.join(':') } }
