@@ -140,11 +140,12 @@ export class FieldTree implements Fields, Trees {
     const pages = this.#pages
     const key = this.#hash.keyOf(field)
     const node = pages.nodeFor(key)
-    if (node === undefined || pages.isBefore(key, node)) {
+    // Also for a key below the page: callers rely on a lookup to meet corruption before they change anything.
+    const page = node && pages.page(node)
+    if (node === undefined || page === undefined || pages.isBefore(key, node)) {
       this.#node = undefined
       this.#isPresent = false
     } else {
-      const page = pages.page(node)
       const index = page.lowerBound(key)
       this.#node = node
       this.#index = index

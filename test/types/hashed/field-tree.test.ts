@@ -121,3 +121,16 @@ t.test('numbers change in place and are stored', async t => {
   t.equal(again.numberOf('other'), undefined)
   t.equal(tree.memoryBytes, bytes)
 })
+
+t.test('looking up a field below all others reads the page that inserting it needs', async t => {
+  const rows = new MemoryRows()
+  const tree = filled(rows, 3000)
+  const removed = fieldsOf(tree).slice(0, 2000)
+  for (const field of removed) tree.delete(field)
+  rows.flushAndEvict()
+  t.equal(tree.get(removed[0]), undefined)
+  rows.read = () => {
+    throw new CorruptionError('the page was not read in advance')
+  }
+  t.doesNotThrow(() => tree.set(removed[0], 'v'))
+})
