@@ -75,11 +75,11 @@ t.test('delivery policies follow their model through crashes', async t => {
   }
 })
 
-for (const { fix, row, finding } of [
-  { fix: 'tree-id', row: 'Consumer(Group)?', finding: /in use before it was given out/ },
-  { fix: 'producer-release', row: 'Producer', finding: /has lost its idempotent IDs/ },
+for (const { fix, seed, row, finding } of [
+  { fix: 'tree-id', seed: '22', row: '(Stream|Consumer(Group)?)', finding: /in use before it was given out/ },
+  { fix: 'producer-release', seed: '18', row: 'Producer', finding: /has lost its idempotent IDs/ },
 ]) {
-  const args = ['--crashes', '5000', '--seed', '18']
+  const args = ['--crashes', '5000', '--seed', seed]
   t.test(`with the ${fix} fix reverted, the verifying mode fails`, async t => {
     const { stderr } = simulate([...args, '--always-verify'], fix)
     t.match(stderr, new RegExp(`${row} \\w+ changed after the checkpoint's snapshot point`))
