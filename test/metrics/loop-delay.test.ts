@@ -7,7 +7,7 @@ t.test('delays are what goes beyond the interval of the looks, in microseconds',
   const histogram = {
     count: 0,
     max: 0,
-    percentile: (percent: number) => (percent > 99 ? 40_000_000 : 19_900_000),
+    percentile: (percent: number) => (percent > 99 ? 70_000_000 : 49_900_000),
     enable: () => did.push('enable'),
     disable: () => did.push('disable'),
     reset: () => did.push('reset'),
@@ -16,7 +16,7 @@ t.test('delays are what goes beyond the interval of the looks, in microseconds',
   delay.start()
   t.equal(delay.maxUs, 0, 'nothing was seen yet')
   histogram.count = 9
-  histogram.max = 160_000_000
+  histogram.max = 190_000_000
   t.equal(delay.maxUs, 140_000)
   t.equal(delay.percentileUs(99.99), 20_000)
   t.equal(delay.percentileUs(50), 0, 'never less than none')
