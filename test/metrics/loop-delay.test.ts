@@ -1,4 +1,6 @@
+import { monitorEventLoopDelay } from 'node:perf_hooks'
 import type { IntervalHistogram } from 'node:perf_hooks'
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { LoopDelay } from '../../src/metrics/loop-delay.js'
 
@@ -49,15 +51,16 @@ t.test('work of the loop counts as such, waiting does not', async t => {
 })
 
 t.test('a loop that is held up is noticed', async t => {
-  const delay = new LoopDelay()
+  const histogram = monitorEventLoopDelay({ resolution: 50 })
+  const delay = new LoopDelay(histogram)
   delay.start()
   t.teardown(() => delay.stop())
-  const turns = async () => {
-    for (let i = 0; i < 20; i++) await new Promise(resolve => setTimeout(resolve, 2))
+  const nextSample = async () => {
+    for (const before = histogram.count; histogram.count === before;) await sleep(5)
   }
-  await turns()
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 80)
-  await turns()
+  await nextSample()
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 150)
+  await nextSample()
   t.ok(delay.maxUs >= 50_000, `${delay.maxUs} microseconds`)
   t.ok(delay.percentileUs(100) >= 50_000)
 })
