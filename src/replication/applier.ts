@@ -38,7 +38,8 @@ export class Applier {
   /** The journal's next sequence number after the last record written here. */
   #nextSequence = 0
   #untilCheck = 0
-  #sliceEndUs = 0
+  /** Time spent applying since the last yield. */
+  #busyUs = SLICE_US
   #lackedKeyRoom = false
 
   constructor(parts: ReplicationParts, session: ClientSession, signal: AbortSignal) {
@@ -61,14 +62,16 @@ export class Applier {
   async run(step: () => boolean): Promise<void> {
     const { executor, clock, budget } = this.#parts
     for (let more = true; more;) {
-      if (clock.monotonicUs() > this.#sliceEndUs) {
+      if (this.#busyUs >= SLICE_US) {
         await nextTurn()
-        this.#sliceEndUs = clock.monotonicUs() + SLICE_US
+        this.#busyUs = 0
       }
       while (!this.#signal.aborted && this.#mustWait) await sleep(WAIT_MS)
       this.#signal.throwIfAborted()
+      const startUs = clock.monotonicUs()
       more = this.#runBatch(step)
       budget.enforce()
+      this.#busyUs += clock.monotonicUs() - startUs
     }
     executor.tick.endIfDue()
   }
@@ -92,7 +95,8 @@ export class Applier {
       const { command, journaled } = this.staged.resolve(request)
       this.#write(database, command, journaled)
       // A checkpoint that was put off can start before the next argument does.
-      this.#untilCheck = this.#sliceEndUs = 0
+      this.#untilCheck = 0
+      this.#busyUs = SLICE_US
     } else this.#write(database, request, request)
   }
 

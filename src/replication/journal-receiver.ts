@@ -2,15 +2,16 @@
 // epochs, so that any two servers of a group can later find what they have in common.
 
 import { join } from 'node:path'
-import { RECORD } from '../native/journal-write.js'
 import { viewCommand } from '../recovery/replay.js'
 import { Request } from '../resp/request.js'
+import { parseOne } from '../resp/request-parser.js'
 import { verifyMetaPages } from '../storage/lmdb/meta-pages.js'
 import { DATA_FILE } from '../storage/lmdb/store-files.js'
 import { continues } from '../storage/wal/history.js'
 import type { Epoch } from '../storage/wal/history.js'
-import { readRecord, recordBytesAt } from '../storage/wal/journal-record.js'
+import { recordBytesAt } from '../storage/wal/journal-record.js'
 import { decodeSegmentHeader } from '../storage/wal/journal-segment.js'
+import { RecordReader } from '../storage/wal/record-reader.js'
 import type { Applier } from './applier.js'
 import { FrameType, readFrame } from './frames.js'
 import type { LinkSocket } from './link-socket.js'
@@ -28,7 +29,7 @@ export class JournalReceiver implements Receiver {
   #position: JournalPosition
   #epoch: (Epoch & { readonly name: string }) | undefined
   /** The frame of records that is being applied. */
-  #frame: { readonly body: Buffer; at: number } | undefined
+  #frame: RecordReader | undefined
   /** A record that continues in the next frame. */
   #partial: { readonly bytes: Buffer; filled: number } | undefined
 
@@ -48,7 +49,7 @@ export class JournalReceiver implements Receiver {
   get readOffset(): number {
     let { offset } = this
     if (this.#frame === undefined || this.#partial !== undefined) return offset
-    for (let { body, at } = this.#frame, length; (length = recordBytesAt(body, at)) > 0; at += length) offset++
+    for (let { bytes, at } = this.#frame, length; (length = recordBytesAt(bytes, at)) > 0; at += length) offset++
     return offset
   }
 
@@ -94,33 +95,30 @@ export class JournalReceiver implements Receiver {
   }
 
   #applyFrame(applier: Applier, body: Buffer): Promise<void> {
-    const frame = (this.#frame = { body, at: 0 })
+    const frame = (this.#frame = new RecordReader(body))
     return applier.run(() => {
-      const { at } = frame
-      if (this.#partial === undefined) {
-        const length = body.length - at < RECORD.BODY ? 0 : body.readInt32LE(at + RECORD.LENGTH)
-        if (at + length <= body.length) {
-          this.#applyRecord(applier, body, at)
-          return (frame.at += length) < body.length
-        }
-        this.#partial = { bytes: Buffer.allocUnsafe(length), filled: 0 }
-      }
-      const partial = this.#partial
-      const copied = body.copy(partial.bytes, partial.filled, at)
-      if ((partial.filled += copied) === partial.bytes.length) {
-        this.#partial = undefined
-        this.#applyRecord(applier, partial.bytes, 0)
-      }
-      return (frame.at += copied) < body.length
+      if (this.#partial === undefined && frame.at + frame.nextBytes <= body.length) this.#applyRecord(applier, frame)
+      else this.#assembleRecord(applier, frame)
+      return frame.at < body.length
     })
   }
 
-  #applyRecord(applier: Applier, bytes: Buffer, at: number): void {
+  #assembleRecord(applier: Applier, frame: RecordReader): void {
+    const partial = (this.#partial ??= { bytes: Buffer.allocUnsafe(frame.nextBytes), filled: 0 })
+    const copied = frame.bytes.copy(partial.bytes, partial.filled, frame.at)
+    frame.at += copied
+    if ((partial.filled += copied) < partial.bytes.length) return
+    this.#partial = undefined
+    this.#applyRecord(applier, new RecordReader(partial.bytes))
+  }
+
+  #applyRecord(applier: Applier, record: RecordReader): void {
     const { journal } = this.#parts.dataset.store.sink
-    const [position, epoch, request] = [this.#position, this.#epoch, this.#request]
-    const length = recordBytesAt(bytes, at)
-    const record = length === 0 ? undefined : readRecord(bytes, at, length)
-    if (record?.sequence !== position.sequence) throw new Error(`record ${position.sequence} is corrupt`)
+    const position = this.#position
+    const epoch = this.#epoch
+    if (!record.nextRecord() || record.sequence !== position.sequence) {
+      throw new Error(`record ${position.sequence} is corrupt`)
+    }
     const isCopy = journal.nextSequence === record.sequence
     if (
       epoch === undefined ||
@@ -129,9 +127,10 @@ export class JournalReceiver implements Receiver {
       throw new Error(`record ${record.sequence} belongs to another history`)
     }
     applier.begin(record.nowMs, isCopy ? epoch : undefined)
-    for (const effect of record.effects) {
-      if (!viewCommand(request, effect.bytes)) throw new Error(`record ${record.sequence} holds no command`)
-      applier.effect(effect.database, request)
+    while (record.nextEffect()) {
+      const { bytes, from, to } = record
+      if (parseOne(bytes, from, this.#request, to) !== to) throw new Error(`record ${record.sequence} holds no command`)
+      applier.effect(record.database, this.#request)
     }
     applier.end()
     position.id = epoch.name

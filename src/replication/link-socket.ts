@@ -1,7 +1,6 @@
 // A replica's connection to its primary, read on demand: while nobody reads, TCP holds the primary back.
 
 import type { Socket } from 'node:net'
-import { requestOf } from '../resp/request.js'
 import { CHUNK_BYTES } from './frames.js'
 import { secondsSince } from './parts.js'
 import type { LinkParts } from './parts.js'
@@ -43,7 +42,10 @@ export class LinkSocket {
   }
 
   send(args: readonly (string | number)[]): void {
-    if (this.socket.writable && !this.socket.writableNeedDrain) this.socket.write(requestOf(args).buffer)
+    if (!this.socket.writable || this.socket.writableNeedDrain) return
+    let command = `*${args.length}\r\n`
+    for (const arg of args) command += `$${String(arg).length}\r\n${arg}\r\n`
+    this.socket.write(command, 'latin1')
   }
 
   /** For commands whose reply is one line. */

@@ -32,6 +32,7 @@ import type { TrimOutcome } from './stream-trim-outcome.js'
 /** Redis' bound for the fields and values of one entry. */
 const ENTRY_BYTES_MAX = 1 << 30
 const STAR = 42
+const NINE = 57
 /** Index of the ID in `XADD key MAXLEN ~ n id`. */
 const ID_AFTER_PLAIN_TRIM = 5
 
@@ -53,7 +54,7 @@ function parseAdd(a: Args): AddOptions {
   let trim: TrimClause | undefined
   let makeStream = true
   let idempotence: IdempotentAdd | undefined
-  while (a.remaining > 0 && !isStar(a)) {
+  while (a.remaining > 0 && mayBeOption(a)) {
     const idempotent = takeIdempotence(a, idempotence)
     if (idempotent !== undefined) {
       idempotence = idempotent
@@ -85,6 +86,11 @@ function checkAdd({ trim, id, autoSeq }: AddOptions, fields: number): void {
 
 function namesIdempotentId({ idempotence, id }: AddOptions): boolean {
   return idempotence !== undefined && id !== undefined
+}
+
+/** Options begin with a letter; an ID begins with a digit or '*'. */
+function mayBeOption(a: Args): boolean {
+  return a.request.buffer[a.request.starts[a.at]] > NINE
 }
 
 function isStar(a: Args): boolean {
