@@ -35,6 +35,10 @@ export class JournalSender extends Sender {
     return this.#cursor.sequence - 1
   }
 
+  get hasOpenRound(): boolean {
+    return this.#rounds.length + this.#unanswered.length > 0
+  }
+
   /** Sends a frame after everything executed until now. */
   enqueue(frame: Buffer): void {
     if (!this.streaming) return

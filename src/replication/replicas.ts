@@ -23,6 +23,9 @@ const BATCH_MS = 10
 const PING = requestOf(['ping']).buffer
 const GETACK = requestOf(['REPLCONF', 'GETACK', '*']).buffer
 
+/** Its changes can leave with the next round. The answer causes a commit, even if no round follows. */
+const awaitsRound = (sender: Sender): boolean => sender instanceof JournalSender && sender.hasOpenRound
+
 export class Replicas {
   /** Replaced, never changed: a sender may close while this is iterated. */
   senders: readonly Sender[] = []
@@ -120,7 +123,7 @@ export class Replicas {
       }
       this.#requested = undefined
       this.#flush()
-    } else if (this.#batchTimer === undefined) this.#flushWhenDue()
+    } else if (this.#batchTimer === undefined && !this.senders.every(awaitsRound)) this.#flushWhenDue()
   }
 
   snapshotPoint(): void {
