@@ -53,6 +53,7 @@ export class ClusterAgent implements LocalNode, ShardHooks {
   topology = NO_TOPOLOGY
   shard: ShardRecord | undefined
   writable = false
+  isHandingOver = false
   readonly #parts: AgentParts
   readonly #values: ConfigValues
   readonly #identity: Identity
@@ -99,6 +100,7 @@ export class ClusterAgent implements LocalNode, ShardHooks {
       Promise.race([work.catch(() => undefined), sleep(SHUTDOWN_STEP_MS, undefined, { ref: false })])
     this.#stopping = true
     if (role instanceof PrimaryRole) {
+      this.#changed()
       await bounded(this.confirmed())
       const record = role.resignation(role.set.responsiveMembers)
       if (record !== undefined && this.store.failure === undefined) await bounded(this.#commit(record))
@@ -207,6 +209,7 @@ export class ClusterAgent implements LocalNode, ShardHooks {
       this.#scheduleBeat()
       if (this.#stopping) return
       this.#gate.role.elapse(ms)
+      if (this.isHandingOver !== this.#handsOver) this.#changed()
       this.#step()
       if (this.#availability === 'down') this.#refuseBlocked()
       this.#parts.executor.tick.schedule()
@@ -302,7 +305,13 @@ export class ClusterAgent implements LocalNode, ShardHooks {
       role.heartbeat()
     }
     this.#applyAvailability()
+    this.isHandingOver = this.#handsOver
     for (const listener of this.#listeners) listener()
+  }
+
+  get #handsOver(): boolean {
+    const { role } = this.#gate
+    return role instanceof PrimaryRole && (this.#stopping || role.isHandingOver)
   }
 
   #committed(): void {

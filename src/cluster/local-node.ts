@@ -16,7 +16,9 @@ export interface LocalNode {
   readonly role: 'primary' | 'replica' | 'none'
   /** It is the primary, has enough copies and is not handing over. Background writes must check this. */
   readonly writable: boolean
-  /** Called between commands, after `topology` or `role` has changed. */
+  /** A record journaled now might not reach the successor, which would cost this node a full sync. */
+  readonly isHandingOver: boolean
+  /** Called between commands, after `topology`, `role` or `isHandingOver` has changed. */
   onChange(listener: () => void): void
   /**
    * Resolves once the in-sync set has journaled everything executed so far, which also proves that no other member had

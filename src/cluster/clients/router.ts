@@ -39,6 +39,7 @@ export class Router implements Routing {
   /** By slot: how many holds cover it. */
   readonly #holds = new Uint16Array(SLOT_COUNT)
   #holdCount = 0
+  #releaseHandover: (() => void) | undefined
   readonly #deferredKeys = new Set<string>()
   readonly #script = { slot: NO_KEYS, mayCrossSlots: false, readsFromReplica: false }
 
@@ -47,7 +48,10 @@ export class Router implements Routing {
     this.#slots = new RequestSlots(parts.executor.table)
     this.#execRow = parts.executor.table.row('exec')
     this.#update()
-    parts.node.onChange(() => this.#update())
+    parts.node.onChange(() => {
+      this.#update()
+      this.#followHandover()
+    })
   }
 
   owns(slot: number): boolean {
@@ -74,7 +78,8 @@ export class Router implements Routing {
       this.#holdCount--
       this.#redirectWaiting()
       this.#parts.executor.releasePostponed()
-      this.#wakeDeferred()
+      // The node may be changing its role, during which no reply may show data.
+      if (this.#deferredKeys.size > 0) setImmediate(() => this.#wakeDeferred())
     }
   }
 
@@ -163,6 +168,15 @@ export class Router implements Routing {
     }
     this.#redirectWaiting()
     executor.releasePostponed()
+  }
+
+  /** Unlike the reply gate, a hold also stops commands that have begun: blocked readers and long arguments. */
+  #followHandover(): void {
+    if (this.#parts.node.isHandingOver) this.#releaseHandover ??= this.hold(this.#holds.keys())
+    else {
+      this.#releaseHandover?.()
+      this.#releaseHandover = undefined
+    }
   }
 
   #redirectWaiting(): void {

@@ -58,6 +58,10 @@ export class PrimaryRole implements Role {
     return this.confirmedSequence < this.#host.sequence()
   }
 
+  get isHandingOver(): boolean {
+    return this.set.shard.successor !== undefined && this.#handoverMs < nodeTimeoutMs(this.#host.values)
+  }
+
   get readRefusal(): string | undefined {
     if (this.availability !== 'down') return undefined
     if (this.hasUnconfirmed) return 'CLUSTERDOWN Not enough in-sync replicas to confirm the latest writes'
@@ -100,9 +104,8 @@ export class PrimaryRole implements Role {
   assess(): void {
     const timeoutMs = nodeTimeoutMs(this.#host.values)
     const stalledMs = this.#stalledMs
-    const isHandingOver = this.set.shard.successor !== undefined && this.#handoverMs < timeoutMs
     if (stalledMs > timeoutMs && stalledMs > this.#stallLimitMs(timeoutMs)) this.availability = 'down'
-    else if (stalledMs > timeoutMs * BACKPRESSURE_SHARE || isHandingOver) this.availability = 'waiting'
+    else if (stalledMs > timeoutMs * BACKPRESSURE_SHARE || this.isHandingOver) this.availability = 'waiting'
     else this.availability = this.set.isComplete ? 'up' : 'waiting'
   }
 

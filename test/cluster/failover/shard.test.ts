@@ -2,6 +2,7 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { NodeClient } from '../client.js'
 import type { Argument } from '../client.js'
@@ -119,6 +120,37 @@ t.test('a shard', { ...needsEtcd, timeout: 1_200_000 }, async t => {
     t.match(await blocked.reply, new RegExp(`^MOVED \\d+ ${successor.address}$`))
     await cluster.healthy()
     t.equal((await successor.info()).sync_full, fullSyncs)
+  })
+
+  await scenario('redelivers nothing during a handover', async (t, [primary, successor]) => {
+    const idleMs = 300
+    const heal = network.block([successor], [primary])
+    // The entry that the first case left pending passes from one reader to the next.
+    const readers = Array.from({ length: 100 }, (_, i) =>
+      begin(primary, ['XREADGROUP', 'GROUP', 'g', i, 'BLOCK', 0, 'CLAIM', idleMs, 'STREAMS', 's', '>']),
+    )
+    await hasRun(primary, 'xreadgroup', readers.length)
+    await successor.call('CLUSTER', 'FAILOVER')
+    await shows(primary, 'cluster_writable', 0)
+    const offset = await offsetOf(primary)
+    await sleep(3 * idleMs)
+    t.equal(await offsetOf(primary), offset)
+    heal()
+    const replies = await Promise.all(readers.map(({ reply }) => reply))
+    t.same(new Set(replies.map(reply => String(reply).slice(0, 5))), new Set(['s,1-1', 'MOVED']))
+  })
+
+  await scenario('keeps subscribers through a change of roles', async (t, [primary, successor]) => {
+    const subscribers = await Promise.all(nodes.map(node => node.connect()))
+    t.teardown(() => subscribers.forEach(one => one.close()))
+    for (const one of subscribers) for (const command of ['SUBSCRIBE', 'SSUBSCRIBE']) await one.command(command, 'news')
+    await successor.call('CLUSTER', 'FAILOVER')
+    await replaced(primary)
+    await cluster.healthy()
+    for (const command of ['PUBLISH', 'SPUBLISH']) {
+      await successor.call(command, 'news', `by ${command}`)
+      for (const one of subscribers) t.match(String(await one.reply()), `by ${command}`)
+    }
   })
 
   await scenario('serves while etcd is down', async (t, [primary]) => {
