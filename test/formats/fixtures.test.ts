@@ -1,10 +1,8 @@
 // What each format version stored opens with all its data. The archives are written by generate.ts.
 
-import { execFileSync } from 'node:child_process'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { brotliDecompressSync } from 'node:zlib'
 import { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -16,6 +14,7 @@ import { FOLDER_VERSION } from '../../src/storage/data-folder.js'
 import { TimerFixture } from '../delivery/timer-fixture.js'
 import { startInProcess } from '../support/in-process.js'
 import { tempDir } from '../support/temp-dir.js'
+import { unpack } from './archive.js'
 import { policiesOf, POLICY_DELAY_MS, POLICY_KEYS } from './policy-workload.js'
 import { run, stateOf, streamOf } from './workload.js'
 
@@ -24,8 +23,7 @@ const FORMAT = `millrace data folder, version ${FOLDER_VERSION}\n`
 
 for (let version = 1; version <= FOLDER_VERSION; version++) {
   const root = tempDir(t)
-  const input = brotliDecompressSync(readFileSync(new URL(`version-${version}.tar.br`, import.meta.url)))
-  execFileSync('tar', ['-xf', '-', '-C', root], { input })
+  unpack(`version-${version}.tar.br`, root)
   const expected = JSON.parse(readFileSync(join(root, 'expected.json'), 'utf8'))
   // Idempotent IDs expire, so the server runs at the fixture's time.
   const clock = Object.assign(Object.create(systemClock), { nowMs: () => expected.nowMs })

@@ -5,9 +5,9 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { brotliCompressSync, constants } from 'node:zlib'
 import { Redis } from 'ioredis'
 import { startServer } from '../support/start-server.js'
+import { pack } from './archive.js'
 import { policiesOf, POLICY_KEYS, writePolicies } from './policy-workload.js'
 import { run, stateOf, streamOf, writeRound } from './workload.js'
 
@@ -68,15 +68,5 @@ await session('policies', async client => {
 })
 
 writeFileSync(join(root, 'expected.json'), JSON.stringify({ ...expected, nowMs: Date.now() }))
-const anonymous = [
-  '--owner=0',
-  '--group=0',
-  '--numeric-owner',
-  '--exclude=LOCK',
-  '--exclude=lock.mdb',
-  '--exclude=reserve',
-]
-const tar = execFileSync('tar', ['-cf', '-', ...anonymous, '-C', root, '.'], { maxBuffer: Infinity })
-// A wide window finds what the directories have in common.
-writeFileSync(archive, brotliCompressSync(tar, { params: { [constants.BROTLI_PARAM_LGWIN]: 24 } }))
+pack(root, archive)
 rmSync(root, { recursive: true })

@@ -8,13 +8,13 @@ export const POLICY_DELAY_MS = 3_600_000
 export const POLICY_KEYS = ['stored', 'journaled']
 
 /** Leaves entry 1 redriven, 2 delayed and 3 waiting behind 2. */
-export async function writePolicies(client: Redis, key: string): Promise<void> {
+export async function writePolicies(client: Redis, key: string, deadLetters = 'dead'): Promise<void> {
   await run(
     client,
     ...['1 k a', '2 k b', '3 k b'].map(entry => `XADD ${key} ${entry}`),
     `XGROUP CREATE ${key} g 0`,
     `XCFGSET ${key} MAXLEN 100 MAXBYTES 100000 DROP ANY MAXBACKLOG 50 FSYNC ALWAYS`,
-    `XCFGSET ${key} GROUP g ACKWAIT ${POLICY_DELAY_MS} MAXDELIVER 5 BACKOFF 10 20 DEADLETTER dead ORDERBY k`,
+    `XCFGSET ${key} GROUP g ACKWAIT ${POLICY_DELAY_MS} MAXDELIVER 5 BACKOFF 10 20 DEADLETTER ${deadLetters} ORDERBY k`,
     `XSCHEDULE ${key} IN ${POLICY_DELAY_MS} k scheduled`,
     `XREADGROUP GROUP g c STREAMS ${key} >`,
     `XNACK ${key} g FATAL IDS 1 1`,

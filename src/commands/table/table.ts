@@ -127,7 +127,7 @@ export class CommandTable {
   unknownText(request: Request): string {
     const name = cString(request, 0)
     const container = this.#names.find(request.buffer, request.starts[0], request.lengths[0])
-    if (container !== undefined && request.argc > 1) {
+    if (container !== undefined && (container.flags & Flag.Internal) === 0 && request.argc > 1) {
       return `ERR unknown subcommand '${cString(request, 1).slice(0, NAME_SHOWN_MAX)}'. Try ${name.toUpperCase()} HELP.`
     }
     if (request.argc === 1) return `ERR unknown command '${name.slice(0, NAME_SHOWN_MAX)}'`
