@@ -28,7 +28,7 @@ const FAILURE_CODES: readonly (readonly [RegExp, ApiFailure['code']])[] = [
   [/^NOPERM /, 'forbidden'],
   [/^(NOGROUP |ERR no such key)/, 'not-found'],
   [/^(MOVED|ASK) /, 'moved'],
-  [/^(LOADING|BUSY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN) /, 'unavailable'],
+  [/^(LOADING|BUSY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN|NOREPLICAS|UNCONFIRMED) /, 'unavailable'],
 ]
 
 export class HttpClient {

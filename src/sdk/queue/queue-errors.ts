@@ -63,7 +63,11 @@ const CODES: readonly (readonly [RegExp, StorageFailureCode])[] = [
   [/^MISCONF/, 'misconf'],
   [/^OOM/, 'oom'],
   [/^READONLY|^NOREPLICAS|Can not run script with write flag on readonly replica/, 'readonly'],
-  [/^LOADING|^MASTERDOWN|^CLUSTERDOWN|^TRYAGAIN|^Too many Cluster redirections(?!.*Connection is closed)/, 'loading'],
+  [
+    /^UNCONFIRMED|^Cluster isn't ready|^Too many Cluster redirections.*(UNCONFIRMED|Connection is closed)/,
+    'unreachable',
+  ],
+  [/^LOADING|^MASTERDOWN|^CLUSTERDOWN|^TRYAGAIN|^MOVED |^ASK |^Too many Cluster redirections/, 'loading'],
   [/^BUSY|^ERR max number of clients/, 'busy'],
   [/^Command aborted|^None of startup nodes|^Socket timeout|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH/, 'unreachable'],
   [/^NOAUTH|^NOPERM|^WRONGPASS|^ERR The user executing the script|^ERR ACL failure/, 'denied'],

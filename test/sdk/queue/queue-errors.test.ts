@@ -1,5 +1,5 @@
 import t from 'tap'
-import { MessageStateError, storageError, StorageFailure } from '../../../src/sdk/queue/queue-errors.js'
+import { isTransient, MessageStateError, storageError, StorageFailure } from '../../../src/sdk/queue/queue-errors.js'
 
 t.test('what the server says is told apart by its code', async t => {
   const code = (message: string) => (storageError('store', new Error(message)) as StorageFailure).code
@@ -36,4 +36,21 @@ t.test('a refusal names step, messages and what was found', async t => {
     { uid: 5, found: 'idle' },
   ])
   t.match(error.message, 'message 4 is gone, message 5 is idle')
+})
+
+t.test('what a cluster answers during a failover or a move is transient', async t => {
+  const exhausted = 'Too many Cluster redirections. Last error:'
+  for (const [message, uncertain] of [
+    ['UNCONFIRMED The in-sync replicas did not confirm this command', true],
+    [`${exhausted} ReplyError: UNCONFIRMED The in-sync replicas did not confirm this command`, true],
+    [`${exhausted} Error: Connection is closed.`, true],
+    ["Cluster isn't ready and enableOfflineQueue options is false", true],
+    [`${exhausted} ReplyError: MOVED 1 127.0.0.1:7000`, false],
+    ['MOVED 1 127.0.0.1:7000', false],
+    ['NOREPLICAS Not enough in-sync replicas to write', false],
+    ['CLUSTERDOWN This node is becoming the primary', false],
+  ] as const) {
+    const failure = storageError('fetch', new Error(message)) as StorageFailure
+    t.same([isTransient(failure), failure.uncertain], [true, uncertain], message)
+  }
 })
