@@ -350,7 +350,8 @@ export class ScriptHost implements Scripts {
 
   #fail(ctx: CommandContext, code: Code, { text, place, counted, returned }: LuaFailure): void {
     const where = place === '' ? '' : `, on ${place}`
-    const message = returned ? text : `${text} script: ${code.name}${where}.`
+    const redirection = this.#parts.executor.server.cluster?.router.scriptRedirection(ctx.session, text)
+    const message = redirection ?? (returned ? text : `${text} script: ${code.name}${where}.`)
     if (!counted) throw new ReplyError(message)
     // Its command's error was counted when it happened, and an error counts once.
     const line = Buffer.from(`-${message.replace(/[\r\n]/g, ' ')}\r\n`, 'latin1')

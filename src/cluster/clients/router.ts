@@ -125,6 +125,12 @@ export class Router implements Routing {
     return script.mayCrossSlots || script.slot === slot ? undefined : SCRIPT_CROSS_SLOT
   }
 
+  /** While a primary is down, ioredis tries its READONLY connections too, and retries only after a redirection. */
+  scriptRedirection(caller: Session, error: string): string | undefined {
+    const { slot } = this.#script
+    return this.#isPrimary || slot < 0 || !error.startsWith('READONLY ') ? undefined : this.#redirection(caller, slot)
+  }
+
   #isHeldFor(row: TableRow, slot: number): boolean {
     return slot === NO_KEYS ? mayReachAnySlot(row) : slot >= 0 && this.isHeld(slot)
   }

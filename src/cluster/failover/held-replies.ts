@@ -87,11 +87,12 @@ export class HeldReplies implements ReplyGate {
 
   /** Each client gets one error in place of its held replies, and is disconnected. */
   abort(): void {
+    const error = this.role.abortError ?? UNCONFIRMED
     for (const { outputs, settle } of this.#batches.splice(0)) {
       for (const { session, barrier } of outputs) {
-        if (session.abortAt(barrier, getsMessages(session) ? undefined : UNCONFIRMED)) this.abortedClients++
+        if (session.abortAt(barrier, getsMessages(session) ? undefined : error)) this.abortedClients++
       }
-      settle?.(new Error(UNCONFIRMED))
+      settle?.(new Error(error))
     }
   }
 

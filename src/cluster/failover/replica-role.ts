@@ -13,6 +13,7 @@ const RECONNECT_MS_MIN = 2000
 
 export class ReplicaRole implements Role {
   readonly writeRefusal = "READONLY You can't write against a read only replica."
+  readonly abortError = NOT_CONFIRMED
   confirmedTicket = -1
   readonly #values: ConfigValues
   readonly #replication: ReplicationManager

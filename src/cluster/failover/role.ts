@@ -11,6 +11,8 @@ export interface Role {
   readonly availability: Availability
   readonly readRefusal: string | undefined
   readonly writeRefusal: string | undefined
+  /** Replaces replies that cannot be confirmed, if their commands are known to have changed nothing. */
+  readonly abortError?: string
   /** For how long the node has been calling for an election; negative if it is not. */
   readonly suspectedMs: number
   /** The journal has records that some member of the in-sync set may lack. */

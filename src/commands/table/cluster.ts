@@ -26,6 +26,8 @@ export interface Routing {
   beginScript(caller: Session, request: Request, keyCount: number, flags: number | undefined): void
   /** As refusal(), for a command of the running script. */
   scriptRefusal(row: TableRow, request: Request): string | undefined
+  /** The redirection that replaces a script's error, if it failed because it tried to write on a replica. */
+  scriptRedirection(caller: Session, error: string): string | undefined
 }
 
 export interface NodeView {

@@ -69,6 +69,6 @@ export const ON_PRIMARY = split(String.raw`
 export const ON_REPLICA = split(String.raw`
   GET {b}r; SET {b}r 1; FLUSHALL; SPUBLISH b m; SPUBLISH a m; PUBLISH a m; EVAL "return redis.call('GET','{b}r')" 0
   READONLY; GET {b}r; GET a; SET {b}r 1; XREADGROUP GROUP g c STREAMS b >; MULTI; GET {b}r; EXEC; MULTI; DEL b; EXEC
-  EVAL "return redis.call('GET',KEYS[1])" 1 {b}r; EVAL "return redis.call('DEL',KEYS[1])" 1 {b}r
+  EVAL "return redis.call('GET',KEYS[1])" 1 {b}r
   EVAL "#!lua\nreturn 1" 1 b; EVAL "#!lua flags=no-writes\nreturn 1" 1 b; EVAL_RO "return 1" 1 b
   READWRITE; GET {b}r; READONLY; RESET; GET {b}r`)

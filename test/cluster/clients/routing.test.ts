@@ -69,6 +69,16 @@ const CASES: Record<string, (t: Test, shards: Shards) => Promise<void>> = {
     await spare.server.close()
   },
 
+  'a script that turns out to write is redirected from a replica': async (t, { nodes }) => {
+    const [primary, replica] = await Promise.all([nodes[0], nodes[2]].map(node => clientAfter(node, 'READONLY')))
+    for (const call of ['call', 'pcall']) {
+      t.equal(await replica.text('EVAL', `return redis.${call}('DEL', KEYS[1])`, 1, 'b'), moved('b', nodes[0]))
+    }
+    t.equal(await replica.text('EVAL', "redis.pcall('DEL', KEYS[1]) return 1", 1, 'b'), ':1\r\n')
+    t.match(await replica.text('EVAL', "return redis.call('FLUSHALL')", 0), /^-READONLY /)
+    t.match(await primary.text('EVAL', "return redis.error_reply('READONLY mine')", 1, 'b'), /^-READONLY mine/)
+  },
+
   'options cannot hide a key or reach another database': async (t, { nodes }) => {
     t.equal(await run(nodes[0], 'XREADGROUP COUNT 1 GROUP streams c STREAMS a >'), moved('a', nodes[1]))
     t.match(await run(nodes[0], 'COPY b {b}y DB 1'), /not allowed in cluster mode/)
