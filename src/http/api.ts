@@ -34,7 +34,8 @@ export interface SessionInfo {
   readonly clusterEnabled: boolean
 }
 
-export type ServerState = 'ready' | 'recovering' | 'syncing' | 'disk-full' | 'write-fault' | 'busy' | 'stopping'
+export type ServerState =
+  'ready' | 'recovering' | 'syncing' | 'joining' | 'disk-full' | 'write-fault' | 'busy' | 'stopping'
 
 export interface Health {
   readonly state: ServerState

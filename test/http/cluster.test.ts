@@ -31,4 +31,13 @@ t.test('a primary and its replica report their shard', needsEtcd, async t => {
   const scrape = await primary.text('/metrics')
   t.equal(metric(scrape, `cluster_shard_slots{shard="${shards[0].id}"}`), 16384)
   t.equal(scrape.match(/^millrace_cluster_node_in_sync\{/gm)?.length, 2)
+  for (const http of [primary, replica]) t.equal(await http.reaches('ready'), 200)
+
+  await Promise.all([second.kill(), first.wipe(), cluster.etcd.members[0].kill()])
+  await first.start()
+  t.equal(await eventually(() => primary.reaches('joining')), 503, 'without etcd')
+  await cluster.etcd.members[0].start()
+  await eventually(async () => (await primary.get('/api/cluster')).shards.length === 1)
+  t.equal(await primary.reaches('joining'), 503, 'as a primary that has lost its data')
+  t.equal(metric(await primary.text('/metrics'), 'cluster_ok'), 0)
 })

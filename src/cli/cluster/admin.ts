@@ -143,7 +143,10 @@ export class ClusterAdmin {
       const info = await this.fields(address, ['INFO', 'keyspace', 'memory'])
       const hasData = Object.keys(info).some(name => /^db\d+$/.test(name)) || Number(info.number_of_libraries) > 0
       if (hasData && address !== mayHaveData) {
-        throw new UsageError(`${address} is not empty; start it with a new data directory`)
+        throw new UsageError(
+          `${address} is not empty; start it with a new data directory. ` +
+            `Only the first node of 'create --keep-data' may have data`,
+        )
       }
       nodes.push(topology.nodes.get(id)!)
     }

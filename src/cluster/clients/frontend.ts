@@ -29,6 +29,11 @@ export class ClusterFrontend implements Cluster {
     return this.#parts.node.shard === undefined
   }
 
+  get hasJoined(): boolean {
+    const { topology, role, id } = this.#parts.node
+    return this.isSpare ? topology.nodes.has(id) : role !== 'none' && topology.isInSync(id)
+  }
+
   shards(): ShardView[] {
     const { topology } = this.#parts.node
     const spare = { id: this.myId, epoch: 0, primary: this.myId, nodes: [] }

@@ -70,6 +70,8 @@ export interface Cluster {
   readonly myId: string
   /** No shard lists this node. */
   readonly isSpare: boolean
+  /** It has registered in etcd and, unless it is a spare, acts as a member of its shard's in-sync set. */
+  readonly hasJoined: boolean
   readonly router: Routing
   readonly relay: MessageRelay
   /** Always includes this node: a spare is shown as the primary of a shard without slots. */

@@ -17,7 +17,7 @@ const SECTIONS = ['server', 'clients', 'memory', 'storage', 'delivery', 'stats',
 
 /** Anyone may see it, so the messages name no path, key or host. */
 export function healthOf(reader: StreamReader): Health {
-  const { replication, durability } = reader.executor.server
+  const { replication, durability, cluster } = reader.executor.server
   if (reader.stopped || reader.executor.runner.dead)
     return { state: 'stopping', message: 'The server is shutting down.' }
   const link = replication.isReplica ? replication.info() : {}
@@ -31,6 +31,8 @@ export function healthOf(reader: StreamReader): Health {
   }
   if (link.master_link_status === 'down')
     return { state: 'syncing', message: 'The replica is connecting to its primary.' }
+  if (cluster?.hasJoined === false)
+    return { state: 'joining', message: 'The node has not joined its cluster or in-sync set.' }
   return { state: 'ready', message: 'The server is ready.' }
 }
 

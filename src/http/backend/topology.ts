@@ -46,7 +46,7 @@ function shardedView({ replication }: Server, cluster: Cluster): Topology {
     slots: ranges.map(({ from, to }) => [from, to] as const),
     nodes: [node(primary, 'primary'), ...replicas.map(replica => node(replica, 'replica'))],
   }))
-  const served = shards.flatMap(({ nodes, slots }) => (nodes[0].online ? slots : []))
+  const served = shards.flatMap(({ nodes, slots }) => (nodes[0].inSync ? slots : []))
   const ok = served.reduce((sum, [from, to]) => sum + to - from + 1, 0) === SLOT_COUNT
   return { enabled: true, ok, etcdConnected: cluster.info().cluster_etcd_status === 'up', shards }
 }

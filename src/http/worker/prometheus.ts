@@ -7,7 +7,7 @@ import { LATENCY_BOUNDS_US } from '../messages.js'
 import type { CommandFigures, GroupSeries, MetricsSnapshot, ServerFigures } from '../messages.js'
 import { GROUP_METRICS, INFO_METRICS } from './metric-definitions.js'
 
-const STATES: readonly ServerState[] = ['ready', 'recovering', 'syncing', 'disk-full', 'write-fault']
+const STATES: readonly ServerState[] = ['ready', 'recovering', 'syncing', 'joining', 'disk-full', 'write-fault']
 
 type Labels = Readonly<Record<string, string | number>>
 type Value = number | boolean | null
