@@ -95,7 +95,9 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
     return seen
   }
 
-  t.beforeEach(() => Promise.all([source.run('FLUSHALL'), target.run('FLUSHALL')]))
+  // The random workload changes these limits.
+  const reset = ['FLUSHALL', 'CONFIG SET stream-idmp-maxsize 100 stream-idmp-duration 100']
+  t.beforeEach(() => Promise.all([source.run(...reset), target.run(...reset)]))
 
   await t.test('random data and random writes during the copy arrive exactly, and survive a replay', async t => {
     for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS; seed++) {
