@@ -181,6 +181,7 @@ t.test('dev serves, keeps its data with --dir, and leaves no process', needsEtcd
     await dev.start()
     for (const key of ['a', 'b']) t.equal(await redisCli('-c', '-p', port, 'INCR', key), count)
     t.match(await runCli(args), refused(/EADDRINUSE/))
+    t.match(await runCli([...args, '--port', String(await reservePort(4))]), refused(/is already running/))
     await dev.kill('SIGINT')
     const running = Array.from(dev.log.matchAll(/=(\d+)/g), ([, pid]) => existsSync(`/proc/${pid}`))
     t.same(running, [false, false, false])

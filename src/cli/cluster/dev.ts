@@ -7,6 +7,7 @@ import { join, resolve } from 'node:path'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { wholeNumber } from '../../sdk/client/tool-connection.js'
+import { FolderLock } from '../../storage/lock.js'
 import { parsed, toolCommand } from '../admin/tool-arguments.js'
 import { ClusterAdmin } from './admin.js'
 import { createCluster, REPLICAS_MAX, untilServing } from './create.js'
@@ -42,13 +43,17 @@ export const devTool: ToolRun = async (argv, output) => {
   if (!parsed(command, argv)) return 0
   const flags = command.opts<{ shards: string; replicas: string; port?: string; dir?: string }>()
   const replicas = wholeNumber('--replicas', flags.replicas, REPLICAS_MAX)
-  const nodes = countNodes(flags.dir) || wholeNumber('--shards', flags.shards, NODES_MAX) * (replicas + 1)
+  const existing = existingNodes(flags.dir)
+  const nodes = existing.length || wholeNumber('--shards', flags.shards, NODES_MAX) * (replicas + 1)
   if (nodes < 1 || nodes > NODES_MAX) throw new UsageError(`cluster dev: it runs 1 to ${NODES_MAX} nodes, not ${nodes}`)
   const etcdProgram = findOnPath('etcd')
   if (etcdProgram === undefined) {
     throw new UsageError('cluster dev: etcd is not on the PATH. On Debian or Ubuntu: apt-get install etcd-server')
   }
   const port = await findPorts(wholeNumber('--port', flags.port ?? '0', PORT_MAX - nodes - 1), nodes + 2)
+  if (existing.some(home => FolderLock.isHeld(home)))
+    throw new UsageError(`cluster dev: the cluster in ${flags.dir} is already running`)
+  if (existing.length > 0) output.err(`Restarting the ${nodes} nodes in ${flags.dir}, in their existing layout\n`)
   const dir = resolve(flags.dir ?? mkdtempSync(join(tmpdir(), 'millrace-cluster-')))
   const cluster = new DevCluster({ etcdProgram, dir, port, nodes, replicas, directives: command.args }, output)
   const interrupted = new Promise(done => SIGNALS.forEach(signal => process.on(signal, done)))
@@ -63,9 +68,10 @@ export const devTool: ToolRun = async (argv, output) => {
   }
 }
 
-/** Those that an earlier run left. */
-function countNodes(dir: string | undefined): number {
-  return dir !== undefined && existsSync(dir) ? readdirSync(dir).filter(name => /^node\d+$/.test(name)).length : 0
+/** The data directories that an earlier run left. */
+function existingNodes(dir: string | undefined): string[] {
+  if (dir === undefined || !existsSync(dir)) return []
+  return readdirSync(dir).flatMap(name => (/^node\d+$/.test(name) ? join(dir, name) : []))
 }
 
 /** The first of `count` free ports, which is `wanted` unless that is 0. */
