@@ -25,6 +25,7 @@ import type { Clock } from '../../base/clock.js'
 import { FILE_MODE, makeDirectory, renameDurably, syncPath, writeAll } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { IDENTITY_FILE } from '../../cluster/failover/identity.js'
 import { FORMAT_NAME, isRedisFile, makePrivate, placesIn } from '../../storage/data-folder.js'
 import type { FolderPlaces } from '../../storage/data-folder.js'
 import { Environment } from '../../storage/lmdb/environment.js'
@@ -164,6 +165,8 @@ export async function positionOf(store: string): Promise<number> {
 export function copyOthers(from: string, to: string): void {
   for (const entry of readdirSync(from, { withFileTypes: true })) {
     if (!entry.isFile() || entry.name === LOCK_NAME || isRedisFile(entry.name)) continue
+    // A copy must not pass for the cluster node that it was taken from.
+    if (entry.name === IDENTITY_FILE) continue
     copyFileSync(join(from, entry.name), join(to, entry.name))
     syncPath(join(to, entry.name))
   }

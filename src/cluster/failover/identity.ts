@@ -9,7 +9,7 @@ import { UsageError } from '../../base/errors.js'
 import { DATA_FILE } from '../../storage/lmdb/store-files.js'
 import type { NodeRecord } from '../records.js'
 
-const FILE_NAME = 'cluster.json'
+export const IDENTITY_FILE = 'cluster.json'
 const VERSION = 1
 const BOOT_ID_PATH = '/proc/sys/kernel/random/boot_id'
 
@@ -44,7 +44,7 @@ export class Identity {
   /** @throws UsageError */
   constructor(dir: string) {
     this.#dir = dir
-    this.#saved = read(join(dir, FILE_NAME))
+    this.#saved = read(join(dir, IDENTITY_FILE))
     this.id = this.#saved?.id ?? randomHex(20)
   }
 
@@ -122,7 +122,7 @@ export class Identity {
   }
 
   #save(saved: Saved): void {
-    writeFileAtomically(join(this.#dir, FILE_NAME), Buffer.from(`${JSON.stringify(saved)}\n`))
+    writeFileAtomically(join(this.#dir, IDENTITY_FILE), Buffer.from(`${JSON.stringify(saved)}\n`))
     this.#saved = saved
     this.id = saved.id
   }
