@@ -140,7 +140,18 @@ export function ClusterView(): ReactNode {
       <Heading title="Cluster" badge={data && clusterStatus(data)} />
       <WriteRefusal reply={data?.writeRefusal} />
       <Loaded query={query}>{cluster => <Topology {...cluster} />}</Loaded>
-      {data && <small>Lag is the number of journal records behind the primary, or bytes for a Redis replica.</small>}
+      {data && (
+        <small>
+          Lag is the number of journal records behind the primary, or bytes for a Redis replica.
+          {data.enabled && (
+            <>
+              {' '}
+              Each primary shows it for its own shard, and <code>millrace cluster status</code> for all. A replica that
+              is in sync has every acknowledged write.
+            </>
+          )}
+        </small>
+      )}
     </>
   )
 }

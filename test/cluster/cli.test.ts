@@ -7,6 +7,7 @@ import { promisify } from 'node:util'
 import t from 'tap'
 import { MAIN } from '../../bench/programs.js'
 import { placeNodes } from '../../src/cli/cluster/create.js'
+import { backupTool } from '../../src/cli/admin/backup.js'
 import { LocalProcess } from '../../src/cli/cluster/local-process.js'
 import type { ClusterStatus } from '../../src/cli/cluster/status.js'
 import { Gateway } from '../../src/cluster/etcd/gateway.js'
@@ -96,6 +97,15 @@ t.test('one shard', needsEtcd, async t => {
     t.match(await cluster.cli('failover', cluster.spares[0].address), refused(/is in no shard/))
   })
 
+  await t.test("a backup does not carry the node's identity", async t => {
+    const copy = join(tempDir(t), 'copy')
+    t.equal(await backupTool([a.dir, copy], { out: () => undefined, err: () => undefined }), 0)
+    t.same(
+      [a.dir, copy].map(dir => existsSync(join(dir, 'cluster.json'))),
+      [true, false],
+    )
+  })
+
   await t.test('a replica that is not in sync is promoted only by force', async t => {
     await cluster.healthy()
     const id = await b.call<string>('CLUSTER', 'MYID')
@@ -104,11 +114,15 @@ t.test('one shard', needsEtcd, async t => {
     await a.call('CONFIG', 'SET', 'cluster-node-timeout', 1000)
     await until('the replica is dropped', async () => !(await cluster.topology()).isInSync(id))
     await until('the shard serves with one copy', async () => (await status()).state === 'degraded')
+    await a.call('CONFIG', 'SET', 'cluster-min-in-sync', 2)
+    await until('status says why writes fail', async () =>
+      /NOREPLICAS .* 1 of 2 /.test((await cluster.cli('status')).out),
+    )
     await a.kill()
     await b.start()
     await until('it has registered', async () => (await b.info()).role === 'slave')
     t.match(await cluster.cli('status'), { status: 2, out: 'Cluster down: 0 of 16384' })
-    t.match(await cluster.cli('failover', b.address), refused(/is not in sync/))
+    t.match(await cluster.cli('failover', b.address), refused(/is not in sync.*--force/))
     t.match(await cluster.cli('failover', a.address), refused(/has no replica that is online and in sync/))
     t.match(await cluster.cli('failover', '--force', b.address), { status: 0 })
     t.equal(await b.call('XADD', 's', '1-*', 'f', 'v'), '1-3')
@@ -165,10 +179,26 @@ t.test('passwords and TLS on every link', { skip: needsEtcd.skip || NEEDS_OPENSS
   t.equal(await viaA('SET', 'k', 'v'), 'OK')
   t.match(await cli('failover', b.address), { status: 0 })
   t.equal(await viaA('GET', 'k'), 'v')
+  t.equal(await viaA('ACL', 'LOG'), '')
+  t.match(await runCli(['status', ...etcd, '--etcd-cacert', ca]), refused(/use --tls/))
   t.match(await cli('status', '--pass', 'wrong'), refused(/WRONGPASS/))
   t.match(await cli('status', '--etcd-pass', 'wrong'), refused(/authentication failed/))
   t.match(await runCli(['status', ...etcd]), refused(/certificate/))
   t.notMatch(a.log + b.log, 'secret')
+})
+
+t.test('an etcd that requires client certificates', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => {
+  const dir = tempDir(t)
+  makeCertificates(dir)
+  const [ca, cert, key] = ['ca.crt', 'server.crt', 'server.key'].map(name => join(dir, name))
+  const args = ['--cert-file', cert, '--key-file', key, '--trusted-ca-file', ca, '--client-cert-auth']
+  const { urls } = await startEtcd(t, { scheme: 'https', args })
+  const errorOf = async (...flags: string[]) =>
+    (await runCli(['status', '--etcd', urls, '--etcd-cacert', ca, ...flags])).err
+  const says = (text: string, ...flags: string[]) =>
+    t.resolves(until(text, async () => (await errorOf(...flags)).includes(text)))
+  await says('etcd holds no cluster', '--etcd-cert', cert, '--etcd-cert-key', key)
+  await says('requires a client certificate')
 })
 
 t.test('dev serves, keeps its data with --dir, and leaves no process', needsEtcd, async t => {

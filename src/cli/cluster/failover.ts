@@ -33,7 +33,8 @@ export const failoverCommand: Subcommand = {
       const shard = shardIn(topology)
       const record = topology.nodes.get(id)
       if (record === undefined) throw new UsageError(`${address} has left the cluster`)
-      if (!topology.isInSync(id) && !force) throw new UsageError(`${address} is not in sync, so it may lack writes`)
+      if (!topology.isInSync(id) && !force)
+        throw new UsageError(`${address} is not in sync, so it may lack writes; --force accepts losing them`)
       if (topology.isInSync(id) && shard.primary === id) return undefined
       const changed = force ? withForcedPrimary(shard, record) : withSuccessor(shard, record)
       return { write: { [shardKey(shard.id)]: changed }, unchanged: [nodeKey(id)] }

@@ -22,7 +22,7 @@ export interface NodeStatus {
   /** In journal records. */
   readonly offset?: number
   readonly lag?: number
-  /** Why it did not answer, or why its link to the primary is down. */
+  /** Why it did not answer, why its link to the primary is down, or why a primary takes no writes. */
   readonly error?: string
 }
 
@@ -56,6 +56,9 @@ export const statusCommand: Subcommand = {
 
 export async function readStatus(admin: ClusterAdmin): Promise<ClusterStatus> {
   const topology = await admin.topology()
+  if (admin.flags.tls !== true && [...topology.nodes.values()].every(({ port }) => port === 0)) {
+    throw new UsageError('the nodes accept only TLS; use --tls')
+  }
   const ids = new Set([...[...topology.shards.values()].flatMap(({ nodes }) => nodes), ...topology.nodes.keys()])
   const all = await Promise.all([...ids].map(id => readNode(admin, topology, id)))
   const shards = [...topology.shards.values()].map((shard): ShardStatus => {
@@ -75,8 +78,9 @@ export async function readStatus(admin: ClusterAdmin): Promise<ClusterStatus> {
   return { state, slotsServed, shards, spares, resharding: await readResharding(admin, topology) }
 }
 
-function lagOf({ offset: ahead }: NodeStatus, { offset }: NodeStatus): number | undefined {
-  return ahead === undefined || offset === undefined ? undefined : Math.max(0, ahead - offset)
+/** Without a link, the two journals may not be comparable. */
+function lagOf({ offset: ahead }: NodeStatus, { offset, error }: NodeStatus): number | undefined {
+  return ahead === undefined || offset === undefined || error !== undefined ? undefined : Math.max(0, ahead - offset)
 }
 
 async function readNode(admin: ClusterAdmin, topology: Topology, id: string): Promise<NodeStatus> {
@@ -92,12 +96,15 @@ async function readNode(admin: ClusterAdmin, topology: Topology, id: string): Pr
   if (record === undefined) return { ...node, error: 'not registered' }
   try {
     const info = await admin.fields(node.address, ['INFO', 'replication', 'keyspace'])
+    const cluster = await admin.fields(node.address, ['CLUSTER', 'INFO'])
+    const writable = cluster.cluster_writable === '1'
+    const refusal = (node.role === 'primary' && !writable && cluster.cluster_last_error) || undefined
     return {
       ...node,
-      writable: (await admin.fields(node.address, ['CLUSTER', 'INFO'])).cluster_writable === '1',
+      writable,
       keys: Number(/keys=(\d+)/.exec(info.db0 ?? '')?.[1] ?? 0),
       offset: Number(info.slave_repl_offset ?? info.master_repl_offset),
-      error: info.master_link_status === 'down' ? `link down: ${info.master_link_last_error || 'syncing'}` : undefined,
+      error: info.master_link_status === 'down' ? `link down: ${info.master_link_last_error || 'syncing'}` : refusal,
     }
   } catch (error) {
     // Wrong credentials say nothing about the cluster's health.

@@ -35,6 +35,7 @@ const LOGIN_TIMEOUT_FACTOR = 3
 const UNAUTHENTICATED = 16
 /** Invalid argument, not found, permission denied, failed precondition: every member would answer the same. */
 const FINAL_CODES: readonly (number | undefined)[] = [3, 5, 7, 9]
+const CERTIFICATE_ALERT = /alert (bad certificate|certificate required|unknown ca)/
 const ERROR_LENGTH_MAX = 200
 
 export class Gateway {
@@ -70,7 +71,8 @@ export class Gateway {
         const isFinal = this.#closed || FINAL_CODES.includes(status)
         if (!isFinal) this.#leave(url)
         if (isFinal || left === 0 || !(idempotent || syscall === 'connect')) {
-          throw new EtcdError(`etcd at ${url.origin}: ${message || code}`, status)
+          const cause = CERTIFICATE_ALERT.test(message) ? 'it requires a client certificate that it trusts' : message
+          throw new EtcdError(`etcd at ${url.origin}: ${cause || code}`, status)
         }
       }
     }

@@ -107,7 +107,13 @@ export async function connectTool(
   { label, ...target }: ServerTarget,
   context = `cannot connect to the server at ${label}`,
 ): Promise<Redis> {
-  const client = new Redis({ ...target, lazyConnect: true, retryStrategy: null, maxRetriesPerRequest: 0 })
+  const client = new Redis({
+    ...target,
+    lazyConnect: true,
+    retryStrategy: null,
+    maxRetriesPerRequest: 0,
+    disableClientInfo: true,
+  })
   let timer: NodeJS.Timeout | undefined
   // ioredis reports the cause as an event, and after a failed SELECT would go on in database 0.
   const failure = new Promise<never>((_, reject) => {
