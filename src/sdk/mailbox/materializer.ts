@@ -41,7 +41,7 @@ export interface MaterializerOptions {
   readonly dedupWindowMs?: number
   /** Records between two collections of what has left that window; 10,000. */
   readonly collectEvery?: number
-  /** How often run() tries again after a broken connection; 20, 100 ms apart. */
+  /** How often run() tries again after a broken connection; 20 (600 while a shard is down), 100 ms apart. */
   readonly retriesMax?: number
   readonly retryMs?: number
   /**
@@ -66,6 +66,11 @@ export interface MaterializerCounts {
 
 const DAY_MS = 86_400_000
 const IDLE_LOOK_US = 500_000
+
+/** A cluster's refusals come at once, whereas ioredis waits for a broken connection before it fails a command. */
+function defaultRetries(error: unknown): number {
+  return /NOREPLICAS|CLUSTERDOWN|UNCONFIRMED|Too many Cluster redirections/.test(String(error)) ? 600 : 20
+}
 
 export class Materializer {
   readonly #mailbox: Mailbox
@@ -151,7 +156,7 @@ export class Materializer {
    * @throws Fenced, within a second also when there is nothing to write; the errors of refused records
    */
   async run(signal: AbortSignal, idleMs = 5): Promise<void> {
-    const { retriesMax = 20, retryMs = 100, clock } = this.#options
+    const { retriesMax, retryMs = 100, clock } = this.#options
     let failures = 0
     let lookedUs = clock.monotonicUs()
     while (!signal.aborted) {
@@ -167,7 +172,7 @@ export class Materializer {
         }
         failures = 0
       } catch (error) {
-        if (error instanceof MailboxError || ++failures > retriesMax) throw error
+        if (error instanceof MailboxError || ++failures > (retriesMax ?? defaultRetries(error))) throw error
         await sleep(retryMs)
         await this.#lookAgain().catch(again => {
           if (again instanceof MailboxError) throw again

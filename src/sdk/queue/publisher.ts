@@ -52,14 +52,22 @@ export class Publisher {
     const { backend, storage, producer, retryMs, nowMs, signal, onFailure } = this.options
     const sequence = ++this.#sequence
     const giveUpMs = nowMs() + retryMs
+    let uncertain = false
     for (let attempt = 1; ; attempt++) {
       try {
         const { firstUid, publishedUs } = await backend.store(storage, producer, sequence, bodies)
         return bodies.map((body, i) => ({ uid: firstUid + i, publishedUs: publishedUs + i, body }))
       } catch (error) {
         onFailure(error as Error)
-        const again = error instanceof StorageFailure && (error.code === 'unreachable' || error.code === 'loading')
-        if (!again || signal.aborted || nowMs() >= giveUpMs) throw error
+        if (!(error instanceof StorageFailure)) throw error
+        // A refusal says nothing about an earlier attempt whose outcome is unknown.
+        uncertain ||= error.uncertain
+        const again = error.code === 'unreachable' || error.code === 'loading'
+        if (!again || signal.aborted || nowMs() >= giveUpMs) {
+          throw uncertain === error.uncertain
+            ? error
+            : new StorageFailure(error.code, error.operation, error.cause, true)
+        }
         await pause(doubledMs(attempt, RETRY_FIRST_MS, RETRY_MAX_MS), signal)
       }
     }

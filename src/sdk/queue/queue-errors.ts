@@ -17,9 +17,10 @@ export class StorageFailure extends Error {
     /** What was tried: 'store', 'fetch', … */
     readonly operation: string,
     override readonly cause: Error,
+    uncertain = code === 'unreachable',
   ) {
     super(`${operation}: ${cause.message}`)
-    this.uncertain = code === 'unreachable'
+    this.uncertain = uncertain
   }
 }
 

@@ -47,7 +47,7 @@ const APPLICATIONS: Record<string, (setup: Setup) => Promise<Application>> = {
 
   async queue({ redis, signal, received }) {
     const backend = new RedisBackend(redis)
-    const storage = await MessageStorage.open('q', backend)
+    const storage = await MessageStorage.open('q', backend, { publishRetryMs: NEVER })
     const queue = await storage.declareQueue('q', { leaseMs: LEASE_MS })
     await storage.distribute({})
     const running = queue.work(async delivery => received(delivery.text()), { signal })
@@ -59,7 +59,7 @@ const APPLICATIONS: Record<string, (setup: Setup) => Promise<Application>> = {
     const clock = mail.systemClock
     const mailbox = mail.streamsMailbox(redis, { clock, retentionS: 86_400, keyPrefix: 'mail:' })
     const log = new mail.StreamDispatchLog(redis, 'mail:')
-    const owner = new mail.Materializer(mailbox, log, { shard: 0, owner: 'o', clock })
+    const owner = new mail.Materializer(mailbox, log, { shard: 0, owner: 'o', clock, retriesMax: 1000 })
     await owner.open()
     const reader = new mail.MailboxReader(mailbox, new mail.CursorSigner([Buffer.alloc(32)]))
     let token = await reader.begin('alice', 0)
@@ -158,7 +158,9 @@ t.test('applications receive all that was acknowledged', needsEtcd, async t => {
   stop.abort()
   await Promise.all(loads.map(({ ended }) => ended))
   t.same(
-    loads.flatMap(({ errors }) => errors).filter(error => !/UNCONFIRMED|Too many Cluster redirections/.test(error)),
+    loads
+      .flatMap(({ errors }) => errors)
+      .filter(error => !/UNCONFIRMED|NOREPLICAS|Too many Cluster redirections/.test(error)),
     [],
   )
 })

@@ -304,6 +304,22 @@ t.test('run() ends with the error when retries are used up, and at once when it 
   await t.rejects(fenced.run(new AbortController().signal, 1), { code: 'FENCED' })
 })
 
+t.test('run() has more patience with a shard that is down', async t => {
+  for (const [message, expected] of [
+    ['NOREPLICAS Not enough in-sync replicas', 601],
+    ['ERR other', 21],
+  ] as const) {
+    let tries = 0
+    const onStep = () => {
+      tries++
+      throw new Error(message)
+    }
+    const owner = await world().owner({ retryMs: 0, onStep })
+    await t.rejects(owner.run(new AbortController().signal, 1), { message })
+    t.equal(tries, expected)
+  }
+})
+
 t.test('run() notices a fence although there is nothing to write', async t => {
   const w = world()
   const owner = await w.owner()

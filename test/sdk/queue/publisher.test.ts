@@ -71,3 +71,10 @@ t.test('it gives up in time, at its signal, and at once when the server refuses'
   await t.rejects(refused.made.publish(Buffer.from('a')), { code: 'oom' })
   t.equal(refused.asked.length, 1)
 })
+
+t.test('a refusal after a lost answer is still uncertain', async t => {
+  const refused = new StorageFailure('readonly', 'store', new Error('NOREPLICAS'))
+  const { made } = publisher([gone(), refused, refused])
+  await t.rejects(made.publish(Buffer.from('a')), { code: 'readonly', uncertain: true })
+  await t.rejects(made.publish(Buffer.from('b')), { code: 'readonly', uncertain: false })
+})
