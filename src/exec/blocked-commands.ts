@@ -65,7 +65,7 @@ export class BlockedCommands {
     this.#host.blocked.add(
       session.waiter,
       late => this.#timeOut(late),
-      late => this.#host.wakeups.flushFor(late),
+      late => (this.#host.server.cluster?.router.isHandingOver ? 'later' : this.#host.wakeups.flushFor(late)),
     )
   }
 

@@ -54,6 +54,10 @@ export class Router implements Routing {
     })
   }
 
+  get isHandingOver(): boolean {
+    return this.#releaseHandover !== undefined
+  }
+
   owns(slot: number): boolean {
     return this.#owned[slot] === 1
   }

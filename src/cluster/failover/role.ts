@@ -11,7 +11,7 @@ export interface Role {
   readonly availability: Availability
   readonly readRefusal: string | undefined
   readonly writeRefusal: string | undefined
-  /** Replaces replies that cannot be confirmed, if their commands are known to have changed nothing. */
+  /** Replaces replies that cannot be confirmed, if their commands are known to have changed no data. */
   readonly abortError?: string
   /** For how long the node has been calling for an election; negative if it is not. */
   readonly suspectedMs: number

@@ -14,6 +14,8 @@ export interface RoutedSession extends Session {
 }
 
 export interface Routing {
+  /** A planned failover is in progress, so a reply written now might never be confirmed. */
+  readonly isHandingOver: boolean
   /** Whether the slot belongs to this node's shard. */
   owns(slot: number): boolean
   /** Whether the request must wait for a handover. That takes precedence over refusal(). */

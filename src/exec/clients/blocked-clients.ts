@@ -39,6 +39,8 @@ export class Waiter<S> {
 /** 'later' stops serving the key's queue; whoever returns it makes the key ready again. */
 export type Served = boolean | 'later'
 
+const POSTPONED_TIMEOUT_MS = 50
+
 interface ReadyKey {
   readonly database: number
   readonly key: string
@@ -69,9 +71,13 @@ export class BlockedClients<S> {
 
   /**
    * @param onTimeout called once when its time is up; the waiter has left the queues by then
-   * @param beforeTimeout a last chance to serve it
+   * @param beforeTimeout a last chance to serve it; 'later' puts the timeout off briefly
    */
-  add(waiter: Waiter<S>, onTimeout: (waiter: Waiter<S>) => void, beforeTimeout?: (waiter: Waiter<S>) => void): void {
+  add(
+    waiter: Waiter<S>,
+    onTimeout: (waiter: Waiter<S>) => void,
+    beforeTimeout?: (waiter: Waiter<S>) => 'later' | void,
+  ): void {
     let queues = this.#queues.get(waiter.database)
     if (queues === undefined) {
       queues = new Map()
@@ -89,12 +95,14 @@ export class BlockedClients<S> {
     this.count++
     waiter.turn = this.#turn
     if (waiter.wait.timeoutMs > 0) {
-      waiter.deadline = this.#deadlines.add(waiter.wait.timeoutMs, () => {
-        beforeTimeout?.(waiter)
-        if (!waiter.waiting) return
-        this.remove(waiter)
-        onTimeout(waiter)
-      })
+      const timeOut = (): void => {
+        if (beforeTimeout?.(waiter) === 'later') waiter.deadline = this.#deadlines.add(POSTPONED_TIMEOUT_MS, timeOut)
+        else if (waiter.waiting) {
+          this.remove(waiter)
+          onTimeout(waiter)
+        }
+      }
+      waiter.deadline = this.#deadlines.add(waiter.wait.timeoutMs, timeOut)
     }
     this.#arm(waiter)
   }

@@ -122,22 +122,26 @@ t.test('a shard', { ...needsEtcd, timeout: 1_200_000 }, async t => {
     t.equal((await successor.info()).sync_full, fullSyncs)
   })
 
-  await scenario('redelivers nothing during a handover', async (t, [primary, successor]) => {
+  await scenario('neither redelivers nor times out during a handover', async (t, [primary, successor]) => {
     const idleMs = 300
     const heal = network.block([successor], [primary])
     // The entry that the first case left pending passes from one reader to the next.
     const readers = Array.from({ length: 100 }, (_, i) =>
       begin(primary, ['XREADGROUP', 'GROUP', 'g', i, 'BLOCK', 0, 'CLAIM', idleMs, 'STREAMS', 's', '>']),
     )
-    await hasRun(primary, 'xreadgroup', readers.length)
+    const pollers = readers.map((_, i) => begin(primary, ['XREAD', 'BLOCK', (i + 1) * idleMs, 'STREAMS', 'idle', '$']))
+    for (const command of ['xreadgroup', 'xread']) await hasRun(primary, command, readers.length)
     await successor.call('CLUSTER', 'FAILOVER')
     await shows(primary, 'cluster_writable', 0)
-    const offset = await offsetOf(primary)
+    const { cluster_journal_offset, blocked_clients } = await primary.info()
     await sleep(3 * idleMs)
-    t.equal(await offsetOf(primary), offset)
+    t.has(await primary.info(), { cluster_journal_offset, blocked_clients })
     heal()
-    const replies = await Promise.all(readers.map(({ reply }) => reply))
-    t.same(new Set(replies.map(reply => String(reply).slice(0, 5))), new Set(['s,1-1', 'MOVED']))
+    const replies = await Promise.all([...readers, ...pollers].map(({ reply }) => reply))
+    t.same(
+      replies.filter(reply => !/^(s,1-1|null|MOVED)/.test(String(reply))),
+      [],
+    )
   })
 
   await scenario('keeps subscribers through a change of roles', async (t, [primary, successor]) => {
