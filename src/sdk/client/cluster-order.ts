@@ -14,7 +14,11 @@ export class ClusterOrder {
     const slot = command.getSlot()
     if (typeof slot !== 'number') return send()
     const first = this.#firstRequests.get(slot)
-    if (first !== undefined) return first.then(send, send)
+    if (first !== undefined) {
+      // A request that reaches the right node by chance teaches ioredis no route.
+      const again = (): Promise<unknown> => this.send(command)
+      return first.then(again, again)
+    }
     if (this.#hasRoute(slot)) return send()
     const reply = send()
     const forget = (): void => void this.#firstRequests.delete(slot)
