@@ -83,11 +83,17 @@ groups:
   - name: millrace-replication
     rules:
       - alert: MillraceReplicaBehind
-        expr: millrace_replication_lag_seconds > 30 or millrace_replication_lag > 1000000
+        expr: millrace_replication_lag_records > 1000000 or millrace_replication_lag_bytes > 100 * 1024 * 1024
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: 'Replica {{ $labels.replica }} is behind {{ $labels.instance }}.'
+      - alert: MillraceReplicaSilent
+        expr: millrace_replication_ack_age_seconds > 30
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Replica {{ $labels.replica }} sends {{ $labels.instance }} no acknowledgements.'
       - alert: MillracePrimaryRefusesWrites
         expr: millrace_replication_writes_refused == 1
         for: 1m

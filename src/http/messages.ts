@@ -38,6 +38,7 @@ export interface ReplicaFigures {
   readonly address: string
   readonly online: boolean
   readonly lag: number
+  readonly lagUnit: 'records' | 'bytes'
   readonly lagSeconds: number
 }
 

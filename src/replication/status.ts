@@ -57,7 +57,14 @@ export function writeRole(reply: Reply, status: Status): void {
 export function replicaLags({ senders, offsets }: Replicas): ReplicaLag[] {
   return senders.map(({ host, port, kind, state, acknowledgedOffset, lagSeconds }) => {
     const lag = Math.max(offsets[kind] - Math.max(acknowledgedOffset, 0), 0)
-    return { host, port, online: state === 'online', lag, lagSeconds }
+    return {
+      host,
+      port,
+      online: state === 'online',
+      lag,
+      lagUnit: kind === 'journal' ? 'records' : 'bytes',
+      lagSeconds,
+    }
   })
 }
 

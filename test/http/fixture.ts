@@ -1,5 +1,6 @@
 // A server with http-port, and a client for its routes.
 
+import { spawnSync } from 'node:child_process'
 import { request } from 'node:http'
 import type { IncomingHttpHeaders } from 'node:http'
 import { request as secureRequest } from 'node:https'
@@ -11,6 +12,8 @@ import type { GetRoutes, PostRoutes } from '../../src/http/api.js'
 import { freePort } from '../support/redis-server.js'
 import { startServer } from '../support/start-server.js'
 import type { Teardown } from '../support/temp-dir.js'
+
+export const NEEDS_PROMTOOL = { skip: spawnSync('promtool', ['--version']).status !== 0 && 'promtool is not installed' }
 
 export class Http {
   constructor(

@@ -8,10 +8,9 @@ import t from 'tap'
 import type { GetRoutes, PostRoutes } from '../../src/http/api.js'
 import { GET_SCHEMAS, POST_SCHEMAS } from '../../src/http/worker/schemas.js'
 import { tempDir } from '../support/temp-dir.js'
-import { eventually, metric, startHttp } from './fixture.js'
+import { eventually, metric, NEEDS_PROMTOOL, startHttp } from './fixture.js'
 
 const { server, http, redis, run } = await startHttp(t, ['--http-stuck-seconds', '600'])
-const NEEDS_PROMTOOL = { skip: spawnSync('promtool', ['--version']).status !== 0 && 'promtool is not installed' }
 const stream = { db: 0, stream: 'jobs' }
 const group = { ...stream, group: 'g' }
 const LABELS = '{db="0",stream="jobs",group="g"}'

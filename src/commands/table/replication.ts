@@ -58,8 +58,9 @@ export interface FailoverRequest {
 
 export interface ReplicaLag extends Address {
   readonly online: boolean
-  /** Unacknowledged journal records; bytes for a Redis replica. */
+  /** What it has not acknowledged: journal records, or bytes of commands for a Redis replica. */
   readonly lag: number
+  readonly lagUnit: 'records' | 'bytes'
   /** Since its last acknowledgement. */
   readonly lagSeconds: number
 }

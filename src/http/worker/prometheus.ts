@@ -4,7 +4,7 @@ import { Registry } from 'prom-client'
 import type { Metric } from 'prom-client'
 import type { ClusterView, ServerState } from '../api.js'
 import { LATENCY_BOUNDS_US } from '../messages.js'
-import type { CommandFigures, GroupSeries, MetricsSnapshot, ServerFigures } from '../messages.js'
+import type { CommandFigures, GroupSeries, MetricsSnapshot, ReplicaFigures, ServerFigures } from '../messages.js'
 import { GROUP_METRICS, INFO_METRICS } from './metric-definitions.js'
 
 const STATES: readonly ServerState[] = ['ready', 'recovering', 'syncing', 'joining', 'disk-full', 'write-fault']
@@ -82,10 +82,19 @@ function addServer(scrape: Scrape, { fields, databases, replicas, cluster }: Ser
     '1 while this primary lacks the replicas or the role to write.',
     cluster.writeRefusal !== null,
   )
+  addReplicas(scrape, replicas)
+}
+
+function addReplicas(scrape: Scrape, replicas: readonly ReplicaFigures[]): void {
   const perReplica = scrape.per(replicas, ({ address }) => ({ replica: address }))
+  const lagIn = (unit: ReplicaFigures['lagUnit']) => (one: ReplicaFigures) => (one.lagUnit === unit ? one.lag : null)
+  const ackAge = (replica: ReplicaFigures): number => replica.lagSeconds
   perReplica('replication_online', '1 once the replica has finished its full sync.', replica => replica.online)
-  perReplica('replication_lag', 'Unacknowledged journal records; bytes for a Redis replica.', replica => replica.lag)
-  perReplica('replication_lag_seconds', "Time since the replica's last acknowledgement.", replica => replica.lagSeconds)
+  perReplica('replication_lag_records', 'Journal records a Millrace replica has not acknowledged.', lagIn('records'))
+  perReplica('replication_lag_bytes', 'Bytes a Redis replica has not acknowledged.', lagIn('bytes'))
+  perReplica('replication_ack_age_seconds', "Time since the replica's last acknowledgement.", ackAge)
+  perReplica('replication_lag', 'Deprecated: use replication_lag_records or replication_lag_bytes.', ({ lag }) => lag)
+  perReplica('replication_lag_seconds', 'Deprecated: use replication_ack_age_seconds.', ackAge)
 }
 
 function addCommands(scrape: Scrape, commands: readonly CommandFigures[]): void {
