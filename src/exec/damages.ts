@@ -1,6 +1,5 @@
 // Damaged data that commands met: the command is refused by the name of what is damaged and of the keys it was asked
-// for, and everything else goes on. Each piece is logged once and counted for INFO. Used by: server.ts, for the
-// executor.
+// for, and everything else goes on. Each piece is logged once, counted for INFO and reported.
 
 import type { CorruptionError } from '../base/errors.js'
 import type { Log } from '../base/log.js'
@@ -16,11 +15,13 @@ const KEY_CHARACTERS_MAX = 100
 export class Damages {
   readonly #table: Pick<CommandTable, 'lookup'>
   readonly #log: Pick<Log, 'warning'>
+  readonly #report: (what: string) => void
   /** Messages of the errors met. */
   readonly #pieces = new Set<string>()
   #refusals = 0
 
-  constructor(table: Pick<CommandTable, 'lookup'>, log: Pick<Log, 'warning'>) {
+  constructor(table: Pick<CommandTable, 'lookup'>, log: Pick<Log, 'warning'>, report: (what: string) => void) {
+    this.#report = report
     this.#table = table
     this.#log = log
   }
@@ -33,6 +34,7 @@ export class Damages {
       this.#pieces.add(message)
       this.#log.warning(`'${doing}' met damaged data and was refused${keys}: ${message}`)
     }
+    this.#report(message + keys)
     return `CORRUPT ${message}${keys}`
   }
 

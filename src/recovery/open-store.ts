@@ -17,7 +17,7 @@ const DATABASE_HEAP_BYTES = 3072
  */
 export function openStore(
   { values, files }: Config,
-  parts: Pick<StoreOptions, 'log' | 'clock' | 'onCut' | 'onRelieved' | 'took' | 'journalFiles' | 'extraRows' | 'swap'>,
+  parts: Omit<StoreOptions, 'folder' | 'isCompanion' | 'fsync' | 'cacheBytesMax'>,
   dirtyBytesMax: number,
   limits: Parameters<Store['limitMemory']>[0],
 ): Store {

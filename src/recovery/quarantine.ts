@@ -16,8 +16,10 @@ export class Quarantine {
   readonly #keyspace: Keyspace
   readonly #file: SetAside
   readonly #log: Pick<Log, 'warning'>
+  readonly #onQuarantined: ((what: string) => void) | undefined
 
-  constructor(keyspace: Keyspace, file: SetAside, log: Pick<Log, 'warning'>) {
+  constructor(keyspace: Keyspace, file: SetAside, log: Pick<Log, 'warning'>, onQuarantined?: (what: string) => void) {
+    this.#onQuarantined = onQuarantined
     this.#keyspace = keyspace
     this.#file = file
     this.#log = log
@@ -32,6 +34,7 @@ export class Quarantine {
         `The key ${shownKey(key.name)} of database ${key.database} is quarantined, and its changes from here on are ` +
           `set aside in ${this.#file.path}. ${why}`,
       )
+      this.#onQuarantined?.(`key ${shownKey(key.name)} of database ${key.database} is quarantined`)
     }
     this.#file.add(request, database)
   }

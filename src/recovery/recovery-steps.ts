@@ -21,6 +21,8 @@ export interface RecoveredParts extends PostponedParts {
   readonly budget: { enforce(): void }
   /** Called before the first record is replayed. */
   readonly onReplay?: (replay: Replay) => void
+  /** Deferred records can quarantine a key after the last step. */
+  readonly onQuarantined?: (what: string) => void
 }
 
 /** What a stream with deferred records takes once they have run, apart from the records. */
@@ -40,7 +42,7 @@ export function* recoverySteps(
   keyspace.replaying = true
   for (const keys of keyspace.loading()) yield loading?.keysLoaded(keys)
   const setAside = new SetAside(config.values.dir, store.figures().checkpoints)
-  const quarantine = new Quarantine(keyspace, setAside, parts.log)
+  const quarantine = new Quarantine(keyspace, setAside, parts.log, parts.onQuarantined)
   const newReplay = () =>
     new Replay(
       executor.runner.replayContext(),

@@ -6,6 +6,7 @@ import type { Config } from '../config/config.js'
 import type { SessionRegistry } from '../exec/clients/session-registry.js'
 import type { Executor } from '../exec/executor.js'
 import type { NodeLimitsJournal } from '../exec/node-limits-journal.js'
+import type { Integrity } from '../integrity/integrity.js'
 import type { MemoryBudget } from '../memory/memory-budget.js'
 import type { Store } from '../storage/store.js'
 import type { ApplyState } from './apply-state.js'
@@ -33,6 +34,7 @@ export interface ReplicationParts {
     readonly feed: ChangeFeed
     readonly nodeLimits: NodeLimitsJournal
     readonly applyState: ApplyState
+    readonly integrity: Pick<Integrity, 'corruption' | 'requestScrub' | 'report'>
     observer: DatasetObserver | undefined
     replace(): Promise<void>
   }

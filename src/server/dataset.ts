@@ -12,6 +12,7 @@ import type { DatasetObserver } from '../replication/parts.js'
 import { commitSwap } from '../storage/store-swap.js'
 import type { EffectArgument } from '../exec/context.js'
 import type { Executor } from '../exec/executor.js'
+import { Integrity } from '../integrity/integrity.js'
 import { withinKeyRoom } from '../recovery/key-room.js'
 import { Loading } from '../recovery/loading.js'
 import type { MemoryControl } from './memory-control.js'
@@ -43,6 +44,7 @@ export class Dataset {
   readonly nodeLimits: NodeLimitsJournal
   readonly feed: ChangeFeed
   readonly applyState = new ApplyState()
+  readonly integrity: Integrity
   observer: DatasetObserver | undefined
   store: Store
   keyspace: Keyspace
@@ -62,6 +64,11 @@ export class Dataset {
   constructor(parts: DatasetParts) {
     this.#parts = parts
     this.nodeLimits = new NodeLimitsJournal(parts.config.values)
+    this.integrity = new Integrity({
+      dir: parts.config.values.dir,
+      log: parts.log,
+      quarantinedKeys: () => [...this.keyspace.allDatabases()].reduce((sum, db) => sum + db.quarantinedCount, 0),
+    })
     this.store = this.#openStore()
     this.keyspace = this.#newKeyspace()
     this.feed = new ChangeFeed(this.store.sink)
@@ -103,8 +110,10 @@ export class Dataset {
     const executor = this.#parts.executor()
     executor.runner.wakeups.flush()
     try {
-      await this.#reopenAndLoad(true)
-      commitSwap(this.#parts.config.values.dir)
+      await this.integrity.replacing(async () => {
+        await this.#reopenAndLoad(true)
+        commitSwap(this.#parts.config.values.dir)
+      })
     } catch (error) {
       await this.#reopenAndLoad(false).catch((fatal: unknown) => {
         if (!this.#closing) executor.runner.failures.stop(fatal, 'undoing a full sync')
@@ -182,9 +191,10 @@ export class Dataset {
     }
     const extraRows: StoreOptions['extraRows'] = () => this.applyState.rows()
     const onRelieved = (): void => this.#parts.executor().releasePostponed()
+    const onCorruption = (what: string): void => this.integrity.report(what)
     return openStore(
       config,
-      { log, clock, took, ...overrides, onCut, onRelieved, extraRows, swap },
+      { log, clock, took, ...overrides, onCut, onRelieved, onCorruption, extraRows, swap },
       memory.dirtyBytesMax,
       memory.budget.plan,
     )
@@ -201,10 +211,17 @@ export class Dataset {
   *#recovery(): Generator<void | Promise<void>, void, undefined> {
     const { config, clock, log } = this.#parts
     const parts = { store: this.store, keyspace: this.keyspace, executor: this.#parts.executor(), config, clock, log }
+    const onQuarantined = (what: string): void => this.integrity.report(what)
     this.replayedRecords = yield* recoverySteps(
-      { ...parts, budget: this.#parts.memory.budget, onReplay: replay => this.applyState.restore(this.store, replay) },
+      {
+        ...parts,
+        onQuarantined,
+        budget: this.#parts.memory.budget,
+        onReplay: replay => this.applyState.restore(this.store, replay),
+      },
       this.loading,
     )
+    this.integrity.recovered()
     this.applyState.recovered(config.values.replicaof !== '' || config.values.clusterEnabled)
     this.nodeLimits.makeDue()
   }

@@ -116,6 +116,7 @@ export class MillraceServer implements Server {
     server.#expireCycle.start()
     server.timers.start()
     server.#memory.start()
+    server.#dataset.integrity.start()
     server.replication.start()
     return server
   }
@@ -164,7 +165,7 @@ export class MillraceServer implements Server {
       executor: () => this.#executor,
     })
     this.#outputLimits = new OutputLimits(values.clientOutputBufferLimit, message => log.warning(message))
-    this.#damages = new Damages(this.table, log)
+    this.#damages = new Damages(this.table, log, what => this.#dataset.integrity.report(what))
     this.#executor = this.#newExecutor()
     const parts = this.#replicationParts()
     this.replication = new ReplicationManager(parts)
@@ -219,6 +220,7 @@ export class MillraceServer implements Server {
       ...this.scripts.infoFields(),
       ...this.#memory.infoFields(),
       ...this.#damages.infoFields(),
+      ...this.#dataset.integrity.infoFields(),
       ...this.replication.stats,
     }
   }

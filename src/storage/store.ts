@@ -14,7 +14,7 @@ import { DataFolder, syncPath, upgradeFormat } from './data-folder.js'
 import { DirtyRows } from './checkpoint/dirty-rows.js'
 import { DiskSpace } from './disk/disk-space.js'
 import { trackedWriter } from './disk/tracked-writer.js'
-import { Environment } from './lmdb/environment.js'
+import type { Environment } from './lmdb/environment.js'
 import { firstFreeId } from './lmdb/first-free-id.js'
 import { CheckpointThread } from './checkpoint/checkpoint-thread.js'
 import { Journal } from './wal/journal.js'
@@ -42,6 +42,7 @@ import { ObjectIds } from './checkpoint/object-ids.js'
 import { SegmentArchive } from './wal/segment-archive.js'
 import { StoreSnapshot } from './lmdb/store-snapshot.js'
 import { JournalSink } from './wal/journal-sink.js'
+import { WatchedEnvironment } from './watched-environment.js'
 
 export interface StoreOptions extends CheckpointEvents {
   readonly folder: string
@@ -85,9 +86,10 @@ export class Store implements Rows {
   /** @throws UsageError, CorruptionError: one sentence why this folder cannot be opened */
   static open(options: StoreOptions): Store {
     const folder = new DataFolder(options.folder, options.isCompanion, options.swap)
-    let environment: Environment | undefined
+    let environment: WatchedEnvironment | undefined
     try {
-      environment = new Environment(folder.store, 'both', undefined, options.bulkLoad)
+      environment = new WatchedEnvironment(folder.store, 'both', undefined, options.bulkLoad)
+      environment.onCorruption = options.onCorruption
       const row = environment.read(Table.Meta, POSITION_KEY)
       return new Store(options, folder, environment, row === undefined ? EMPTY_POSITION : decodePosition(row))
     } catch (error) {

@@ -6,7 +6,8 @@ import { requestOf } from '../../src/resp/request.js'
 
 t.test('a refusal names the keys, is logged once for each piece and counted', async t => {
   const logged: string[] = []
-  const damages = new Damages(commandTable(), { warning: line => void logged.push(line) })
+  const reported: string[] = []
+  const damages = new Damages(commandTable(), { warning: line => void logged.push(line) }, what => reported.push(what))
   const error = new CorruptionError('page 1 is gone.')
   t.equal(damages.refuse(error, 'get', requestOf(['GET', 'a'])), "CORRUPT page 1 is gone. (key 'a')")
   const many = ['a', 'b\r\n', 'c', 'd', 'e', 'f'] as const
@@ -17,6 +18,7 @@ t.test('a refusal names the keys, is logged once for each piece and counted', as
   t.equal(damages.refuse(new CorruptionError('x'), 'ping', requestOf(['PING'])), 'CORRUPT x')
   t.equal(damages.refuse(error, 'get', undefined), 'CORRUPT page 1 is gone.')
   t.same(damages.infoFields(), { damaged_pieces: 2, damage_refusals: 4 })
+  t.equal(reported[0], "page 1 is gone. (key 'a')")
   t.same(logged, [
     "'get' met damaged data and was refused (key 'a'): page 1 is gone.",
     "'ping' met damaged data and was refused: x",

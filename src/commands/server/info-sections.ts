@@ -168,6 +168,8 @@ export function persistenceFields(server: Server): Fields {
 export function storageFields({ durability, keyspace }: Server): Fields {
   const fields: Fields = {
     write_fault: durability.writeFault ?? durability.growthRefusal?.(0) ?? '',
+    data_corrupt: 0,
+    data_corruption: '',
     damaged_pieces: 0,
     damage_refusals: 0,
   }

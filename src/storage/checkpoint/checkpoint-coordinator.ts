@@ -21,6 +21,9 @@ import type { ReplayPoint } from '../wal/recovery.js'
 import { DirtyMemory } from './dirty-memory.js'
 import { WriteThrottle } from './write-throttle.js'
 
+/** LMDB's errors for a page of its file that makes no sense. */
+const CORRUPT_TREE = /MDB_(CORRUPTED|PAGE_NOTFOUND|CURSOR_FULL)/
+
 export interface CheckpointEvents {
   /** Called right after each cut: what is recorded now stands at the head of the new segment. */
   readonly onCut?: () => void
@@ -28,6 +31,8 @@ export interface CheckpointEvents {
   readonly extraRows?: () => readonly ExtraRow[]
   /** Writes that waited for a checkpoint (see `congested`) may go on. */
   readonly onRelieved?: () => void
+  /** A read or a checkpoint met corrupt data. */
+  readonly onCorruption?: (what: string) => void
   /** What a piece of a checkpoint took that others waited for, in ms; as LATENCY has it. */
   readonly took?: ((event: string, ms: number) => void) | undefined
 }
@@ -216,6 +221,8 @@ export class CheckpointCoordinator {
         this.backlog.over()
       },
       onFailed: () => {
+        const reason = this.checkpoints.failure ?? ''
+        if (CORRUPT_TREE.test(reason)) this.#parts.onCorruption?.(`a checkpoint failed: ${reason}`)
         arena.returned()
         ids.failed()
         this.memory.reset()
