@@ -22,6 +22,7 @@ const EXPECTED = `
   ${CALL} BLPOP l 0 => l a
   ${CALL} BLMOVE none l LEFT LEFT 0 => $-1
   ${CALL} BZPOPMAX z 0 => z e 1e+19
+  EVAL redis.call([[SET]],[[n]],0.1)return(redis.call([[GET]],[[n]])) 0 => 0.1
   XGROUP CREATE x g 0 MKSTREAM => +OK
   XADD x 5-0 f v => 5-0
   ${CALL} XREADGROUP GROUP g c BLOCK 0 STREAMS x > => x 5-0 f v

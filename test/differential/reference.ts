@@ -23,6 +23,7 @@ const REWORDED: readonly (readonly [RegExp, string])[] = [
     /The user executing the script can't [^\r]*?(key|channel)s? mentioned in the command( arguments)?/g,
     'ACL failure in script: No permissions to access a $1',
   ],
+  [/\$\d+\r\n(ERR ACL failure in script)/g, '$1'],
   [/HELLO AUTH </g, 'HELLO <proto> AUTH <'],
   [/, with args beginning with: \r/g, '\r'],
   [/Unbalanced \S+ list of streams[^\r]*/g, 'Unbalanced list of streams'],
