@@ -67,6 +67,11 @@ export class Generator {
     return this.#following.shift() ?? this.#from(ALL_KINDS)
   }
 
+  /** True in the middle of commands that belong together, such as a transaction. */
+  get isInSequence(): boolean {
+    return this.#following.length > 0
+  }
+
   /** What next() gives after the command that is being made. */
   follow(commands: readonly Command[]): void {
     this.#following.push(...commands)

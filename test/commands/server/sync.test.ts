@@ -91,8 +91,10 @@ t.test('snapshot and changes together are the data', { skip: findRedisServer() =
   const ours = await startInProcess(t, tempDir(t), { streamExactLag: false })
   const client = await ours.connect()
   const run = async () => {
-    for (let i = 0; i < COMMANDS; i++) {
+    for (let i = 0; i < COMMANDS || generator.isInSequence; i++) {
       const command = generator.next()
+      // As in Redis, it would pause writes until a replica acknowledges them, which a client in SYNC never does.
+      if (/^failover$/i.test(String(command[0]))) continue
       for (const words of [...consumersFirst(command), command]) await client.command(...words)
     }
     for (const words of [
@@ -103,8 +105,9 @@ t.test('snapshot and changes together are the data', { skip: findRedisServer() =
     }
   }
   const library = "#!lua name=l\nredis.register_function('f', function() return 1 end)"
-  t.equal(await client.text('FUNCTION', 'LOAD', library), '$1\r\nl\r\n')
   await run()
+  // After the random commands, which include FUNCTION FLUSH.
+  t.equal(await client.text('FUNCTION', 'LOAD', library), '$1\r\nl\r\n')
   const follower = new Follower(ours.port)
   t.teardown(() => follower.close())
   const folder = tempDir(t)
