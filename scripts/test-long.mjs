@@ -1,8 +1,9 @@
 // npm run test:long: the long forms. Every test file with its big counts (differential, crash, fuzz, examples), then
-// the conformance suite. Ends with 'N passed, N failed' over everything. Hours are fine here; each part prints as it
-// goes.
+// the conformance suite, with a new seed unless SEED is set. Ends with 'N passed, N failed' over everything. Hours are
+// fine here; each part prints as it goes.
 
 import { spawn } from 'node:child_process'
+import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
@@ -10,6 +11,7 @@ import { exitOnInstallError } from './install/steps.mjs'
 import { CONFORMANCE_TOOLS, requirePackages } from './install/system-packages.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
+const SEED = process.env.SEED || String(randomInt(2 ** 32))
 const LONG = {
   LONG: '1',
   DIFF_COUNT: '500000', // per protocol, of which there are two
@@ -94,9 +96,9 @@ const CONFORMANCE = [
 ]
 
 const total = { passed: 0, failed: 0, skipped: 0 }
-async function part(name, args) {
-  console.log(`\n== ${name}`)
-  const env = { ...LONG, ...process.env }
+async function part(name, args, sizes = LONG) {
+  console.log(`\n== ${name} (SEED=${SEED})`)
+  const env = { ...sizes, ...process.env, SEED }
   const run = spawn(process.execPath, args, { cwd: root, env, stdio: ['ignore', 'pipe', 'inherit'] })
   let counts = []
   createInterface(run.stdout).on('line', line => {
@@ -111,8 +113,10 @@ async function part(name, args) {
 
 await requirePackages(CONFORMANCE_TOOLS, 'to run the Redis suite').catch(exitOnInstallError)
 await part('tests, long forms', ['scripts/test.mjs'])
+await part('randomized tests at normal size, 20 seeds each', ['scripts/test.mjs', '--seeds', '20'], {})
 await part('cluster history checker', ['--import', 'tsx', 'test/cluster/checker/run.ts'])
 await part('conformance', ['test/conformance/run.mjs', ...CONFORMANCE])
 await part('conformance, servers started by the suite', ['test/conformance/run.mjs', '--spawn', ...CONFORMANCE])
+console.log(`SEED=${SEED} repeats this run`)
 console.log(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`)
 process.exit(total.failed === 0 ? 0 : 1)

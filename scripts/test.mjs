@@ -1,29 +1,59 @@
-// npm test [-- file-or-folder …]: builds the server and runs the test files, each in a process of its own. Ends with
-// the number of test cases: 'N passed, N failed, N skipped'. A full run uses precompiled modules; named files run from
-// source, so that failures point at their lines. TEST_TIMEOUT_S limits a file (300); TEST_JOBS files run at a time.
+// npm test [-- [--redis8] [--seeds N] file-or-folder …]: builds the server and runs the test files, each in a process
+// of its own. Ends with the number of test cases: 'N passed, N failed, N skipped'. Named files run from source, so that
+// failures point at their lines; other runs use precompiled modules. See docs/testing.md.
 
 import { spawn, spawnSync } from 'node:child_process'
-import { existsSync, readdirSync } from 'node:fs'
+import { randomInt } from 'node:crypto'
+import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { join } from 'node:path'
+import { join, relative, resolve as resolvePath } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
 import { Parser } from 'tap-parser'
 import { compileTests } from './compile-tests.mjs'
 import { countCases } from './count-cases.mjs'
 import { programTarget } from './install/program.mjs'
 import { exitOnInstallError } from './install/steps.mjs'
 import { OPTIONAL_TEST_TOOLS, requirePackages, TEST_TOOLS } from './install/system-packages.mjs'
+import { isRandomized, testFiles, usesRedis8 } from './test-files.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 300) * 1000
 // Many files mostly wait for servers and timers.
 const JOBS = Number(process.env.TEST_JOBS ?? availableParallelism() + 1)
 
-function testFiles(folder) {
-  return readdirSync(join(root, folder), { withFileTypes: true, recursive: true })
-    .filter(entry => entry.isFile() && entry.name.endsWith('.test.ts'))
-    .map(entry => join(entry.parentPath ?? entry.path, entry.name).slice(root.length))
-    .sort()
+function refuse(message) {
+  console.error(`test: ${message}`)
+  process.exit(1)
+}
+
+function commandLine() {
+  try {
+    return parseArgs({ allowPositionals: true, options: { redis8: { type: 'boolean' }, seeds: { type: 'string' } } })
+  } catch (error) {
+    return refuse(error.message)
+  }
+}
+
+/** The runs that the command line asks for: a file, the name it is reported under, and its own variables. */
+function plan({ positionals, values: { redis8, seeds } }) {
+  if (redis8 && !process.env.REDIS8_SERVER) refuse('--redis8 needs REDIS8_SERVER, the path of a redis-server 8.8')
+  if (seeds !== undefined && !/^[1-9]\d{0,3}$/.test(seeds)) refuse('--seeds takes a count from 1 to 9999')
+  const files = (positionals.length > 0 ? positionals : ['test'])
+    .map(path => relative(root, resolvePath(root, path)))
+    .flatMap(path => {
+      if (!existsSync(join(root, path))) refuse(`${path} does not exist`)
+      return path.endsWith('.ts') ? path : testFiles(root, path)
+    })
+    .filter(file => !redis8 || usesRedis8(root, file))
+  const variables = redis8 ? { SDK_DEPLOYMENTS: process.env.SDK_DEPLOYMENTS ?? 'redis8' } : {}
+  if (seeds === undefined) return files.map(file => ({ file, name: file, variables }))
+  const randomized = files.filter(file => isRandomized(root, file))
+  const first = Number(process.env.SEED || randomInt(2 ** 32))
+  // Far apart, because a test may count upwards from its seed.
+  return Array.from({ length: Number(seeds) }, (_, i) => String((first + i * 1_000_003) % 2 ** 32)).flatMap(SEED =>
+    randomized.map(file => ({ file, name: `${file} (SEED=${SEED})`, variables: { ...variables, SEED } })),
+  )
 }
 
 function build() {
@@ -31,24 +61,21 @@ function build() {
   if (hasAddon && programTarget.stamp().isCurrent) return
   const script = hasAddon ? 'scripts/build.mjs' : 'scripts/install.mjs'
   const built = spawnSync(process.execPath, [script], { cwd: root, stdio: 'inherit' })
-  if (built.status !== 0) {
-    console.error('test: the build failed, so no test was run')
-    process.exit(1)
-  }
+  if (built.status !== 0) refuse('the build failed, so no test was run')
 }
 
 /** Runs one file; a crash, a time-out or a run without an assertion counts as one failure. */
-async function run(file, total) {
+async function run({ file, name, variables }, total) {
   const began = performance.now()
   // The tap library's own time limit is off: the one here covers the whole file.
-  const env = { MILLRACE_VERIFY_CHECKPOINTS: '1', ...process.env, TAP_TIMEOUT: '0' }
+  const env = { MILLRACE_VERIFY_CHECKPOINTS: '1', ...process.env, ...variables, TAP_TIMEOUT: '0' }
   const child = spawn(process.execPath, argumentsFor(file), {
     cwd: root,
     env,
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   const parser = new Parser()
-  const counts = countCases(parser, file)
+  const counts = countCases(parser, name)
   let output = ''
   let late = false
   child.stdout.on('data', chunk => (output += chunk))
@@ -64,11 +91,11 @@ async function run(file, total) {
   ])
   clearTimeout(timer)
   if (status !== 0 && counts.failures.length === 0) {
-    counts.failures.push(`${file} > ${late ? `not done after ${TIMEOUT_MS / 1000} s` : `ended with ${status}`}`)
+    counts.failures.push(`${name} > ${late ? `not done after ${TIMEOUT_MS / 1000} s` : `ended with ${status}`}`)
   }
   const fine = counts.failures.length === 0
   const seconds = ((performance.now() - began) / 1000).toFixed(1)
-  console.log(`[${++total.files}/${files.length}] ${fine ? 'ok' : 'FAILED'} ${file}: ${summary(counts)}, ${seconds} s`)
+  console.log(`[${++total.files}/${runs.length}] ${fine ? 'ok' : 'FAILED'} ${name}: ${summary(counts)}, ${seconds} s`)
   if (!fine) console.log(output.replace(/^ *ok \d.*\n/gm, '').replace(/^/gm, '    '))
   total.passed += counts.passed
   total.failures.push(...counts.failures)
@@ -79,20 +106,20 @@ function summary({ passed, failures, skips }) {
   return `${passed} passed, ${failures.length} failed, ${skips.length} skipped`
 }
 
+const asked = commandLine()
+const runs = plan(asked)
 await requirePackages(TEST_TOOLS, 'to run the tests').catch(exitOnInstallError)
 await requirePackages(OPTIONAL_TEST_TOOLS, 'to test the console, the metrics and the cluster').catch(error =>
   console.warn(`test: ${error.message}`),
 )
 build()
-const asked = process.argv.slice(2)
-const files =
-  asked.length > 0 ? asked.flatMap(path => (path.endsWith('.ts') ? path : testFiles(path))) : testFiles('test')
-const moduleOf = asked.length > 0 ? undefined : await compileTests(root, join(root, '.compiled'))
+const isFromSource = asked.positionals.length > 0 && asked.values.seeds === undefined
+const moduleOf = isFromSource ? undefined : await compileTests(root, join(root, '.compiled'))
 const argumentsFor = file => (moduleOf === undefined ? ['--import', 'tsx', file] : [moduleOf(file)])
 const total = { files: 0, passed: 0, failures: [], skips: [] }
-const queue = [...files]
+const queue = [...runs]
 const lane = async () => {
-  for (let file = queue.shift(); file !== undefined; file = queue.shift()) await run(file, total)
+  for (let next = queue.shift(); next !== undefined; next = queue.shift()) await run(next, total)
 }
 await Promise.all(Array.from({ length: JOBS }, lane))
 if (total.skips.length > 0) console.log(`\nskipped:\n  ${total.skips.join('\n  ')}`)

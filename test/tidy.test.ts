@@ -114,6 +114,15 @@ t.test('no test is switched off', async t => {
   }
 })
 
+t.test('random tests follow the seed', async t => {
+  const unseeded = /Math\.random\(|from 'fast-check['/]|env\.SEED\b/
+  const sources = ['test/support/seeded.ts', 'test/support/fast-check.ts', 'test/tidy.test.ts']
+  t.same(
+    filesIn('test', ['.ts']).filter(path => !sources.includes(path) && unseeded.test(textOf(path))),
+    [],
+  )
+})
+
 t.test('each document has one title and no path of a machine', async t => {
   for (const path of documents) {
     const text = textOf(path).replace(/```[\s\S]*?```/g, '')

@@ -1,6 +1,6 @@
-import fc from 'fast-check'
 import t from 'tap'
 import { counterText, formatDouble, hexDigit, readDouble, readInt64 } from '../../src/base/numbers.js'
+import { fc } from '../support/fast-check.js'
 import { findRedisServer, startRedisServer } from '../support/redis-server.js'
 import { RespClient } from '../support/resp-client.js'
 

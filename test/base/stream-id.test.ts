@@ -1,5 +1,4 @@
 import t from 'tap'
-import fc from 'fast-check'
 import {
   compareIdAt,
   compareIds,
@@ -21,6 +20,7 @@ import {
   STREAM_ID_TEXT_BYTES_MAX,
 } from '../../src/base/stream-id.js'
 import type { StreamId } from '../../src/base/stream-id.js'
+import { fc } from '../support/fast-check.js'
 
 const U32 = fc.oneof(fc.constantFrom(0, 1, 0x1fffff, 0x200000, 0xffffffff), fc.integer({ min: 0, max: 0xffffffff }))
 const ID = fc.record({ msHi: U32, msLo: U32, seqHi: U32, seqLo: U32 })

@@ -1,4 +1,3 @@
-import fc from 'fast-check'
 import t from 'tap'
 import {
   exactDuration,
@@ -10,13 +9,14 @@ import {
   parsePosition,
   timeOfId,
 } from '../../console/lib/format.js'
+import { fc } from '../support/fast-check.js'
 
 t.test('JSON is indented without changing a value', async t => {
   const agrees = fc.property(
     fc.array(fc.jsonValue({ maxDepth: 5 })),
     value => indentJson(JSON.stringify(value)) === JSON.stringify(value, null, 2),
   )
-  t.doesNotThrow(() => fc.assert(agrees, { seed: 1 }))
+  t.doesNotThrow(() => fc.assert(agrees))
   t.equal(indentJson('{"a":1.0, "a":1e999}'), '{\n  "a": 1.0,\n  "a": 1e999\n}')
   t.equal(indentJson('{"cut'), undefined)
 })

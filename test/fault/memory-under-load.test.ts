@@ -1,11 +1,11 @@
 // Resident memory under constant load: what a fast load takes for a while - changed pages, the checkpoint's own copy of
 // them - goes back to the system although clients never stop asking. LOAD_MEMORY_MIB of data (192).
 
-import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
+import { noise } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
 
 t.setTimeout(600_000)
@@ -43,7 +43,7 @@ t.test('memory of a fast load goes back while a client keeps asking', async t =>
       await sleep(5)
     }
   })()
-  const text = randomBytes(ENTRY_BYTES / 2).toString('hex')
+  const text = noise(ENTRY_BYTES / 2).toString('hex')
   for (let done = 0; done < DATA_BYTES / ENTRY_BYTES; done += BATCH) {
     const stream = `stream${(done / BATCH) % STREAMS}`
     const adds = Array.from({ length: BATCH }, (_, i) =>

@@ -1,6 +1,5 @@
 // Diagnoses, the bounded index and the text form of names.
 
-import fc from 'fast-check'
 import t from 'tap'
 import { printable } from '../../src/base/printable.js'
 import { describeGroup, diagnose, worstFirst } from '../../src/http/health/diagnosis.js'
@@ -8,6 +7,7 @@ import { HealthIndex } from '../../src/http/health/health-index.js'
 import type { Observation } from '../../src/http/health/observation.js'
 import { fromName, toName, utf8Bytes } from '../../src/http/names.js'
 import { LatencyHistogram } from '../../src/metrics/latency-histogram.js'
+import { fc } from '../support/fast-check.js'
 
 const MINUTE = 60_000
 const QUIET: Observation = {
@@ -76,14 +76,14 @@ t.test('the index stays bounded, and two scans find the worst groups whatever it
           .join()
     )
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1 }))
+  t.doesNotThrow(() => fc.assert(property))
 })
 
 t.test('any name becomes printable text and comes back', async t => {
   const byte = fc.nat(255).map(code => String.fromCharCode(code))
   const piece = fc.oneof(byte, fc.constantFrom('\\', 'x41', '\xed\xa0\x80', utf8Bytes('é😀\u202e\ufeff\ufffd')))
   const property = fc.property(fc.string({ unit: piece }), raw => fromName(printable(toName(raw))) === raw)
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 2000 }))
+  t.doesNotThrow(() => fc.assert(property, { numRuns: 2000 }))
   t.equal(toName(`${utf8Bytes('größe')}\xff\n`), 'größe\\xff\\x0a')
 })
 

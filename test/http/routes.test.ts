@@ -1,12 +1,12 @@
 // The API, metrics and access control of one running server.
 
 import { spawnSync } from 'node:child_process'
-import { randomBytes } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { GetRoutes, PostRoutes } from '../../src/http/api.js'
 import { GET_SCHEMAS, POST_SCHEMAS } from '../../src/http/worker/schemas.js'
+import { noise } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'
 import { eventually, metric, NEEDS_PROMTOOL, startHttp } from './fixture.js'
 
@@ -288,7 +288,7 @@ t.test('health checks tell a busy thread and a full disk apart', async t => {
   t.equal(await http.status('/healthz'), 200)
   await eventually(() => run('SCRIPT KILL'))
   await ended
-  await redis.set('filler', randomBytes(2 << 20))
+  await redis.set('filler', noise(2 << 20))
   await run('CONFIG SET max-disk-bytes 1mb')
   t.equal(await http.reaches('disk-full'), 503)
   t.equal(metric(await http.text('/metrics'), 'state{state="disk-full"}'), 1)

@@ -8,7 +8,8 @@ import { Keyspace } from '../../src/keyspace/keyspace.js'
 import type { Database } from '../../src/keyspace/keyspace.js'
 import { Stream } from '../../src/types/stream/stream.js'
 import { StringValue } from '../../src/types/string/string-value.js'
-import { Seeded, seeded } from '../support/seeded.js'
+import { seeded } from '../support/seeded.js'
+import type { Seeded } from '../support/seeded.js'
 import { append } from '../types/stream/stream-fixture.js'
 
 const NOW_MS = 1_700_000_000_000
@@ -76,7 +77,7 @@ t.test('an expired key is gone for find, peek, keys, scan and random, and told o
   )
   t.same(db.expireSome(2), { removed: 2, more: true })
   t.same(db.expireSome(2), { removed: 1, more: false })
-  const random = new Seeded(1)
+  const random = seeded()
   t.equal(db.random(() => random.fraction())?.name, 'stays')
   t.same(
     db.scan(0n, 10).entries.map(entry => entry.name),

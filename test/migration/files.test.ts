@@ -8,7 +8,7 @@ import { checkTool } from '../../src/cli/admin/check.js'
 import { exportTool } from '../../src/cli/admin/export.js'
 import { dumpStreamTool } from '../../src/cli/admin/stream-dump.js'
 import { loadStreamTool } from '../../src/cli/admin/stream-load.js'
-import { Seeded } from '../support/seeded.js'
+import { SEED, Seeded, seeded } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'
 import {
   CRASHES_REDIS7,
@@ -28,7 +28,6 @@ import {
 import type { Peer } from './peers.js'
 
 const ROUNDS = Number(process.env.MIGRATION_ROUNDS ?? 1)
-const SEED = Number(process.env.SEED ?? 1)
 /** Nothing may change between writing a file and comparing. */
 const TIMED = [/EXPIRE|SETEX| [PE]X|RESTORE \S+ [1-9]|XSCHEDULE|XCFG(SET|RESTORE) \S+ [^I]|FLUSHALL/]
 
@@ -95,7 +94,7 @@ t.test('keys that span many checkpoints', { skip: REDIS7.skip }, async t => {
       redis.call('RPUSH', 'l', text) redis.call('APPEND', 'compressed', text)
     end`
   await redis.client.text('EVAL', fill, 0)
-  await redis.client.text('SET', 'plain', new Seeded(1).bytes(1_500_000))
+  await redis.client.text('SET', 'plain', seeded().bytes(1_500_000))
   await redis.client.text('SAVE')
   const dir = tempDir(t)
   // maxmemory lowers the limit on dirty data, and the small cache evicts what was written.

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { info, Proxy, until } from '../replication/harness.js'
 import { RespClient } from '../support/resp-client.js'
-import { Seeded } from '../support/seeded.js'
+import { SEED, Seeded, seeded } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import type { Teardown } from '../support/temp-dir.js'
@@ -24,7 +24,6 @@ import {
 import type { Peer, Product } from './peers.js'
 
 const ROUNDS = Number(process.env.MIGRATION_ROUNDS ?? 0) + 3
-const SEED = Number(process.env.SEED ?? 1)
 const FIELD_EXPIRY = /\bH(P?EXPIRE|[GS]ETEX)/
 /** Timers would go on changing the data during a comparison. */
 const TIMERS = /MAXAGE|XSCHEDULE \S+ (IN 2500|AT \d\d)/
@@ -136,7 +135,7 @@ for (const [n, product] of PRODUCTS.entries()) {
 
 t.test('a full sync that cannot be loaded leaves the old data', { skip: REDIS8.skip }, async t => {
   const target = millrace(t)
-  const [primary, replica] = await Promise.all([redis(t, REDIS8, new Seeded(1)).start(), target.start()])
+  const [primary, replica] = await Promise.all([redis(t, REDIS8, seeded()).start(), target.start()])
   await primary.client.lines(['SET new 1', 'ARSET array 0 x'])
   await replica.client.lines(['SET old 1', `REPLICAOF 127.0.0.1 ${primary.port}`])
   await until('it has failed', () => target.failures().length > 0)

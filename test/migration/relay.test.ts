@@ -5,7 +5,7 @@ import { BufferedTransaction } from '../../src/replication/buffered-transaction.
 import { requestOf } from '../../src/resp/request.js'
 import { info, startNode, until } from '../replication/harness.js'
 import { RespClient } from '../support/resp-client.js'
-import { Seeded } from '../support/seeded.js'
+import { seeded } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import { differences, NOT_PROPAGATED, randomCommands, REDIS7, REDIS8, startRedis, VALKEY } from './peers.js'
@@ -41,7 +41,7 @@ for (const [source, target] of [
     if (target === REDIS7) await primary.client.lines(['HPERSIST h FIELDS 2 b c'])
     await compare('newer commands')
     const unsupported = target === REDIS7 ? /\bH(P?EXPIRE|[GS]ETEX)/ : /XNACK/
-    await randomCommands(primary, new Seeded(1), [...NOT_PROPAGATED, unsupported])
+    await randomCommands(primary, seeded(), [...NOT_PROPAGATED, unsupported])
     await compare('random commands')
     t.equal((await info(await RespClient.connect(relay.port))).sync_full, '1')
   })

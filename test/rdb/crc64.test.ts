@@ -1,6 +1,6 @@
 import t from 'tap'
 import { hasCrc64, putCrc64 } from '../../src/rdb/crc64.js'
-import { Seeded } from '../support/seeded.js'
+import { seeded } from '../support/seeded.js'
 
 function sumOf(bytes: Buffer): bigint {
   const target = Buffer.concat([bytes, Buffer.alloc(8)])
@@ -24,7 +24,7 @@ t.test('the check value is that of the polynomial', async t => {
 })
 
 t.test('in blocks or bit by bit, the sum is the same', async t => {
-  const random = new Seeded(64)
+  const random = seeded()
   for (let length = 0; length < 330; length++) {
     const bytes = random.bytes(length)
     t.equal(sumOf(bytes), plainSumOf(bytes), `${length} bytes`)
@@ -32,7 +32,7 @@ t.test('in blocks or bit by bit, the sum is the same', async t => {
 })
 
 t.test('a sum is recognized, a changed byte noticed', async t => {
-  const bytes = new Seeded(65).bytes(108)
+  const bytes = seeded().bytes(108)
   putCrc64(bytes, 100, 100)
   t.ok(hasCrc64(bytes, 100, 100))
   for (let at = 0; at < 108; at++) {

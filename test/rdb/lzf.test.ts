@@ -1,7 +1,7 @@
 import t from 'tap'
 import { decompress } from '../../src/rdb/lzf.js'
 import { PayloadError } from '../../src/rdb/payload-error.js'
-import { Seeded } from '../support/seeded.js'
+import { seeded } from '../support/seeded.js'
 
 const run = (...bytes: number[]) => Buffer.from(bytes)
 
@@ -36,7 +36,7 @@ t.test('what is cut off, points before the start or has another length is refuse
 })
 
 t.test('no bytes at all make it read or write elsewhere', async t => {
-  const random = new Seeded(7)
+  const random = seeded()
   for (let i = 0; i < 3000; i++) {
     const length = random.below(60)
     try {

@@ -1,7 +1,7 @@
-import fc from 'fast-check'
 import t from 'tap'
 import { parseOne, RequestParser } from '../../src/resp/request-parser.js'
 import { Request } from '../../src/resp/request.js'
+import { fc } from '../support/fast-check.js'
 import { findRedisServer, startRedisServer } from '../support/redis-server.js'
 import { encodeCommand, RespClient } from '../support/resp-client.js'
 

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { commandTable } from '../../src/commands/all-commands.js'
 import { Flag } from '../../src/commands/table/spec.js'
-import { Seeded } from '../support/seeded.js'
+import { SEED, Seeded } from '../support/seeded.js'
 import { Workload } from './workload.js'
 
 const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 200)
@@ -46,7 +46,7 @@ t.test('the workload sends every command of the table, with a valid number of ar
 })
 
 t.test('a server that crashes again and again stays equal to one that never does', async t => {
-  const { status, stdout, stderr } = simulate(['--crashes', String(CRASHES), '--seed', process.env.SEED ?? '1'])
+  const { status, stdout, stderr } = simulate(['--crashes', String(CRASHES), '--seed', String(SEED)])
   if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
   t.comment(stdout)
   const counts = JSON.parse(stdout) as Record<string, number>
@@ -58,7 +58,7 @@ t.test('a server that crashes again and again stays equal to one that never does
 
 t.test('the same holds with everything unloaded after every command', async t => {
   const crashes = String(Math.ceil(CRASHES / 7))
-  const { status, stdout, stderr } = simulate(['--unload', '--crashes', crashes, '--seed', process.env.SEED ?? '1'])
+  const { status, stdout, stderr } = simulate(['--unload', '--crashes', crashes, '--seed', String(SEED)])
   if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
   const counts = JSON.parse(stdout) as Record<string, number>
   for (const event of ['unloading', 'everything unloaded', 'cold read']) t.ok(counts[event] > counts.crashes, event)
@@ -66,7 +66,7 @@ t.test('the same holds with everything unloaded after every command', async t =>
 
 t.test('delivery policies follow their model through crashes', async t => {
   const crashes = String(Math.ceil(CRASHES / 4))
-  const { status, stdout, stderr } = simulate(['--model', '--crashes', crashes, '--seed', process.env.SEED ?? '1'])
+  const { status, stdout, stderr } = simulate(['--model', '--crashes', crashes, '--seed', String(SEED)])
   if (!t.equal(status, 0, 'every reply is the predicted one', { stderr })) return
   const counts = JSON.parse(stdout) as Record<string, number>
   const groups = ['timed-out', 'redelivered', 'dead-lettered', 'blocked by order']

@@ -1,4 +1,8 @@
-// Seeded randomness: a failing run prints its seed, and SEED=<n> repeats it.
+// Seeded randomness. The runner takes a test file for randomized if it imports `SEED` or `seeded`, however indirectly.
+
+/** The default is fixed, so that one commit gives one result. */
+export const SEED = Number(process.env.SEED || 20261130)
+if (SEED !== SEED >>> 0) throw new Error(`SEED must be an integer from 0 to 4294967295, not '${process.env.SEED}'`)
 
 /** Small, fast generator (xorshift over 32 bits); quality is ample for choosing test cases. */
 export class Seeded {
@@ -43,11 +47,12 @@ export class Seeded {
   }
 }
 
-/**
- * The generator of this run: SEED from the environment, else one derived from the process; print `seed` in the test.
- */
+/** The generator of this run. */
 export function seeded(): Seeded {
-  const given = process.env.SEED
-  if (given !== undefined) return new Seeded(Number(given))
-  return new Seeded((process.pid * 2654435761 + Math.floor(performance.timeOrigin)) >>> 0)
+  return new Seeded(SEED)
+}
+
+/** Bytes that do not compress, the same in every run: filler whose content decides nothing. */
+export function noise(length: number): Buffer {
+  return new Seeded(1).bytes(length)
 }

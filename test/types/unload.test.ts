@@ -16,7 +16,7 @@ import { StringValue } from '../../src/types/string/string-value.js'
 import { specOf } from '../../src/types/types.js'
 import { ZsetValue } from '../../src/types/zset/zset-value.js'
 import { MemoryRows } from '../support/memory-rows.js'
-import { Seeded } from '../support/seeded.js'
+import { seeded } from '../support/seeded.js'
 import { append } from './stream/stream-fixture.js'
 
 const LIMITS = { entriesMax: 128, valueBytesMax: 64, memberBytesMax: 64 }
@@ -222,7 +222,7 @@ t.test('deferred DELREF ranges do not pile up in a stream that is unloaded betwe
 })
 
 t.test('random work gives the same stream with and without unloading', async t => {
-  const random = new Seeded(7)
+  const random = seeded()
   const rows = new MemoryRows()
   const make = (rows: MemoryRows): Stream => filled(streamOf(rows, 300), 90, PARTS.groups)
   const plain = make(new MemoryRows())

@@ -8,14 +8,13 @@ import { digestOfKey } from '../../../src/commands/server/debug-digest.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../../net/tls/fixture.js'
 import { Workload } from '../../simulation/workload.js'
 import { startInProcess } from '../../support/in-process.js'
-import { Seeded } from '../../support/seeded.js'
+import { SEED, Seeded } from '../../support/seeded.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, runCli, startEtcd, until } from '../harness.js'
 import { reservePort } from '../network.js'
 
 const ROUNDS = Number(process.env.RESHARD_ROUNDS ?? 1)
-const FIRST_SEED = Number(process.env.SEED ?? 1)
 const SLOT = hashSlot('{b}')
 const KEY = /^((stream|string|hash|list|set|zset)\d|dead|hll2?|lex|(long)+)$/
 
@@ -100,7 +99,7 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
   t.beforeEach(() => Promise.all([source.run(...reset), target.run(...reset)]))
 
   await t.test('random data and random writes during the copy arrive exactly, and survive a replay', async t => {
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + ROUNDS; seed++) {
+    for (let seed = SEED; seed < SEED + ROUNDS; seed++) {
       const workload = new Workload(new Seeded(seed), { nowMs: () => nowMs, port: () => source.port })
       const send = async (commands: (readonly string[])[]): Promise<void> => {
         for (const command of commands.filter(([name]) => !/^(FLUSH|MULTI|EXEC|DISCARD|DEBUG|MIGRATE)/.test(name))) {

@@ -1,10 +1,10 @@
 // Moves a stream that is larger than the memory budget, under writes. RESHARD_MIB sets its size, such as 1024.
 
-import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { Cluster } from 'ioredis'
 import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
+import { noise } from '../../support/seeded.js'
 import { needsEtcd, startCluster } from '../harness.js'
 
 const MIB = Number(process.env.RESHARD_MIB ?? 0)
@@ -18,8 +18,8 @@ t.test('a stream larger than memory', options, async t => {
   const [source, target] = c.nodes
   const client = new Cluster([{ host: '127.0.0.1', port: source.port }])
   t.teardown(() => client.disconnect())
-  const noise = randomBytes(1 << 20)
-  const valueOf = (n: number): Buffer => noise.subarray((n * 1021) % 1_000_000).subarray(0, 1024)
+  const filler = noise(1 << 20)
+  const valueOf = (n: number): Buffer => filler.subarray((n * 1021) % 1_000_000).subarray(0, 1024)
   let length = 0
   await client.xgroup('CREATE', KEY, 'g', 0, 'MKSTREAM')
   while (length < MIB * 1024) {

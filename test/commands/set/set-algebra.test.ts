@@ -3,7 +3,7 @@ import { keyCommands } from '../../../src/commands/keys/key-commands.js'
 import { setCommands } from '../../../src/commands/set/set-commands.js'
 import { stringCommands } from '../../../src/commands/string/string-commands.js'
 import { FakeContext } from '../../support/fake-context.js'
-import { Seeded } from '../../support/seeded.js'
+import { seeded } from '../../support/seeded.js'
 
 const context = () => new FakeContext([...setCommands, ...keyCommands, ...stringCommands])
 
@@ -53,7 +53,7 @@ t.test('SINTERCARD stops at its limit', async t => {
 })
 
 t.test('results equal those of a model, for sets of all sizes', async t => {
-  const rng = new Seeded(Number(process.env.SEED ?? 7))
+  const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   for (let round = 0; round < 40; round++) {
     const ctx = context()

@@ -1,5 +1,5 @@
 import { execFile, spawnSync } from 'node:child_process'
-import { constants, createPrivateKey, randomBytes } from 'node:crypto'
+import { constants, createPrivateKey } from 'node:crypto'
 import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ConnectionOptions } from 'node:tls'
@@ -10,6 +10,7 @@ import { runMailboxTool } from '../../../src/sdk/mailbox/mailbox-tool.js'
 import { runWorkerCommand } from '../../../src/sdk/worker/worker-command.js'
 import { freePort } from '../../support/redis-server.js'
 import { RespClient } from '../../support/resp-client.js'
+import { noise } from '../../support/seeded.js'
 import { startServer } from '../../support/start-server.js'
 import { NEEDS_OPENSSL, startTlsServer } from './fixture.js'
 
@@ -61,7 +62,7 @@ t.test('TLS', NEEDS_OPENSSL, async t => {
   t.test('ioredis sends and receives large values and pipelines', async t => {
     const redis = new Redis({ host: options.host, port, tls: options })
     t.teardown(() => redis.disconnect())
-    const value = randomBytes(5 * MIB)
+    const value = noise(5 * MIB)
     await redis.set('large', value)
     t.ok(value.equals((await redis.getBuffer('large'))!))
     const counts = Array.from({ length: 500 }, (_, i) => i + 1)

@@ -1,6 +1,5 @@
 // The composite sequence: bytes, order, limits.
 
-import fc from 'fast-check'
 import t from 'tap'
 import {
   beforeEpoch,
@@ -14,13 +13,12 @@ import {
   parseSeq,
   seqOf,
 } from '../../../src/sdk/mailbox/mailbox-seq.js'
-import { seeded } from '../../support/seeded.js'
+import { fc } from '../../support/fast-check.js'
 
 const part = fc.record({
   epoch: fc.integer({ min: 0, max: 65535 }),
   offset: fc.integer({ min: 0, max: LOG_OFFSET_MAX }),
 })
-const { seed } = seeded()
 
 t.test('vectors, bit by bit', async t => {
   const vectors: readonly (readonly [number, number, string])[] = [
@@ -57,7 +55,6 @@ t.test('only 16 lower-case hex digits are a sequence', async t => {
 })
 
 t.test('byte order of the text, numeric order, and order of (epoch, offset) are one', async t => {
-  t.comment(`SEED=${seed}`)
   const property = fc.property(part, part, (a, b) => {
     const [x, y] = [mailboxSeq(a.epoch, a.offset), mailboxSeq(b.epoch, b.offset)]
     const numeric = x < y ? -1 : x > y ? 1 : 0
@@ -65,7 +62,7 @@ t.test('byte order of the text, numeric order, and order of (epoch, offset) are 
     const parts = Math.sign(a.epoch - b.epoch || a.offset - b.offset)
     return numeric === bytes && numeric === parts && maxSeq(x, y) === (numeric < 0 ? y : x)
   })
-  t.doesNotThrow(() => fc.assert(property, { seed, numRuns: 500 }))
+  t.doesNotThrow(() => fc.assert(property, { numRuns: 500 }))
 })
 
 t.test('a later epoch lies above all of an earlier one, its beginning just below its first event', async t => {

@@ -2,7 +2,7 @@ import t from 'tap'
 import { Environment, sealValue, VALUE_CRC_BYTES } from '../../../src/storage/lmdb/environment.js'
 import { PageWriter } from '../../../src/storage/lmdb/page-writer.js'
 import { idKey, Table } from '../../../src/storage/row.js'
-import { Seeded } from '../../support/seeded.js'
+import { seeded } from '../../support/seeded.js'
 import { temporaryFolder } from '../wal/journal-fixture.js'
 
 const PAGES = 100
@@ -12,7 +12,7 @@ t.test('compression pauses for random pages and resumes for others, and all read
   const environment = new Environment(temporaryFolder(t))
   const writer = new PageWriter(environment)
   const stored = environment.root.openDB<Buffer, Buffer>('pages', { encoding: 'binary', keyEncoding: 'binary' })
-  const random = new Seeded(1)
+  const random = seeded()
   const values: Buffer[] = []
   const storedPlain = (make: () => Buffer): number =>
     environment.root.transactionSync(() => {

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { MemoryRows } from '../../support/memory-rows.js'
 import { HashValue } from '../../../src/types/hash/hash-value.js'
-import { Seeded } from '../../support/seeded.js'
+import { seeded } from '../../support/seeded.js'
 
 const LIMITS = { entriesMax: 512, valueBytesMax: 64 }
 
@@ -58,7 +58,7 @@ t.test('limits that were lowered meet a hash at its next change', async t => {
 })
 
 t.test('hashes of every size equal a model through flushes, evictions, reloads and copies', async t => {
-  const rng = new Seeded(Number(process.env.SEED ?? 20261130))
+  const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   for (const [universe, valueBytes] of [
     [40, 20],

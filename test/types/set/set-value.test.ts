@@ -1,7 +1,7 @@
 import t from 'tap'
 import { MemoryRows } from '../../support/memory-rows.js'
 import { SetValue } from '../../../src/types/set/set-value.js'
-import { Seeded } from '../../support/seeded.js'
+import { seeded } from '../../support/seeded.js'
 
 const INTEGERS_MAX = 512
 
@@ -48,7 +48,7 @@ t.test('one integer more than set-max-intset-entries makes a hashtable', async t
 })
 
 t.test('sets of every size equal a model through flushes, evictions, reloads and copies', async t => {
-  const rng = new Seeded(Number(process.env.SEED ?? 20261130))
+  const rng = seeded()
   t.comment(`SEED=${rng.seed}`)
   for (const [universe, make] of [
     [300, (i: number) => String(i * 7 - 500)],

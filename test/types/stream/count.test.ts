@@ -1,6 +1,6 @@
 import t from 'tap'
-import fc from 'fast-check'
 import { addCounts, countOf, getCount, putCount, subtractCounts } from '../../../src/types/stream/count.js'
+import { fc } from '../../support/fast-check.js'
 
 const COUNT = fc.oneof(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), fc.bigInt(-100n, 100n)).map(countOf)
 

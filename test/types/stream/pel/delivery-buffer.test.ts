@@ -8,7 +8,7 @@ import type { Row } from '../../../../src/storage/row.js'
 import type { ConsumerGroup } from '../../../../src/types/stream/groups/group.js'
 import { Stream } from '../../../../src/types/stream/stream.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
-import { Seeded } from '../../../support/seeded.js'
+import { SEED, Seeded } from '../../../support/seeded.js'
 import { append, reopened, textOf } from '../stream-fixture.js'
 
 class BufferingRows extends MemoryRows {
@@ -120,7 +120,7 @@ function history(rows: MemoryRows, seed: number): { seen: unknown[]; buffered: n
 
 t.test('a group behaves the same with and without a buffer', async t => {
   let buffered = 0
-  for (let seed = 1; seed <= 60; seed++) {
+  for (let seed = SEED; seed < SEED + 60; seed++) {
     const result = history(new BufferingRows(), seed)
     assert.deepEqual(result.seen, history(new MemoryRows(), seed).seen, `seed ${seed}`)
     buffered += result.buffered

@@ -1,0 +1,8 @@
+// fast-check with the seed of this run.
+
+import fc from 'fast-check'
+import { SEED } from './seeded.js'
+
+fc.configureGlobal({ seed: SEED })
+
+export { fc }
