@@ -29,7 +29,12 @@ export function unlessDamaged<T>(work: () => T, otherwise: T): T {
 
 /** Bad flag, configuration or data folder: one sentence for the operator; exit status 1. */
 export class UsageError extends Error {
-  override readonly name = 'UsageError'
+  override readonly name: string = 'UsageError'
+}
+
+/** The store cannot be used, for a reason other than corruption. */
+export class StoreError extends UsageError {
+  override readonly name = 'StoreError'
 }
 
 export const replyErrors = {

@@ -2,7 +2,7 @@
 // server, when its state can no longer be trusted. Used by: executor, later-replies.
 
 import { isAllocationFailure } from '../base/allocation.js'
-import { CorruptionError, ReplyError, replyErrors } from '../base/errors.js'
+import { CorruptionError, ReplyError, replyErrors, StoreError } from '../base/errors.js'
 import type { Request } from '../resp/request.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import type { ExecutorParts } from './executor-parts.js'
@@ -47,6 +47,7 @@ export class Failures {
     }
     // In the middle of a change the rest of it would be missing, and nothing can take back what was done.
     const unchanged = this.#host.keyspace.rows.misses.armed || onlyReads(this.#parts.table, doing)
+    if (unchanged && error instanceof StoreError) return `IOERR ${error.message}`
     return unchanged && isAllocationFailure(error) ? replyErrors.noMemory : undefined
   }
 }
@@ -58,7 +59,8 @@ export function onlyReads(table: ExecutorParts['table'], name: string): boolean 
 
 /** For the log, when `error` ends the server. */
 export function stopText(error: unknown, doing: string): string {
-  if (error instanceof CorruptionError) return `The server stops in '${doing}': ${error.message}`
+  if (error instanceof CorruptionError || error instanceof StoreError)
+    return `The server stops in '${doing}': ${error.message}`
   const what = error instanceof Error ? (error.stack ?? error.message) : String(error)
   return `A defect was met while running '${doing}'; the server stops. Please report this: ${what}`
 }

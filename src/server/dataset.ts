@@ -36,6 +36,8 @@ export interface DatasetParts {
   readonly overrides: StoreOverrides
   /** Records a LATENCY sample. */
   readonly took: (event: string, ms: number) => void
+  /** See CheckpointEvents. */
+  readonly onStoreDisabled: (reason: string) => void
   /** It is built on this dataset, so it is not there during construction. */
   executor(): Executor
 }
@@ -194,7 +196,18 @@ export class Dataset {
     const onCorruption = (what: string): void => this.integrity.report(what)
     return openStore(
       config,
-      { log, clock, took, ...overrides, onCut, onRelieved, onCorruption, extraRows, swap },
+      {
+        log,
+        clock,
+        took,
+        ...overrides,
+        onDisabled: this.#parts.onStoreDisabled,
+        onCut,
+        onRelieved,
+        onCorruption,
+        extraRows,
+        swap,
+      },
       memory.dirtyBytesMax,
       memory.budget.plan,
     )

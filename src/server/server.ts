@@ -162,6 +162,7 @@ export class MillraceServer implements Server {
         bulkLoad: options.bulkLoad,
       },
       took: this.#took,
+      onStoreDisabled: reason => this.#shutdown.storeDisabled(reason),
       executor: () => this.#executor,
     })
     this.#outputLimits = new OutputLimits(values.clientOutputBufferLimit, message => log.warning(message))

@@ -1,4 +1,4 @@
-// The ways a server ends: an orderly shutdown, a failed startup, an interrupted script and a defect.
+// The ways a server ends: an orderly shutdown, a failed startup, a disabled store, an interrupted script and a defect.
 
 import type { Clock } from '../base/clock.js'
 import { ReplyError } from '../base/errors.js'
@@ -53,13 +53,26 @@ export class Shutdown {
   }
 
   close(options: { save?: boolean; now?: boolean }): Promise<void> {
-    this.#ending ??= this.#end(options.save !== false, options.now === true)
+    if (this.#ending === undefined) this.#parts.log.notice('User requested shutdown...')
+    this.#ending ??= this.#end(options.save !== false, options.now === true, 0)
     return this.#ending
   }
 
   startupFailed(): Promise<void> {
     this.#parts.dataset.stopped = true
     return this.#ending ?? this.#release(false)
+  }
+
+  /** Only a restart makes the store usable again. The shutdown is orderly, so that a replica can take over. */
+  storeDisabled(reason: string): void {
+    const { log, executor, tasks } = this.#parts
+    log.warning(
+      `The server stops: a write to store/data.mdb failed (${reason}), and LMDB refuses all access after it. ` +
+        'The journal has every acknowledged write. Check the disk, then start the server again.',
+    )
+    executor.hold(true)
+    for (const task of tasks) task.stop()
+    this.#ending ??= this.#end(false, false, 1)
   }
 
   /** A defect of ours: what was executed before it goes to the journal, then the process must end. */
@@ -84,9 +97,8 @@ export class Shutdown {
     this.#ending ??= this.#release(false).then(() => onStopped?.(0))
   }
 
-  async #end(save: boolean, now: boolean): Promise<void> {
+  async #end(save: boolean, now: boolean, code: number): Promise<void> {
     const { log, clock, dataset, listener, executor, sessions, onStopped } = this.#parts
-    log.notice('User requested shutdown...')
     this.#parts.onStopping?.()
     dataset.cancelLoading()
     listener.stopAccepting()
@@ -105,7 +117,7 @@ export class Shutdown {
     await this.#release(save)
     this.#parts.clusterNode?.closed()
     log.notice('Millrace is now ready to exit, bye bye...')
-    onStopped?.(0)
+    onStopped?.(code)
   }
 
   async #release(save: boolean): Promise<void> {

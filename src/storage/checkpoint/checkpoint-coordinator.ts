@@ -31,6 +31,8 @@ export interface CheckpointEvents {
   readonly extraRows?: () => readonly ExtraRow[]
   /** Writes that waited for a checkpoint (see `congested`) may go on. */
   readonly onRelieved?: () => void
+  /** A failed write has disabled LMDB: the store must be closed. The journal has every change. */
+  readonly onDisabled?: (reason: string) => void
   /** A read or a checkpoint met corrupt data. */
   readonly onCorruption?: (what: string) => void
   /** What a piece of a checkpoint took that others waited for, in ms; as LATENCY has it. */
@@ -228,6 +230,7 @@ export class CheckpointCoordinator {
         this.memory.reset()
         this.backlog.over()
       },
+      onFatal: reason => this.#parts.onDisabled?.(reason),
       took: (what, us) => took?.(what, us / 1000),
     }
   }

@@ -44,6 +44,8 @@ export interface WriterReply {
   readonly run: number
   /** Undefined when the transaction is committed and on the device. */
   readonly failure: string | undefined
+  /** After this failure LMDB neither reads nor writes until the store is reopened. */
+  readonly isFatal?: boolean
   readonly reclaimed: Reclaimed
 }
 
@@ -69,6 +71,7 @@ class Writer {
   #bytesMax = Infinity
   /** Ids reclaimed ahead of a run; the next successful run reports them. */
   #unreportedIds = 0
+  #fatalFailure: string | undefined
   readonly #own = Buffer.from(new ArrayBuffer(PACK_BYTES))
 
   constructor(data: WriterData) {
@@ -79,6 +82,7 @@ class Writer {
   }
 
   run(run: number): WriterReply {
+    if (this.#fatalFailure !== undefined) return { run, failure: this.#fatalFailure, isFatal: true, reclaimed: NOTHING }
     let reclaimed = NOTHING
     let aborted = false
     this.#bytesWritten = 0
@@ -98,7 +102,10 @@ class Writer {
         return undefined
       })
     } catch (error) {
-      return { run, failure: storeFailureText(error, this.#data.folder), reclaimed: NOTHING }
+      const failure = storeFailureText(error, this.#data.folder)
+      const isFatal = this.#environment.isDisabled()
+      if (isFatal) this.#fatalFailure = failure
+      return { run, failure, isFatal, reclaimed: NOTHING }
     }
     if (aborted) return { run, failure: 'given up', reclaimed: NOTHING }
     const ids = reclaimed.ids + this.#unreportedIds
@@ -132,8 +139,9 @@ class Writer {
         if (readFaults() !== faults) throw new Error('read fault')
         return ids
       })
-    } catch {
-      // The run that follows meets the same failure and reports it.
+    } catch (error) {
+      // Otherwise the run that follows meets the same failure and reports it.
+      if (environment.isDisabled()) throw error
     }
   }
 

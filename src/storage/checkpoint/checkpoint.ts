@@ -62,6 +62,8 @@ export interface CheckpointHost {
   onReclaimed(reclaimed: Reclaimed): void
   /** Nothing was written; what onCut() gave must be in the next one. */
   onFailed(): void
+  /** Follows onFailed() when no retry can succeed before the store is reopened. */
+  onFatal?(reason: string): void
   /** What a piece of work between two ticks took. */
   took(what: CheckpointWork, us: number): void
 }
@@ -254,7 +256,7 @@ export class Checkpoints {
   #over(reply: WriterReply): void {
     this.#pack.take()
     this.#joinable = false
-    if (reply.failure !== undefined) return this.#failed(reply.failure)
+    if (reply.failure !== undefined) return this.#failed(reply.failure, reply.isFatal)
     this.completed++
     this.failure = undefined
     this.lastMs = this.#clock.nowMs()
@@ -266,7 +268,7 @@ export class Checkpoints {
     this.#cleanSlice()
   }
 
-  #failed(reason: string): void {
+  #failed(reason: string, isFatal = false): void {
     this.#extras = []
     if (this.#cut !== undefined) this.#dirty.giveBack(this.#cut)
     this.#cut = undefined
@@ -275,6 +277,7 @@ export class Checkpoints {
     this.#host.onFailed()
     this.#settle(new Error(`The checkpoint failed: ${reason}`))
     if (this.#closed) return
+    if (isFatal) return this.#host.onFatal?.(reason)
     this.#log.warning(`The checkpoint failed: ${reason}. The journal is kept, and another is tried later.`)
     this.#retryTimer ??= setTimeout(() => this.#wantNow(), RETRY_MS).unref()
   }
@@ -306,7 +309,7 @@ export class Checkpoints {
     if (this.running || this.#closed) return
     this.running = true
     void this.#thread.begin().then(reply => {
-      if (reply.failure !== undefined) return this.#failed(reply.failure)
+      if (reply.failure !== undefined) return this.#failed(reply.failure, reply.isFatal)
       this.#host.onReclaimed(reply.reclaimed)
       this.#cleanSlice()
     })

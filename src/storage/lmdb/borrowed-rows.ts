@@ -14,6 +14,13 @@ const NOTHING = Buffer.alloc(0)
 
 type Writable = { -readonly [F in keyof BorrowedRow]: BorrowedRow[F] }
 
+/** What a scan throws. */
+interface ScanErrors {
+  /** For a row whose checksum does not hold; `key` is a copy. */
+  unsound(key: Buffer): unknown
+  unreadable(error: unknown): unknown
+}
+
 /** A second door to a table that has one: what comes through it is this object, again and again. */
 export class BorrowedRows {
   readonly #row: Writable = { key: NOTHING, keyFrom: 0, keyTo: 0, value: NOTHING, valueTo: 0 }
@@ -45,13 +52,10 @@ export class BorrowedRows {
     } as object)
   }
 
-  /**
-   * The rows from `start` on (undefined: from the first) to before `end`.
-   * @param damaged called with a copy of the key of a row whose checksum does not hold; throws
-   */
-  scan(start: Buffer | undefined, end: Buffer | undefined, damaged: (key: Buffer) => never): Iterable<BorrowedRow> {
+  /** The rows from `start` on (undefined: from the first) to before `end`. */
+  scan(start: Buffer | undefined, end: Buffer | undefined, errors: ScanErrors): Iterable<BorrowedRow> {
     const range = this.#table.getRange({ start, end })
-    return { [Symbol.iterator]: () => new RowIterator(range[Symbol.iterator](), this.#row, damaged) }
+    return { [Symbol.iterator]: () => new RowIterator(range[Symbol.iterator](), this.#row, errors) }
   }
 }
 
@@ -59,22 +63,27 @@ export class BorrowedRows {
 class RowIterator implements Iterator<BorrowedRow, undefined> {
   readonly #cursor: Iterator<unknown>
   readonly #result: { readonly done: false; readonly value: Writable }
-  readonly #damaged: (key: Buffer) => never
+  readonly #errors: ScanErrors
 
-  constructor(cursor: Iterator<unknown>, row: Writable, damaged: (key: Buffer) => never) {
+  constructor(cursor: Iterator<unknown>, row: Writable, errors: ScanErrors) {
     this.#cursor = cursor
     this.#result = { done: false, value: row }
-    this.#damaged = damaged
+    this.#errors = errors
   }
 
   next(): IteratorResult<BorrowedRow, undefined> {
-    if (this.#cursor.next().done === true) return { done: true, value: undefined }
+    try {
+      if (this.#cursor.next().done === true) return { done: true, value: undefined }
+    } catch (error) {
+      this.return()
+      throw this.#errors.unreadable(error)
+    }
     const row = this.#result.value
     row.valueTo -= CRC_BYTES
     if (row.valueTo >= 0 && isSound(row.value, row.valueTo)) return this.#result
     const key = Buffer.from(row.key.subarray(row.keyFrom, row.keyTo))
     this.return()
-    return this.#damaged(key)
+    throw this.#errors.unsound(key)
   }
 
   return(): IteratorResult<BorrowedRow, undefined> {

@@ -6,7 +6,7 @@
 import { join } from 'node:path'
 import type { Database, RootDatabase, Transaction } from 'lmdb'
 import { FILE_MODE } from '../../base/durable-file.js'
-import { CorruptionError, UsageError } from '../../base/errors.js'
+import { CorruptionError, StoreError } from '../../base/errors.js'
 import { addon } from '../../native/addon.js'
 import { guardMapped, restorePages, unguardMapped } from '../../native/bus-error.js'
 import { crc32c } from '../../native/crc32c.js'
@@ -14,6 +14,7 @@ import { lmdb } from './binding.js'
 import { BorrowedRows } from './borrowed-rows.js'
 import { Table } from '../row.js'
 import type { BorrowedRow } from '../rows.js'
+import { isCorruption, isDisabled, readError } from './lmdb-errors.js'
 import { damagedStore } from './meta-pages.js'
 import {
   commitStoreFiles,
@@ -52,6 +53,8 @@ interface RootStats extends TreeStats {
 }
 
 const NOTHING = Buffer.alloc(0)
+/** No row has it. */
+const PROBE_KEY = Buffer.of(255)
 /** LMDB keeps its two roots there. */
 const META_PAGES = 2
 
@@ -76,6 +79,7 @@ export class Environment {
   readonly #borrowed: BorrowedRows[] = []
   readonly #folder: string
   #guarded = false
+  #lastSpace: Space | undefined
 
   /**
    * @param folder must exist
@@ -125,16 +129,18 @@ export class Environment {
       // lmdb's dictionary would be hashed anew for each page, which costs more than packing a short one.
       const compression = table === Table.Pages && (use !== 'write' || { dictionary: NOTHING })
       const options = { encoding: 'binary', keyEncoding: 'binary', compression } as const
+      const damaged = (reason: string): CorruptionError =>
+        damagedStore(join(this.#folder, DATA_FILE), `table ${name} cannot be opened (${reason})`)
+      let opened: TableOf | undefined
       try {
-        const opened = this.root.openDB<Buffer, Buffer>(name, options) as TableOf | undefined
-        if (opened === undefined) throw new Error('it is missing')
-        return opened
+        opened = this.root.openDB<Buffer, Buffer>(name, options) as TableOf | undefined
       } catch (error) {
-        // LMDB's own codes are negative, the system's positive.
-        const { code = 0, message } = error as { code?: number; message: string }
-        if (code > 0) throw new UsageError(`The store ${this.#folder} cannot be opened: ${message}.`)
-        throw damagedStore(join(this.#folder, DATA_FILE), `table ${name} cannot be opened (${message})`)
+        const { message } = error as Error
+        if (isCorruption(error)) throw damaged(message)
+        throw new StoreError(`The store ${this.#folder} cannot be opened: ${message}.`)
       }
+      if (opened === undefined) throw damaged('it is missing')
+      return opened
     })
   }
 
@@ -146,7 +152,7 @@ export class Environment {
     this.#guarded = guardMapped(join(this.#folder, DATA_FILE))
   }
 
-  /** As Rows.read(); of an older state with a transaction. @throws CorruptionError */
+  /** As Rows.read(); of an older state with a transaction. @throws CorruptionError, StoreError */
   read(table: Table, key: Buffer, mode?: ReadTransaction | 'pooled'): Buffer | undefined {
     if (!this.#guarded) return this.#readOnce(table, key, mode)
     try {
@@ -172,12 +178,41 @@ export class Environment {
       if (mode === 'pooled') value = pooledCopy(this.tables[table].getBinaryFast(key))
       else value = this.tables[table].getBinary(key, mode && { transaction: mode })
     } catch (error) {
-      throw unreadable(table, key, error)
+      throw this.#unreadable(table, key, error)
     }
     return value === undefined ? undefined : checkedValue(table, key, value)
   }
 
-  /** As Rows.scan(). @throws CorruptionError */
+  #unreadable(table: Table, key: Buffer | undefined, error: unknown): unknown {
+    // A transaction that has met a corrupt page refuses intact rows as well.
+    if (isCorruption(error)) this.refresh()
+    return readError(key === undefined ? `Table ${TABLE_NAMES[table]}` : `The ${rowName(table, key)}`, error)
+  }
+
+  /** Without a transaction the binding gives empty ranges and arbitrary counts; only a lookup reports the failure. */
+  #checkTransaction(): void {
+    try {
+      this.tables[Table.Meta].getBinaryFast(PROBE_KEY)
+    } catch (error) {
+      if (!isCorruption(error)) throw readError('The store', error)
+      this.refresh()
+    }
+  }
+
+  /** Whether a failed write has ended all access until the store is reopened. No read transaction may be held. */
+  isDisabled(): boolean {
+    this.refresh()
+    try {
+      this.#checkTransaction()
+      return false
+    } catch (error) {
+      return isDisabled(error)
+    } finally {
+      this.refresh()
+    }
+  }
+
+  /** As Rows.scan(). @throws CorruptionError, StoreError */
   *scan(
     table: Table,
     prefix: Buffer,
@@ -185,10 +220,26 @@ export class Environment {
     transaction?: ReadTransaction,
   ): Iterable<{ key: Buffer; value: Buffer }> {
     const range = { start: behind ?? (prefix.length > 0 ? prefix : undefined), end: firstAfter(prefix) }
-    for (const { key, value } of this.tables[table].getRange(transaction ? { ...range, transaction } : range)) {
+    if (transaction === undefined) this.#checkTransaction()
+    const rows = this.tables[table].getRange(transaction ? { ...range, transaction } : range)
+    for (const { key, value } of this.#follow(table, rows)) {
       if (behind !== undefined && key.equals(behind)) continue
       // A key of lmdb's is a copy already, a value may be its memory.
       yield { key, value: this.#checkedNow(table, key, Buffer.from(value)) }
+    }
+  }
+
+  *#follow<T>(table: Table, range: Iterable<T>): Iterable<T> {
+    let cursor: Iterator<T> | undefined
+    try {
+      cursor = range[Symbol.iterator]()
+      for (let step = cursor.next(); step.done !== true; step = cursor.next()) yield step.value
+    } catch (error) {
+      // A cursor that is left open keeps its transaction from being replaced.
+      cursor?.return?.()
+      throw this.#unreadable(table, undefined, error)
+    } finally {
+      cursor?.return?.()
     }
   }
 
@@ -204,10 +255,12 @@ export class Environment {
 
   /** As Rows.scanBorrowed(). @throws CorruptionError */
   scanBorrowed(table: Table, prefix: Buffer): Iterable<BorrowedRow> {
+    this.#checkTransaction()
     const rows = (this.#borrowed[table] ??= new BorrowedRows(this.root, TABLE_NAMES[table]))
     const start = prefix.length > 0 ? prefix : undefined
-    return rows.scan(start, firstAfter(prefix), key => {
-      throw unsound(table, key)
+    return rows.scan(start, firstAfter(prefix), {
+      unsound: key => unsound(table, key),
+      unreadable: error => this.#unreadable(table, undefined, error),
     })
   }
 
@@ -231,15 +284,13 @@ export class Environment {
    */
   *keys(table: Table, prefix: Buffer = NOTHING): Iterable<Buffer> {
     const range = prefix.length === 0 ? {} : { start: prefix, end: firstAfter(prefix) }
-    try {
-      for (const key of this.tables[table].getKeys(range)) yield Buffer.from(key)
-    } catch (error) {
-      throw unreadable(table, undefined, error)
-    }
+    this.#checkTransaction()
+    for (const key of this.#follow(table, this.tables[table].getKeys(range))) yield Buffer.from(key)
   }
 
   /** Keeps the present state readable until done(). */
   beginRead(): ReadTransaction {
+    this.#checkTransaction()
     return this.root.useReadTransaction()
   }
 
@@ -249,11 +300,22 @@ export class Environment {
   }
 
   countOf(table: Table): number {
+    this.#checkTransaction()
     return (this.tables[table].getStats() as { entryCount: number }).entryCount
   }
 
-  /** O(1): from LMDB's own counts. */
+  /** O(1): from LMDB's own counts. The last known figures while the store cannot be read. */
   space(): Space {
+    try {
+      this.#checkTransaction()
+    } catch (error) {
+      if (this.#lastSpace === undefined) throw error
+      return this.#lastSpace
+    }
+    return (this.#lastSpace = this.#measure())
+  }
+
+  #measure(): Space {
     const root = this.root.getStats() as RootStats
     const { pageSize } = root
     let used = META_PAGES + pagesOf(root) + pagesOf(root.free)
@@ -290,13 +352,6 @@ function pooledCopy(borrowed: Uint8Array | undefined): Buffer | undefined {
 
 function pagesOf(stats: TreeStats): number {
   return stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages
-}
-
-/** LMDB's own complaint as ours: it has met a page of its file that makes no sense, or values it cannot unpack. */
-function unreadable(table: Table, key: Buffer | undefined, error: unknown): CorruptionError {
-  const what = key === undefined ? `Table ${TABLE_NAMES[table]}` : `The ${rowName(table, key)}`
-  const reason = error instanceof Error ? error.message : String(error)
-  return new CorruptionError(`${what} cannot be read (${reason}): the store is damaged there.`, { cause: error })
 }
 
 function checkedValue(table: Table, key: Buffer, value: Buffer): Buffer {

@@ -48,10 +48,12 @@ function findDamage(fd: number): string | undefined {
   if (first === undefined) return 'it was cut short inside its meta pages'
   const pageBytes = first.readUInt32LE(META.FREE_TREE + TREE.PAGE_BYTES)
   const isPageSize = pageBytes >= 512 && pageBytes <= 65536 && (pageBytes & (pageBytes - 1)) === 0
-  if (!isPageSize || !isValid(first, 0, pageBytes)) return 'meta page 0 is invalid'
+  const filePages = Math.floor(fstatSync(fd).size / pageBytes)
+  const pagesMax = 2 * filePages + UNWRITTEN_PAGES_MAX
+  if (!isPageSize || !isValid(first, 0, pageBytes, pagesMax)) return 'meta page 0 is invalid'
   const second = readHeader(fd, pageBytes)
   if (second === undefined) return 'it was cut short inside its meta pages'
-  if (!isValid(second, 1, pageBytes)) return 'meta page 1 is invalid'
+  if (!isValid(second, 1, pageBytes, pagesMax)) return 'meta page 1 is invalid'
   const [older, newer] = integer(first, META.TXN) > integer(second, META.TXN) ? [second, first] : [first, second]
   const lastPage = integer(newer, META.LAST_PAGE)
   // A compacted copy has transaction 0 in its first meta page.
@@ -59,11 +61,11 @@ function findDamage(fd: number): string | undefined {
   if ((previous > 0 && integer(newer, META.TXN) !== previous + 1) || lastPage < integer(older, META.LAST_PAGE)) {
     return 'its meta pages contradict each other'
   }
-  const filePages = Math.floor(fstatSync(fd).size / pageBytes)
-  if (lastPage > 2 * filePages + UNWRITTEN_PAGES_MAX) return 'it is much shorter than its meta page says'
+  if (lastPage > pagesMax) return 'it is much shorter than its meta page says'
   for (const tree of [META.FREE_TREE, META.MAIN_TREE]) {
     const root = integer(newer, tree + TREE.ROOT)
     if (root === NO_PAGE) continue
+    if (root > lastPage) return `root page ${root} lies beyond the last page`
     const page = root < filePages ? readHeader(fd, root * pageBytes) : undefined
     if (page === undefined) return `it was cut short before root page ${root}`
     const kind = newer.readUInt16LE(tree + TREE.DEPTH) === 1 ? PAGE_KIND.LEAF : PAGE_KIND.BRANCH
@@ -72,13 +74,14 @@ function findDamage(fd: number): string | undefined {
   return undefined
 }
 
-function isValid(meta: Buffer, number: number, pageBytes: number): boolean {
+/** After a failed commit the older meta page has its old transaction and last page, but the roots of that commit. */
+function isValid(meta: Buffer, number: number, pageBytes: number, pagesMax: number): boolean {
   const transaction = integer(meta, META.TXN)
   const lastPage = integer(meta, META.LAST_PAGE)
   const isTree = (at: number, flags: number): boolean => {
     if (meta.readUInt16LE(at + TREE.FLAGS) !== flags) return false
     const root = integer(meta, at + TREE.ROOT)
-    return root === NO_PAGE ? integer(meta, at + TREE.ENTRIES) === 0 : root >= META_PAGES && root <= lastPage
+    return root === NO_PAGE ? integer(meta, at + TREE.ENTRIES) === 0 : root >= META_PAGES && root <= pagesMax
   }
   return (
     isPage(meta, number, PAGE_KIND.META) &&

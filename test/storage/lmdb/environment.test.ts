@@ -1,7 +1,10 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
+import { allocationFailure } from '../../../src/base/allocation.js'
 import { CorruptionError } from '../../../src/base/errors.js'
 import { Environment, firstAfter, sealValue, VALUE_CRC_BYTES } from '../../../src/storage/lmdb/environment.js'
+import { readError } from '../../../src/storage/lmdb/lmdb-errors.js'
 import { Table } from '../../../src/storage/row.js'
 import { temporaryFolder } from '../wal/journal-fixture.js'
 
@@ -136,4 +139,36 @@ t.test("pages that were packed with and without lmdb's dictionary are read alike
   )
   t.ok(environment.space().tables[Table.Pages].bytes < text.length, 'they are packed')
   await environment.close()
+})
+
+t.test('a corrupt LMDB page is corruption for lookups and scans, and leaves other rows readable', async t => {
+  const folder = temporaryFolder(t)
+  const key = (i: number) => Buffer.from(`row${String(i).padStart(4, '0')}`)
+  const writer = new Environment(folder)
+  writer.root.transactionSync(() => {
+    for (let i = 0; i < 1000; i++) writer.tables[Table.Heads].putSync(key(i), sealed(`value ${i};`))
+  })
+  await writer.close()
+  const bytes = readFileSync(join(folder, 'data.mdb'))
+  const page = bytes.indexOf('value 500;') & ~4095
+  writeFileSync(join(folder, 'data.mdb'), bytes.fill(0, page, page + 4096))
+  const environment = new Environment(folder, 'read')
+  for (const read of [
+    () => environment.read(Table.Heads, key(500)),
+    () => [...environment.scan(Table.Heads, key(500))],
+    () => [...environment.scanBorrowed(Table.Heads, key(500))],
+    () => [...environment.keys(Table.Heads, key(500))],
+  ]) {
+    t.throws(read, CorruptionError)
+    t.equal(String(environment.read(Table.Heads, key(0))), 'value 0;')
+  }
+  await environment.close()
+})
+
+t.test('a lack of reader slots or of memory is not corruption', t => {
+  const full = Object.assign(new Error('MDB_READERS_FULL'), { code: -30790 })
+  t.match(readError('The row', full), { name: 'StoreError', message: 'The row cannot be read: MDB_READERS_FULL.' })
+  const refused = allocationFailure()
+  t.equal(readError('The row', refused), refused)
+  t.end()
 })
