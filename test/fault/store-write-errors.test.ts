@@ -32,7 +32,9 @@ const shim = preload(
   ssize_t pwrite64(int fd, const void* bytes, size_t length, off64_t at) {
     return fails(fd, at < 8192 ? "meta" : "page") ? -1 : REAL(pwrite64)(fd, bytes, length, at);
   }
-  ssize_t writev(int fd, const struct iovec* parts, int n) { return fails(fd, "page") ? -1 : REAL(writev)(fd, parts, n); }
+  ssize_t writev(int fd, const struct iovec* parts, int n) {
+    return fails(fd, "page") ? -1 : REAL(writev)(fd, parts, n);
+  }
   int fdatasync(int fd) { return fails(fd, "sync") ? -1 : REAL(fdatasync)(fd); }`,
 )
 
