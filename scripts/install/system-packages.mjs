@@ -22,6 +22,7 @@ export const TEST_TOOLS = { 'redis-server': () => runs('redis-server') }
 /** Without one of these, the tests that need it are skipped. */
 export const OPTIONAL_TEST_TOOLS = {
   chromium: () => runs('chromium'),
+  'etcd-client': () => spawnSync('etcdctl', ['help']).status === 0,
   'etcd-server': () => runs('etcd'),
   prometheus: () => runs('promtool'),
 }

@@ -12,6 +12,7 @@ import type { ShardRecord } from '../../src/cluster/records.js'
 import { ClusterStore } from '../../src/cluster/store.js'
 import type { Topology } from '../../src/cluster/topology.js'
 import { RespClient } from '../support/resp-client.js'
+import type { SmallDisk } from '../support/small-disk.js'
 import { tempDir } from '../support/temp-dir.js'
 import type { Teardown } from '../support/temp-dir.js'
 import { NodeClient } from './client.js'
@@ -61,24 +62,51 @@ export async function runCli(args: readonly string[]): Promise<{ status: number;
   return result
 }
 
+export interface EtcdMember extends LocalProcess {
+  readonly port: number
+  readonly dir: string
+  /** The party of its links to the other members. */
+  readonly peer: { readonly port: number }
+}
+
 export interface Etcd {
   /** Separated by commas. */
   readonly urls: string
-  readonly members: readonly (LocalProcess & { readonly port: number })[]
+  readonly members: readonly EtcdMember[]
 }
 
-export async function startEtcd(t: Teardown, { members = 1, scheme = 'http', args = [] as string[] } = {}) {
+interface EtcdOptions {
+  readonly members?: number
+  readonly scheme?: string
+  readonly args?: readonly string[]
+  /** Carries the links between the members. */
+  readonly network?: Network
+}
+
+/** The ports to advertise. All members dial the same one, and name their own in every Raft request. */
+async function proxyPeers(network: Network, ports: readonly number[]): Promise<number[]> {
+  const sender = (bytes: Buffer): number | undefined =>
+    ports[proxies.indexOf(Number(/^X-PeerURLs: \S+:(\d+)/im.exec(bytes.toString('latin1'))?.[1]))]
+  const proxies: number[] = await Promise.all(ports.map(port => network.proxy(sender, port)))
+  return proxies
+}
+
+export async function startEtcd(t: Teardown, { members = 1, scheme = 'http', args = [], network }: EtcdOptions = {}) {
   const dir = tempDir(t, 'millrace-etcd')
   const ports = await Promise.all(Array.from({ length: members }, () => reservePort(2)))
   const peerPorts = ports.map(port => port + 1)
+  const advertised = network === undefined ? peerPorts : await proxyPeers(network, peerPorts)
   const urls = ports.map(port => `${scheme}://127.0.0.1:${port}`)
   // A lone member would otherwise wait up to a second to elect itself.
   const quick = members === 1 ? ['--heartbeat-interval=50', '--election-timeout=250'] : ['--pre-vote']
   // Killing a process loses no unsynced data, and a busy disk would stall etcd.
   const flags = [...quick, '--unsafe-no-fsync', ...args]
   const processes = ports.map((port, i) => {
-    const command = ['etcd', ...etcdArguments(join(dir, String(i)), urls[i], peerPorts, i), ...flags]
-    const member = Object.assign(new LocalProcess(`etcd${i}`, command, ETCD_READY), { port })
+    const place = { port, dir: join(dir, String(i)), peer: { port: peerPorts[i] } }
+    const own = etcdArguments(place.dir, urls[i], advertised, i).map(flag =>
+      flag.replace(/^(--listen-peer-urls=.*:)\d+$/, (_, start) => `${start}${peerPorts[i]}`),
+    )
+    const member = Object.assign(new LocalProcess(`etcd${i}`, ['etcd', ...own, ...flags], ETCD_READY), place)
     t.teardown(() => member.kill())
     return member
   })
@@ -89,16 +117,23 @@ export async function startEtcd(t: Teardown, { members = 1, scheme = 'http', arg
 /** Keeps its port and directory across kill() and start(). Clients reach it directly, whatever the partitions. */
 export class ClusterNode extends LocalProcess {
   readonly address: string
+  /** Its data directory, as this process names it. */
+  readonly dir: string
   readonly #client: NodeClient
 
   constructor(
     name: string,
     readonly port: number,
-    readonly dir: string,
+    dir: string,
     args: readonly string[],
+    nodeOptions: readonly string[] = [],
+    /** Holds the data instead of `dir`. */
+    readonly disk?: SmallDisk,
   ) {
-    const place = ['--bind', '127.0.0.1', '--port', String(port), '--dir', dir]
-    super(name, [process.execPath, ...millraceCommand(), ...place, ...args], NODE_READY)
+    const program = [...(disk?.through ?? []), process.execPath, ...nodeOptions, ...millraceCommand()]
+    const place = ['--bind', '127.0.0.1', '--port', String(port), '--dir', disk ? join(disk.inside, name) : dir]
+    super(name, [...program, ...place, ...args], NODE_READY)
+    this.dir = disk ? join(disk.outside, name) : dir
     this.address = `127.0.0.1:${port}`
     this.#client = new NodeClient(port)
   }
@@ -146,7 +181,11 @@ export interface ClusterOptions {
   readonly etcdArgs?: string[]
   /** Directives for every node. */
   readonly args?: readonly string[]
-  /** Routes the links among nodes and spares, and theirs to etcd, through `network`. */
+  /** Options of Node.js for every node. */
+  readonly nodeOptions?: readonly string[]
+  /** One for each node. */
+  readonly disks?: readonly SmallDisk[]
+  /** Routes the links among nodes, spares and etcd's members through `network`. */
   readonly proxied?: boolean
   /** False leaves out `cluster create`. */
   readonly create?: boolean
@@ -156,9 +195,7 @@ export class TestCluster {
   /** At first, node i is in the shard with slot range i % shards, and the first ones are the primaries. */
   readonly nodes: ClusterNode[] = []
   readonly spares: ClusterNode[] = []
-  /** Its parties are the nodes and `etcd.members`. */
-  readonly network = new Network()
-  readonly store: ClusterStore
+  store: ClusterStore
   readonly #t: Teardown
   readonly #dir: string
   #added = 0
@@ -167,21 +204,28 @@ export class TestCluster {
     t: Teardown,
     readonly etcd: Etcd,
     readonly options: ClusterOptions,
+    /** Its parties are the nodes, `etcd.members` and their `peer`s. */
+    readonly network: Network,
   ) {
     this.#t = t
     this.#dir = tempDir(t, 'millrace-cluster')
     this.store = new ClusterStore({ urls: etcd.urls })
-    t.teardown(() => {
-      this.store.close()
-      this.network.close()
-    })
+    t.teardown(() => this.store.close())
+  }
+
+  /** A store trusts no etcd that has gone back. */
+  reopenStore(): void {
+    this.store.close()
+    this.store = new ClusterStore({ urls: this.etcd.urls })
   }
 
   /** Starts one more spare, without proxies. */
   async addNode(args: readonly string[] = [], port?: number): Promise<ClusterNode> {
+    const { nodeOptions, disks } = this.options
+    const disk = disks?.[this.#added]
     const name = `node${this.#added++}`
     const all = ['--cluster-enabled', 'yes', '--cluster-etcd', this.etcd.urls, ...(this.options.args ?? []), ...args]
-    const node = new ClusterNode(name, port ?? (await reservePort()), join(this.#dir, name), all)
+    const node = new ClusterNode(name, port ?? (await reservePort()), join(this.#dir, name), all, nodeOptions, disk)
     this.spares.push(node)
     this.#t.teardown(() => node.kill())
     await node.start()
@@ -259,7 +303,10 @@ async function proxyDirectives({ network, etcd }: TestCluster, ports: number[], 
 
 export async function startCluster(t: Teardown, options: ClusterOptions = {}): Promise<TestCluster> {
   const { shards = 1, replicas = 0, spares = 0, etcdMembers, proxied = false, create = true } = options
-  const cluster = new TestCluster(t, await startEtcd(t, { members: etcdMembers, args: options.etcdArgs }), options)
+  const network = new Network()
+  t.teardown(() => network.close())
+  const etcd = await startEtcd(t, { members: etcdMembers, args: options.etcdArgs, ...(proxied && { network }) })
+  const cluster = new TestCluster(t, etcd, options, network)
   const count = shards * (replicas + 1)
   const ports = await Promise.all(Array.from({ length: count + spares }, () => reservePort()))
   const args = await Promise.all(ports.map(async (_, i) => (proxied ? proxyDirectives(cluster, ports, i) : [])))

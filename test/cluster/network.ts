@@ -5,7 +5,8 @@ import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import type { AddressInfo, ListenOptions, Server, Socket } from 'node:net'
 
-type Parties = readonly { readonly port: number }[]
+type Party = { readonly port: number }
+export type Parties = readonly Party[]
 
 const HOST = '127.0.0.1'
 
@@ -41,12 +42,17 @@ export class Network {
   readonly #sockets = new Set<Socket>()
   readonly #servers: Server[] = []
 
-  /** Opens the port that the party listening on `from` dials to reach the one on `to`. */
-  async proxy(from: number, to: number): Promise<number> {
+  /**
+   * Opens the port that the party listening on `from` dials to reach the one on `to`.
+   * @param from a function if several parties dial it: it is given a connection's bytes until it names the party
+   */
+  async proxy(from: number | ((bytes: Buffer) => number | undefined), to: number): Promise<number> {
     const server = createServer({ noDelay: true }, near => {
       const far = connect({ host: HOST, port: to, noDelay: true })
-      this.#forward(this.#track(far), near, to, from)
-      this.#forward(this.#track(near), far, from, to)
+      const [dialer, listener] = [{ port: typeof from === 'number' ? from : 0 }, { port: to }]
+      if (typeof from !== 'number') near.on('data', bytes => (dialer.port ||= from(bytes) ?? 0))
+      this.#forward(this.#track(far), near, listener, dialer)
+      this.#forward(this.#track(near), far, dialer, listener)
     })
     this.#servers.push(server)
     await once(server.listen(0, HOST), 'listening')
@@ -79,15 +85,15 @@ export class Network {
     return socket.on('error', () => undefined).on('close', () => this.#sockets.delete(socket))
   }
 
-  #forward(source: Socket, sink: Socket, from: number, to: number): void {
+  #forward(source: Socket, sink: Socket, from: Party, to: Party): void {
     const queue: Buffer[] = []
     const flush = (): void => {
       for (const block of this.#blocks) {
-        if (block.from.includes(from) && block.to.includes(to)) return void this.#stalled.add(flush)
+        if (block.from.includes(from.port) && block.to.includes(to.port)) return void this.#stalled.add(flush)
       }
       this.#stalled.delete(flush)
       for (const bytes of queue.splice(0)) {
-        this.onBytes(from, to, bytes)
+        this.onBytes(from.port, to.port, bytes)
         if (sink.writable) sink.write(bytes)
       }
       if (source.destroyed) sink.destroySoon()

@@ -31,7 +31,8 @@ export async function smallDisk(
   inside = tempDir(t),
 ): Promise<SmallDisk | undefined> {
   const options = process.getuid?.() === 0 ? [] : ['-r']
-  const script = `mount -t tmpfs -o size=${megabytes}m tmpfs "$1" && echo mounted && exec sleep 600`
+  const stay = `exec tail --pid=${process.pid} -f /dev/null`
+  const script = `mount -t tmpfs -o size=${megabytes}m tmpfs "$1" && echo mounted && ${stay}`
   const space = await mountNamespace(t, 'small disk', options, script, inside)
   if (space === undefined) return undefined
   const { through } = space

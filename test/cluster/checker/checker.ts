@@ -1,14 +1,22 @@
 // Runs rounds of faults against a cluster under load, and checks the recorded histories.
 
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hashSlot } from '../../../src/base/hash-slot.js'
 import { Seeded } from '../../support/seeded.js'
+import type { SmallDisk } from '../../support/small-disk.js'
+import { tempDir } from '../../support/temp-dir.js'
 import type { Teardown } from '../../support/temp-dir.js'
 import { startCluster, until } from '../harness.js'
-import type { TestCluster } from '../harness.js'
-import { FAULTS } from './faults.js'
+import type { ClusterNode, TestCluster } from '../harness.js'
+import { DISK_FAULTS, SMALL_DISK_FAULTS } from './disk-faults.js'
+import { ETCD_FAULTS } from './etcd-faults.js'
+import { restoreEtcd, saveSnapshot } from './etcd-restore.js'
+import type { Restore } from './etcd-restore.js'
+import { OTHER_FAULTS, PRIMARY_FAULTS } from './faults.js'
 import type { Target } from './faults.js'
 import type { Violation } from './history.js'
+import { RECORD_SYNCS } from './node-files.js'
 import { StreamWorkload, timeOfDay } from './workload.js'
 
 export interface CheckerOptions {
@@ -19,22 +27,43 @@ export interface CheckerOptions {
   /** The node timeout between faults, so that a busy machine causes no failovers of its own. */
   readonly recoveryTimeoutMs?: number
   readonly args?: readonly string[]
+  /** One for each node. SMALL_DISK_FAULTS need them. */
+  readonly disks?: readonly SmallDisk[]
   readonly log: (line: string) => void
 }
 
-export const ETCD_FAULTS = ['kill-one', 'pause-one', 'kill-two', 'pause-all'] as const
+export const FAULTS = { ...PRIMARY_FAULTS, ...OTHER_FAULTS, ...DISK_FAULTS, ...SMALL_DISK_FAULTS }
 
 export interface Round {
   /** By shard, all at once. A shard with 'none' must go on serving. */
   readonly faults: readonly string[]
-  readonly etcd?: (typeof ETCD_FAULTS)[number]
+  readonly etcd?: string
+  /** Follows the failovers, before the old primaries are back. It needs PRIMARY_FAULTS or 'none'. */
+  readonly restore?: Restore
   /** A slot starts to move to another shard just before the faults. */
   readonly move?: boolean
+}
+
+interface Move {
+  isHitBy(faults: readonly string[]): Promise<boolean>
+  switched(): Promise<unknown>
+  finish(): Promise<void>
+}
+
+interface Injection {
+  inject(): Promise<void>
+  heal(): void
 }
 
 /** The hash tag of the slot that moves. */
 const MOVING = '{moving}'
 const BURST_MS_MAX = 300
+const TROUBLE = /^cluster_(conflict|corrupt|disk_full):1/m
+
+function describe({ faults, etcd, restore, move }: Round): string {
+  const restored = restore && `restore ${restore.etcd} (snapshot ${restore.snapshot}, nodes ${restore.nodes})`
+  return [faults.join(', '), etcd && `etcd ${etcd}`, move && 'move', restored].filter(Boolean).join('; ')
+}
 
 export class Checker {
   /** Unplanned changes of a shard's primary; at most one is counted per round. */
@@ -44,16 +73,22 @@ export class Checker {
   interruptedMoves = 0
   /** From the fault to the first acknowledgement by another node, by fault, in rounds that leave etcd alone. */
   readonly resumeMs = new Map<string, number[]>()
+  /** What the faults of disks and of etcd did. */
+  readonly counts = new Map<string, number>()
   /** One for each shard, then those of the moving slot. */
   streams: StreamWorkload[] = []
   readonly allStreams: StreamWorkload[] = []
   readonly #crashes: Violation[] = []
   readonly #random: Seeded
+  readonly #excuses = new Set<string>()
+  /** Files, oldest first. */
+  readonly #snapshots: string[] = []
 
   private constructor(
     readonly cluster: TestCluster,
     readonly options: CheckerOptions,
     readonly tags: readonly string[],
+    readonly snapshotDir: string,
   ) {
     this.#random = new Seeded(options.seed)
     for (const node of cluster.nodes) {
@@ -64,11 +99,12 @@ export class Checker {
   static async start(t: Teardown, options: CheckerOptions): Promise<Checker> {
     const timeoutMs = options.recoveryTimeoutMs ?? options.nodeTimeoutMs
     const args = ['--cluster-node-timeout', String(timeoutMs), ...(options.args ?? [])]
-    const cluster = await startCluster(t, { shards: options.shards, replicas: 2, etcdMembers: 3, proxied: true, args })
+    const layout = { shards: options.shards, replicas: 2, etcdMembers: 3, proxied: true }
+    const cluster = await startCluster(t, { ...layout, args, nodeOptions: RECORD_SYNCS, disks: options.disks })
     const candidates = Array.from({ length: 1000 }, (_, i) => `{${i}}`)
     const { ranges } = await cluster.topology()
     const tags = ranges.map(({ from, to }) => candidates.find(tag => hashSlot(tag) >= from && hashSlot(tag) <= to)!)
-    const checker = new Checker(cluster, options, tags)
+    const checker = new Checker(cluster, options, tags, tempDir(t, 'millrace-snapshots'))
     t.teardown(() => checker.streams.forEach(stream => stream.stop()))
     return checker
   }
@@ -85,9 +121,11 @@ export class Checker {
 
   /** On new streams. */
   async startLoad(): Promise<void> {
+    this.#excuses.clear()
+    const excused = (node: ClusterNode, code: string): boolean => this.#excuses.has(`${node.name} ${code}`)
     this.streams = [...this.tags, MOVING, MOVING].map((tag, i) => {
       const key = `${tag}:${this.allStreams.length + i}`
-      return new StreamWorkload(this.cluster, key, i === this.tags.length ? '*' : '1-*', this.#fork())
+      return new StreamWorkload(this.cluster, key, i === this.tags.length ? '*' : '1-*', this.#fork(), excused)
     })
     this.allStreams.push(...this.streams)
     await Promise.all(this.streams.map(stream => stream.start()))
@@ -103,18 +141,30 @@ export class Checker {
   }
 
   /** Rejects if the cluster does not recover. */
-  async run({ faults, etcd, move = false }: Round): Promise<void> {
+  async run(round: Round): Promise<void> {
     const { cluster, tags } = this
-    this.options.log(`${timeOfDay()} ${faults.join(', ')}${etcd ? `; etcd ${etcd}` : ''}${move ? '; move' : ''}`)
-    const before = await Promise.all(tags.map(tag => cluster.primaryOf(tag)))
-    const injections = await Promise.all(faults.map((name, shard) => this.#prepare(name, shard, etcd === undefined)))
+    const { faults, etcd, restore, move } = round
+    this.options.log(`${timeOfDay()} ${describe(round)}`)
+    if (restore !== undefined && restore.snapshot !== 'after-faults') await this.#saveSnapshot()
+    const members = await Promise.all(tags.map(async tag => cluster.nodesOf(await cluster.shardOf(tag))))
+    const before = members.map(([primary]) => primary)
+    const injections = faults.map((name, shard) => this.#prepare(name, shard, members[shard], etcd === undefined))
     const moving = move ? await this.#startMove() : undefined
     await this.setNodeTimeout(this.options.nodeTimeoutMs)
     for (const stream of this.streams) stream.burst = true
     await sleep(this.#random.below(BURST_MS_MAX))
     if (moving !== undefined && (await moving.isHitBy(faults))) this.interruptedMoves++
     for (const stream of this.streams) stream.burst = false
-    await Promise.all([this.#disturbEtcd({ faults, etcd }), ...injections.map(inject => inject())])
+    const revive = async (shard: number): Promise<void> => {
+      injections[shard].heal()
+      await Promise.all(members[shard].flatMap(node => [node.resume(), node.start()]))
+    }
+    const injected = injections.map(({ inject }, shard) => inject().then(() => restore ?? revive(shard)))
+    await Promise.all([this.#disturbEtcd(round), ...injected])
+    if (restore !== undefined) {
+      await moving?.switched()
+      await this.#restore(restore, before, () => injections.forEach(({ heal }) => heal()))
+    }
     await this.setNodeTimeout(this.options.recoveryTimeoutMs ?? this.options.nodeTimeoutMs)
     await moving?.finish()
     await this.settle()
@@ -130,6 +180,13 @@ export class Checker {
 
   async settle(): Promise<void> {
     await Promise.all(this.streams.map(stream => stream.writeAfter(performance.now())))
+    await until('no node reports trouble', async () => {
+      for (const node of this.cluster.nodes) {
+        const trouble = TROUBLE.exec(await node.call('CLUSTER', 'INFO'))
+        if (trouble !== null) throw new Error(`${node.name} has ${trouble[0]}`)
+      }
+      return true
+    })
     await this.cluster.healthy({ leases: false })
   }
 
@@ -138,21 +195,30 @@ export class Checker {
     return new Seeded(Math.imul(this.#random.below(2 ** 32), 0x85eb_ca6b))
   }
 
-  async #prepare(name: string, shard: number, timed: boolean): Promise<() => Promise<void>> {
-    if (name === 'none') return async () => undefined
+  readonly #count = (what: string, amount = 1): void =>
+    void this.counts.set(what, (this.counts.get(what) ?? 0) + amount)
+
+  #waiter(random: Seeded): Target['wait'] {
+    return (min, max) => sleep((min + (max - min) * random.fraction()) * this.options.nodeTimeoutMs)
+  }
+
+  #prepare(name: string, shard: number, [primary, ...replicas]: ClusterNode[], timed: boolean): Injection {
     const { cluster } = this
     const random = this.#fork()
     const stream = this.streams[shard]
-    const [primary, ...replicas] = cluster.nodesOf(await cluster.shardOf(stream.key))
     const heals: (() => void)[] = []
     const target: Target = {
       cluster,
       primary,
       replicas: random.chance(0.5) ? replicas : replicas.reverse(),
+      stream,
+      random,
+      count: this.#count,
+      excuse: (node, code) => void this.#excuses.add(`${node.name} ${code}`),
       others: (...nodes) => [...cluster.nodes.filter(node => !nodes.includes(node)), ...cluster.etcd.members],
       block: (from, to) => void heals.push(cluster.network.block(from, to)),
       partition: (side, otherSide) => void heals.push(cluster.network.partition(side, otherSide)),
-      wait: (min, max) => sleep((min + (max - min) * random.fraction()) * this.options.nodeTimeoutMs),
+      wait: this.#waiter(random),
       progress: async () => void (await stream.writeAfter(performance.now())),
       failover: async () => {
         const startMs = performance.now()
@@ -160,29 +226,42 @@ export class Checker {
         if (timed) this.resumeMs.set(name, [...(this.resumeMs.get(name) ?? []), tookMs])
       },
     }
-    return async () => {
+    const inject = async (): Promise<void> => {
+      if (name === 'none') return
       await FAULTS[name](target).catch((error: Error) => {
         throw new Error(`${name} of ${primary.name} (replicas ${replicas.map(one => one.name)}): ${error.message}`)
       })
-      for (const heal of heals) heal()
-      await Promise.all([primary, ...replicas].flatMap(node => [node.resume(), node.start()]))
     }
+    return { inject, heal: () => heals.forEach(heal => heal()) }
   }
 
   async #disturbEtcd({ faults, etcd }: Round): Promise<void> {
     if (etcd === undefined) return
-    const { members } = this.cluster.etcd
-    const [first, share] = [this.#random.below(members.length), this.#random.fraction()]
-    const [action, extent] = etcd.split('-')
-    const victims = [...members, ...members].slice(first, first + 1 + ['one', 'two', 'all'].indexOf(extent))
-    await Promise.all(victims.map(member => (action === 'kill' ? member.kill() : member.pause())))
-    await sleep((1.5 + 2 * share) * this.options.nodeTimeoutMs)
+    const random = this.#fork()
+    const heal = await ETCD_FAULTS[etcd](this.cluster, random)
+    this.#count(etcd.startsWith('cut') ? 'cuts between etcd members' : 'stops of etcd members')
+    await this.#waiter(random)(1.5, 3.5)
     const spared = this.streams.filter((_, shard) => faults[shard] === 'none')
     await Promise.all(spared.map(stream => stream.writeAfter(performance.now())))
-    await Promise.all(victims.flatMap(member => [member.resume(), member.start()]))
+    await heal()
   }
 
-  async #startMove(): Promise<{ isHitBy(faults: readonly string[]): Promise<boolean>; finish(): Promise<void> }> {
+  async #saveSnapshot(): Promise<void> {
+    const file = join(this.snapshotDir, `${this.#snapshots.length}.db`)
+    await saveSnapshot(this.cluster, file)
+    this.#snapshots.push(file)
+  }
+
+  async #restore(restore: Restore, stale: readonly ClusterNode[], heal: () => void): Promise<void> {
+    if (restore.snapshot === 'after-faults') await this.#saveSnapshot()
+    const { cluster, options } = this
+    const random = this.#fork()
+    const file = restore.snapshot === 'any' ? random.pick(this.#snapshots) : this.#snapshots.at(-1)!
+    const wait = this.#waiter(random)
+    await restoreEtcd(restore, { cluster, file, stale, heal, wait, count: this.#count, log: options.log })
+  }
+
+  async #startMove(): Promise<Move> {
     const { cluster } = this
     const owner = async (): Promise<string> => (await cluster.shardOf(MOVING)).id
     const ids = await Promise.all(this.tags.map(async tag => (await cluster.shardOf(tag)).id))
@@ -194,11 +273,13 @@ export class Checker {
         if (status !== 0) throw new Error(err)
         return true
       })
+    const switched = (): Promise<true> => until('the slot has moved', async () => (await owner()) === to)
     await rebalance('--no-wait')
     return {
+      switched,
       isHitBy: async faults => (await owner()) === from && [from, to].some(id => faults[ids.indexOf(id)] !== 'none'),
       finish: async () => {
-        await until('the slot has moved', async () => (await owner()) === to)
+        await switched()
         await rebalance()
         this.moves++
       },

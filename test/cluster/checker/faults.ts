@@ -1,14 +1,21 @@
-// The faults that the history checker injects into a shard of three nodes. None destroys more than one copy.
+// The faults that the history checker injects into a shard of three nodes. Each leaves a whole copy.
 // When a fault's function has returned, its partitions are healed and the nodes resumed or restarted.
 
+import type { Seeded } from '../../support/seeded.js'
 import type { ClusterNode, TestCluster } from '../harness.js'
-
-type Parties = readonly { readonly port: number }[]
+import type { Parties } from '../network.js'
+import type { StreamWorkload } from './workload.js'
 
 export interface Target {
   readonly cluster: TestCluster
   readonly primary: ClusterNode
   readonly replicas: readonly ClusterNode[]
+  readonly stream: StreamWorkload
+  readonly random: Seeded
+  /** Adds to a figure of the run's summary. */
+  count(what: string, amount?: number): void
+  /** The node may reply with this error code until the load is stopped. */
+  excuse(node: ClusterNode, code: string): void
   /** All nodes and etcd members but these. */
   others(...nodes: ClusterNode[]): Parties
   block(from: Parties, to: Parties): void
@@ -73,7 +80,6 @@ export const OTHER_FAULTS: Record<string, Fault> = {
   },
   'pause-briefly': ({ primary, wait }) => Promise.all([primary.pause(), wait(0.7, 1.4)]),
   restart: ({ primary }) => primary.kill(),
-  reboot: ({ primary }) => primary.cutPower(),
   'kill-all': ({ primary, replicas }) => Promise.all([primary, ...replicas].map(node => node.kill())),
   handover: ({ cluster, replicas }) => cluster.cli('failover', replicas[0].address),
   'kill-during-handover': async ({ cluster, primary, replicas, wait }) => {
@@ -82,5 +88,3 @@ export const OTHER_FAULTS: Record<string, Fault> = {
     await wait(0, 2)
   },
 }
-
-export const FAULTS = { ...PRIMARY_FAULTS, ...OTHER_FAULTS }

@@ -5,13 +5,20 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Command, Option } from 'commander'
 import { Seeded, seeded } from '../../support/seeded.js'
+import { smallDisk } from '../../support/small-disk.js'
+import type { SmallDisk } from '../../support/small-disk.js'
+import type { Teardown } from '../../support/temp-dir.js'
 import { withTeardown } from '../harness.js'
-import { Checker, ETCD_FAULTS } from './checker.js'
+import { Checker, FAULTS } from './checker.js'
 import type { Round } from './checker.js'
-import { FAULTS, OTHER_FAULTS, PRIMARY_FAULTS } from './faults.js'
+import { DISK_FAULTS, SMALL_DISK_FAULTS } from './disk-faults.js'
+import { ETCD_FAULTS } from './etcd-faults.js'
+import { RESTORES } from './etcd-restore.js'
+import { OTHER_FAULTS, PRIMARY_FAULTS } from './faults.js'
 import type { Violation } from './history.js'
 
 const ROUNDS_PER_CHECK = 5
+const DISK_MEGABYTES = 64
 
 const command = new Command('node --import tsx test/cluster/checker/run.ts')
   .argument('[directives...]', 'for every node, after --')
@@ -23,21 +30,56 @@ const command = new Command('node --import tsx test/cluster/checker/run.ts')
   .addOption(new Option('--faults <name...>', 'only these, in turn').choices(Object.keys(FAULTS)))
   .option('--moves <share>', 'of rounds that move a slot', Number, 0.3)
   .option('--etcd <share>', 'of rounds with an etcd fault', Number, 0.2)
+  .option('--restores <share>', 'of rounds that restore etcd', Number, 0.12)
+  .addOption(new Option('--etcd-faults <name...>', 'only these').choices(Object.keys(ETCD_FAULTS)))
+  .addOption(new Option('--restore-kinds <name...>', 'only these').choices(Object.values(RESTORES).flat()))
   .option('--keep-logs', 'also after a run that passes')
   .parse()
 const options = command.opts()
 const random = new Seeded(~options.seed)
 
-function drawRound(index: number): Round {
+function drawFault(hasDisks: boolean): string {
+  const share = random.fraction()
+  const diskFaults = { ...DISK_FAULTS, ...(hasDisks && SMALL_DISK_FAULTS) }
+  return random.pick(Object.keys(share < 0.5 ? PRIMARY_FAULTS : share < 0.7 ? OTHER_FAULTS : diskFaults))
+}
+
+function drawKind<T>(kinds: readonly T[]): T {
+  const chosen = kinds.filter(kind => options.restoreKinds?.includes(kind))
+  return random.pick(chosen.length > 0 ? chosen : kinds)
+}
+
+function drawRound(index: number, hasDisks: boolean): Round {
+  const restores = random.chance(options.restores)
   const faults = Array.from(
     { length: options.shards },
     (_, shard): string =>
       options.faults?.[(index * options.shards + shard) % options.faults.length] ??
-      random.pick(Object.keys(random.chance(0.7) ? PRIMARY_FAULTS : OTHER_FAULTS)),
+      (restores ? random.pick(Object.keys(PRIMARY_FAULTS)) : drawFault(hasDisks)),
   )
-  const etcd = random.chance(options.etcd) ? random.pick(ETCD_FAULTS) : undefined
+  const move = faults.length > 1 && random.chance((restores ? 2 : 1) * options.moves)
+  if (restores && faults.every(name => name in PRIMARY_FAULTS)) {
+    const { etcd, snapshot, nodes } = RESTORES
+    const restore = { etcd: drawKind(etcd), snapshot: drawKind(snapshot), nodes: drawKind(nodes) }
+    return { faults, move, restore }
+  }
+  const etcd = random.chance(options.etcd)
+    ? random.pick<string>(options.etcdFaults ?? Object.keys(ETCD_FAULTS))
+    : undefined
   if (etcd !== undefined && faults.length > 1) faults[random.below(faults.length)] = 'none'
-  return { faults, etcd, move: faults.length > 1 && random.chance(options.moves) }
+  return { faults, etcd, move }
+}
+
+/** Undefined where the system allows no mounts. */
+async function mountDisks(t: Teardown): Promise<SmallDisk[] | undefined> {
+  const disks: SmallDisk[] = []
+  const reporter = { ...t, skip: console.log, comment: console.log }
+  while (disks.length < 3 * options.shards) {
+    const disk = await smallDisk(reporter, DISK_MEGABYTES)
+    if (disk === undefined) return undefined
+    disks.push(disk)
+  }
+  return disks
 }
 
 function describeTimes(times: number[]): string {
@@ -46,22 +88,25 @@ function describeTimes(times: number[]): string {
 }
 
 async function runRounds(checker: Checker): Promise<Violation[]> {
-  let [rounds, etcdFaults] = [0, 0]
+  let rounds = 0
   const isDone = (): boolean => checker.failovers >= options.failovers || rounds >= options.rounds
   while (!isDone()) {
     await checker.startLoad()
     do {
-      const round = drawRound(rounds++)
-      if (round.etcd !== undefined) etcdFaults++
-      await checker.run(round)
+      await checker.run(drawRound(rounds++, checker.options.disks !== undefined))
     } while (rounds % ROUNDS_PER_CHECK !== 0 && !isDone())
     const violations = await checker.check()
-    const { failovers, moves, interruptedMoves, totals, resumeMs } = checker
+    const { failovers, moves, interruptedMoves, totals, resumeMs, counts } = checker
     console.log(
-      `== ${Math.round(process.uptime())} s: ${failovers} failovers, ${etcdFaults} etcd faults, ` +
+      `== ${Math.round(process.uptime())} s: ${failovers} failovers in ${rounds} rounds, ` +
         `${moves} moves (${interruptedMoves} hit by a fault); ${totals.added} added, ${totals.delivered} delivered, ` +
         `${totals.acked} acked; ${violations.length} violations; ` +
         `resume ${describeTimes([...resumeMs.values()].flat())}`,
+    )
+    console.log(
+      `== ${Array.from(counts, ([what, count]) => `${what}: ${count}`)
+        .sort()
+        .join('; ')}`,
     )
     if (violations.length > 0) return violations
   }
@@ -79,7 +124,8 @@ function saveLogs({ cluster }: Checker): void {
 const { seed, shards, nodeTimeout: nodeTimeoutMs } = options
 console.log(`seed ${seed}, ${shards} shards, node timeout ${nodeTimeoutMs} ms`)
 const passed = await withTeardown(async t => {
-  const checker = await Checker.start(t, { seed, shards, nodeTimeoutMs, args: command.args, log: console.log })
+  const disks = await mountDisks(t)
+  const checker = await Checker.start(t, { seed, shards, nodeTimeoutMs, disks, args: command.args, log: console.log })
   const interrupted = new Promise<never>((_, reject) => {
     for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => reject(new Error(signal)))
   })

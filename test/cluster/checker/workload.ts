@@ -1,6 +1,7 @@
 // Producers, consumers and readers of one stream. They do no routing and have no timeouts: every node is tried all the
 // time, so any node that wrongly serves the stream gets to show it, and late replies are recorded too.
 
+import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Seeded } from '../../support/seeded.js'
 import { ConnectionLost, NodeClient } from '../client.js'
@@ -9,11 +10,18 @@ import type { ClusterNode, TestCluster } from '../harness.js'
 import { StreamHistory } from './history.js'
 import type { StreamState, Violation } from './history.js'
 
-type Entry = [id: string, fields: [name: string, value: string]]
+type Entry = [id: string, fields: string[]]
+
+export interface Mark {
+  readonly id: string
+  readonly text: string
+}
 
 const PAUSE_MS_MAX = 400
 const PROBE_MS = 100
 const IDLE_PROBES = 20
+const PADDING_ENTRIES = 40
+const PADDING_BYTES = 400
 const SCRIPT = "return redis.call('XADD', KEYS[1], ARGV[1], 'v', ARGV[2])"
 
 export const timeOfDay = (): string => new Date().toISOString().slice(11, 23)
@@ -30,12 +38,16 @@ export class StreamWorkload {
   readonly #clients: NodeClient[] = []
   #running = true
 
-  /** @param idPattern with `1-*`, two primaries would hand out the same IDs */
+  /**
+   * @param idPattern with `1-*`, two primaries would hand out the same IDs
+   * @param excused the error codes that faults of its disk allow a node to give
+   */
   constructor(
     readonly cluster: TestCluster,
     readonly key: string,
     readonly idPattern: '*' | '1-*',
     readonly random: Seeded,
+    readonly excused: (node: ClusterNode, code: string) => boolean,
   ) {
     this.history = new StreamHistory(key)
   }
@@ -64,6 +76,34 @@ export class StreamWorkload {
   async writeAfter(sinceMs: number, by: (node: ClusterNode) => boolean = () => true): Promise<number> {
     const first = () => this.#writes.find(({ node, sentMs }) => sentMs > sinceMs && by(node))
     return (await until(`${this.key} takes writes`, first)).repliedMs
+  }
+
+  /**
+   * Appends an entry with a text that can be found in a store's file.
+   * @param buried whether it is followed by enough entries to keep later writes off its page
+   */
+  async mark(buried: boolean): Promise<Mark> {
+    const { cluster, key, idPattern } = this
+    return until(`${key} takes a mark`, async () => {
+      const node = await cluster.primaryOf(key)
+      const append = async (): Promise<Mark> => {
+        const { value, acknowledged } = this.history.append()
+        const text = randomBytes(PADDING_BYTES).toString('base64')
+        const id = await node.call<string>('XADD', key, idPattern, 'v', value, 'text', text)
+        acknowledged(id, sourceOf(node))
+        return { id, text }
+      }
+      return (await Promise.all(Array.from({ length: buried ? PADDING_ENTRIES : 1 }, append)))[0]
+    })
+  }
+
+  /** Until the node has a readable copy of the entry. */
+  async readMark(node: ClusterNode, { id, text }: Mark): Promise<void> {
+    const client = new NodeClient(node.port)
+    const [, entries] = await until(`${node.name} reads ${this.key} ${id}`, () =>
+      Promise.all([client.call('READONLY'), client.call<Entry[]>('XRANGE', this.key, id, id)]),
+    ).finally(() => client.close())
+    if (entries[0]?.[1][3] !== text) this.history.report('copies differ', `${id} is wrong (${sourceOf(node)})`)
   }
 
   /** After stop(), on a healthy cluster. */
@@ -157,8 +197,10 @@ export class StreamWorkload {
   /** Reports an error that is neither a refusal nor an unknown outcome. */
   #isRefusal(node: ClusterNode, error: unknown): boolean {
     const { message } = error as Error
-    if (REFUSED.test(message)) return true
-    const isUnknown = error instanceof ConnectionLost || message.startsWith('UNCONFIRMED ')
+    const [code] = message.split(' ')
+    const isExcused = this.excused(node, code)
+    if (REFUSED.test(message) || (isExcused && code === 'MISCONF')) return true
+    const isUnknown = isExcused || error instanceof ConnectionLost || message.startsWith('UNCONFIRMED ')
     if (!isUnknown) this.history.report('unexpected error', `${message} (${sourceOf(node)})`)
     return false
   }

@@ -1,0 +1,144 @@
+// The faults of a shard's disks: unsynced data is dropped, space runs out, or the store is corrupt.
+
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { until } from '../harness.js'
+import type { ClusterNode } from '../harness.js'
+import type { Fault, Target } from './faults.js'
+import { corruptStore, dropUnsynced } from './node-files.js'
+
+const NEVER_MS = 600_000
+const REFILLS = 20
+
+const shardOf = ({ primary, replicas }: Target): ClusterNode[] => [primary, ...replicas]
+
+function configure(nodes: readonly ClusterNode[], name: string, value: string | number): Promise<unknown> {
+  return Promise.all(
+    nodes.map(node => until(`${node.name} sets ${name}`, () => node.call('CONFIG', 'SET', name, value))),
+  )
+}
+
+function untilShown(node: ClusterNode, field: string): Promise<unknown> {
+  return until(`${node.name} shows ${field}`, async () => (await node.call<string>('CLUSTER', 'INFO')).includes(field))
+}
+
+/** journal.mark is not synced with each write either, so it may be older or newer than the journal. */
+async function losePower({ progress, random, count }: Target, nodes: readonly ClusterNode[]): Promise<void> {
+  const marks = nodes.map(({ dir }) => join(dir, 'journal.mark')).filter(path => random.chance(0.5) && existsSync(path))
+  const earlier = marks.map(path => readFileSync(path))
+  await progress()
+  await Promise.all(nodes.map(node => node.cutPower()))
+  marks.forEach((path, i) => writeFileSync(path, earlier[i]))
+  for (const { dir } of nodes) count('records dropped', dropUnsynced(dir, random))
+  count('power losses', nodes.length)
+}
+
+/** All nodes crash. One loses acknowledged records without a reboot, and is alone for a while. */
+async function loseTail(target: Target, node: ClusterNode): Promise<void> {
+  await configure([node], 'appendfsync', 'no')
+  await target.progress()
+  await target.stream.mark(true)
+  await Promise.all(shardOf(target).map(one => one.kill()))
+  target.count('records dropped', dropUnsynced(node.dir, target.random))
+  target.count('lost tails')
+  await node.start()
+  await target.wait(1.5, 2.5)
+}
+
+async function exceedQuota({ excuse, count }: Target, node: ClusterNode): Promise<void> {
+  excuse(node, 'MISCONF')
+  await configure([node], 'max-disk-bytes', 1)
+  await untilShown(node, 'cluster_disk_full:1')
+  count('full quotas')
+}
+
+/** Another program takes all the space for a while, also what the node releases from its reserve. */
+async function fillDisk({ excuse, count, wait }: Target, node: ClusterNode): Promise<void> {
+  const { disk } = node
+  if (disk === undefined) throw new Error('it needs small disks')
+  excuse(node, 'MISCONF')
+  // The node may take a part of what was free.
+  const fill = (): Promise<unknown> => until(`the disk of ${node.name} is full`, () => (disk.fill(0), true))
+  await fill()
+  // A checkpoint ends the journal's segment and its preallocated space.
+  await node.call('BGSAVE').catch(() => undefined)
+  for (let i = 0; i < REFILLS; i++) await wait(1.5 / REFILLS, 3.5 / REFILLS).then(fill)
+  count('full disks')
+}
+
+/** Leaves the node stopped. Resolves with the function that waits until it has been rebuilt. */
+async function corrupt(target: Target, node: ClusterNode): Promise<() => Promise<void>> {
+  const { stream, random } = target
+  const mark = await stream.mark(random.chance(0.6))
+  await stream.readMark(node, mark)
+  await until(`${node.name} saves`, () => node.call('SAVE'))
+  await node.kill()
+  corruptStore(node.dir, mark.text)
+  target.excuse(node, 'CORRUPT')
+  target.count('corrupt stores')
+  return () => stream.readMark(node, mark)
+}
+
+export const DISK_FAULTS: Record<string, Fault> = {
+  'power-loss': target => losePower(target, [target.primary]),
+  'power-loss-of-replicas': target => losePower(target, target.replicas),
+  'power-loss-of-two': async target => {
+    const { primary, replicas, wait } = target
+    await losePower(target, [primary, replicas[0]])
+    // They must wait for the only whole member.
+    await replicas[1].kill()
+    await Promise.all([primary.start(), replicas[0].start()])
+    await wait(0, 2)
+  },
+  'power-loss-of-all': async target => {
+    await configure(shardOf(target), 'appendfsync', 'always')
+    await losePower(target, shardOf(target))
+  },
+  'lose-tail': target => loseTail(target, target.primary),
+  'lose-tail-of-replica': target => loseTail(target, target.replicas[0]),
+  quota: async target => {
+    await exceedQuota(target, target.primary)
+    await target.wait(0.5, 1.5)
+    await configure([target.primary], 'max-disk-bytes', 0)
+  },
+  'kill-with-replica-over-quota': async target => {
+    const { primary, replicas, failover } = target
+    await exceedQuota(target, replicas[0])
+    await Promise.all([primary.kill(), failover()])
+    await configure([replicas[0]], 'max-disk-bytes', 0)
+  },
+  corrupt: async target => {
+    const { primary, replicas } = target
+    // It is to be the primary still when it finds the corruption.
+    await configure(replicas, 'cluster-node-timeout', NEVER_MS)
+    const rebuilt = await corrupt(target, primary)
+    await primary.start()
+    await rebuilt()
+  },
+  'corrupt-replica': async target => {
+    const rebuilt = await corrupt(target, target.replicas[0])
+    await target.replicas[0].start()
+    await rebuilt()
+  },
+  'kill-with-corrupt-replica': async target => {
+    const { primary, replicas } = target
+    const rebuilt = await corrupt(target, replicas[0])
+    await Promise.all([primary.kill(), replicas[0].start()])
+    await primary.start()
+    await rebuilt()
+  },
+}
+
+/** With real ENOSPC. They need a file system for each node. */
+export const SMALL_DISK_FAULTS: Record<string, Fault> = {
+  'fill-disk': async target => {
+    await fillDisk(target, target.primary)
+    if (target.random.chance(0.5)) await target.primary.kill()
+    target.primary.disk!.release()
+  },
+  'kill-with-full-replica': async target => {
+    const { primary, replicas, wait } = target
+    await Promise.all([fillDisk(target, replicas[0]), wait(0.3, 1.5).then(() => primary.kill())])
+    replicas[0].disk!.release()
+  },
+}
