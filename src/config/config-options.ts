@@ -296,6 +296,16 @@ const durability = {
     0,
     'Disk space kept for consuming and deleting. 0 chooses it from the size of the disk or quota.',
   ),
+  'scrub-interval': option(
+    integer(0, INT32_MAX),
+    3600,
+    'Seconds between two passes of the background check for corruption; 0 disables it.',
+  ),
+  'scrub-rate': option(
+    memory(0, LONG_MAX),
+    8 * 1024 * 1024,
+    'Bytes per second that the background check for corruption reads; 0 disables it.',
+  ),
   'stop-writes-on-bgsave-error': option(
     yesNo(),
     true,

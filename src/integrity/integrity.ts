@@ -20,6 +20,8 @@ export interface IntegrityParts {
 
 export interface ScrubRequests {
   request(): void
+  /** The first finding was made. */
+  schedule(): void
 }
 
 export class Integrity {
@@ -28,7 +30,6 @@ export class Integrity {
   #finding: string | undefined
   #reports = 0
   #scrub: ScrubRequests | undefined
-  #started = false
   #scrubWanted = false
   #replacing = false
 
@@ -46,11 +47,10 @@ export class Integrity {
   }
 
   /** The server runs. Before this nothing is written, so offline tools leave no marker. */
-  start(scrub?: ScrubRequests): void {
-    this.#started = true
+  start(scrub: ScrubRequests): void {
     this.#scrub = scrub
     if (this.#finding !== undefined) this.#record(this.#finding)
-    if (this.#scrubWanted) scrub?.request()
+    if (this.#scrubWanted) scrub.request()
   }
 
   infoFields(): Record<string, string | number> {
@@ -70,7 +70,9 @@ export class Integrity {
     if (this.#finding !== undefined) return
     this.#finding = shortened(what)
     this.#parts.log.warning(`The data is corrupt: ${this.#finding}`)
-    if (this.#started) this.#record(this.#finding)
+    if (this.#scrub === undefined) return
+    this.#record(this.#finding)
+    this.#scrub.schedule()
   }
 
   /** A recovery has ended. */

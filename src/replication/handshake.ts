@@ -37,3 +37,16 @@ export async function handshake({ config, executor }: LinkParts, socket: LinkSoc
   await socket.call(['REPLCONF', 'version', VALKEY_VERSION])
   return false
 }
+
+/** Asks the primary to scrub its store. It may be gone, or too old to know the option, so no answer matters. */
+export async function reportBadCopy({ config }: LinkParts, open: () => LinkSocket): Promise<void> {
+  let socket: LinkSocket | undefined
+  try {
+    await authenticate(config.values, (socket = open()))
+    await socket.call(['REPLCONF', 'bad-copy', 1])
+  } catch {
+    // The next bad copy is reported again.
+  } finally {
+    socket?.close('the bad copy was reported')
+  }
+}

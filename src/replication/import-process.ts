@@ -3,8 +3,8 @@
 import { JOURNALED_SETTINGS } from '../commands/table/settings.js'
 import type { ConfigValues } from '../config/config.js'
 import { CHILD_SHARE } from '../memory/memory-budget.js'
-import { childOutput } from './child-process.js'
-import type { ChildOptions } from './child-process.js'
+import { childOutput } from '../runtime/child-process.js'
+import type { ChildOptions } from '../runtime/child-process.js'
 import type { ReplicationParts } from './parts.js'
 
 export interface ImportJob {

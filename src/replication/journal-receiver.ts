@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { viewCommand } from '../recovery/replay.js'
 import { Request } from '../resp/request.js'
 import { parseOne } from '../resp/request-parser.js'
-import { verifyMetaPages } from '../storage/lmdb/meta-pages.js'
 import { DATA_FILE } from '../storage/lmdb/store-files.js'
 import { continues } from '../storage/wal/history.js'
 import type { Epoch } from '../storage/wal/history.js'
@@ -21,6 +20,7 @@ import type { JournalPosition } from './position.js'
 import { fullSync, receiveFile } from './receiver.js'
 import type { Receiver, ReceiverHost } from './receiver.js'
 import { decodeRound } from './shard-hooks.js'
+import { verifyCopy } from './verify-copy.js'
 
 export class JournalReceiver implements Receiver {
   readonly #parts: ReplicationParts
@@ -84,7 +84,7 @@ export class JournalReceiver implements Receiver {
     await fullSync(host, config.values.dir, installed, async ({ store }) => {
       const path = join(store, DATA_FILE)
       await receiveFile(host, path, fileBytes, fileChunks(host.socket, fileBytes))
-      verifyMetaPages(path)
+      await verifyCopy(this.#parts, store, host.socket.signal)
     })
   }
 

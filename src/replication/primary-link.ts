@@ -6,13 +6,14 @@ import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
 import { ClientSession } from '../exec/clients/session.js'
 import { Applier, DivergedError } from './applier.js'
 import { CommandReceiver } from './command-receiver.js'
-import { handshake, openSocket } from './handshake.js'
+import { handshake, openSocket, reportBadCopy } from './handshake.js'
 import { JournalReceiver } from './journal-receiver.js'
 import type { LinkSocket } from './link-socket.js'
 import { secondsSince } from './parts.js'
 import type { LinkParts } from './parts.js'
 import type { Receiver } from './receiver.js'
 import type { Round, ShardHooks } from './shard-hooks.js'
+import { BadCopyError } from './verify-copy.js'
 
 export interface PrimaryLinkParts extends LinkParts {
   /** Replaces the data with the incoming store. */
@@ -74,6 +75,12 @@ export class PrimaryLink {
       if (this.state === 'connected' && (!isCostly || secondsSince(clock, startUs) >= STABLE_SECONDS)) retryMs = 0
       retryMs = Math.min(Math.max(2 * retryMs, RETRY_MS_MIN), isCostly ? FULL_SYNC_RETRY_MS_MAX : RETRY_MS_MAX)
       this.#disconnected(error)
+      if (error instanceof BadCopyError && !signal.aborted) {
+        // The next copy is likely to be as bad, so the primary gets as long a rest as this one took.
+        retryMs = Math.max(retryMs, RETRY_MS_MAX, (clock.monotonicUs() - startUs) / 1000)
+        await reportBadCopy(this.#parts, () => (this.socket = openSocket(this.#parts, this.address)))
+        this.socket = undefined
+      }
       await sleep(retryMs, undefined, { signal }).catch(() => undefined)
     }
   }

@@ -43,8 +43,11 @@ export function encodeSnapshot(
   signal: AbortSignal,
 ): AsyncIterable<Buffer> {
   const { dir, replRedisVersion } = config.values
+  const onFailed = (): void => {
+    if (dataset.integrity.corruption === undefined) dataset.integrity.requestScrub()
+  }
   return rdbOfSnapshot(
-    { dir, sequence: snapshot.sequence, onOpened: dataset.store.holdCheckpoints() },
+    { dir, sequence: snapshot.sequence, onOpened: dataset.store.holdCheckpoints(), onFailed },
     { dialect: dialectOf(replica, replRedisVersion), functionsOnly: replica.functionsOnly, log, signal },
   )
 }

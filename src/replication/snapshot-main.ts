@@ -5,7 +5,7 @@ import { placesIn } from '../storage/data-folder.js'
 import { Environment } from '../storage/lmdb/environment.js'
 import { decodePosition, POSITION_KEY } from '../storage/lmdb/store-position.js'
 import { Table } from '../storage/row.js'
-import { childMain } from './child-process.js'
+import { childMain } from '../runtime/child-process.js'
 import type { SnapshotJob } from './snapshot-rdb.js'
 
 await childMain<SnapshotJob>(async ({ dir, sequence, dialect, functionsOnly }, { write, warn }) => {

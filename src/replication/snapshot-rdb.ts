@@ -1,8 +1,8 @@
 // Streams the latest checkpoint as an RDB file, which a child process encodes.
 
 import type { Dialect } from '../rdb/rdb-dialect.js'
-import { childOutput } from './child-process.js'
-import type { ChildOptions } from './child-process.js'
+import { ChildFailure, childOutput } from '../runtime/child-process.js'
+import type { ChildOptions } from '../runtime/child-process.js'
 
 export interface SnapshotSource {
   readonly dir: string
@@ -10,6 +10,8 @@ export interface SnapshotSource {
   readonly sequence: number
   /** Called once, when the child holds the checkpoint or has failed. No later checkpoint may commit before. */
   onOpened(): void
+  /** The child failed by itself, as it does on corrupt data. */
+  onFailed?(): void
 }
 
 export interface SnapshotFormat {
@@ -17,7 +19,7 @@ export interface SnapshotFormat {
   readonly functionsOnly: boolean
 }
 
-export type SnapshotJob = Omit<SnapshotSource, 'onOpened'> & SnapshotFormat
+export type SnapshotJob = Omit<SnapshotSource, 'onOpened' | 'onFailed'> & SnapshotFormat
 
 /** Starts at once. The caller must iterate over the result, or abort the signal. */
 export function rdbOfSnapshot(source: SnapshotSource, options: SnapshotFormat & ChildOptions): AsyncIterable<Buffer> {
@@ -37,6 +39,9 @@ export function rdbOfSnapshot(source: SnapshotSource, options: SnapshotFormat & 
       const { done, value } = await first
       if (done !== true && value.length > 1) yield value.subarray(1)
       yield* output
+    } catch (error) {
+      if (error instanceof ChildFailure && options.signal?.aborted !== true) source.onFailed?.()
+      throw error
     } finally {
       await output.return()
     }

@@ -13,6 +13,7 @@ import { commitSwap } from '../storage/store-swap.js'
 import type { EffectArgument } from '../exec/context.js'
 import type { Executor } from '../exec/executor.js'
 import { Integrity } from '../integrity/integrity.js'
+import { Scrub } from '../integrity/scrub.js'
 import { withinKeyRoom } from '../recovery/key-room.js'
 import { Loading } from '../recovery/loading.js'
 import type { MemoryControl } from './memory-control.js'
@@ -47,6 +48,7 @@ export class Dataset {
   readonly feed: ChangeFeed
   readonly applyState = new ApplyState()
   readonly integrity: Integrity
+  readonly scrub: Scrub
   observer: DatasetObserver | undefined
   store: Store
   keyspace: Keyspace
@@ -71,6 +73,7 @@ export class Dataset {
       log: parts.log,
       quarantinedKeys: () => [...this.keyspace.allDatabases()].reduce((sum, db) => sum + db.quarantinedCount, 0),
     })
+    this.scrub = new Scrub({ ...parts, integrity: this.integrity, store: () => this.store })
     this.store = this.#openStore()
     this.keyspace = this.#newKeyspace()
     this.feed = new ChangeFeed(this.store.sink)
@@ -95,7 +98,7 @@ export class Dataset {
     const executor = this.#parts.executor()
     executor.hold(true)
     try {
-      await this.observer?.reloading()
+      await Promise.all([this.observer?.reloading(), this.scrub.suspend()])
       // The tick that asked for it must be in the journal before that is closed.
       await new Promise(resolve => setImmediate(resolve))
       if (options.checkpoint) await this.store.checkpoint()
@@ -103,6 +106,7 @@ export class Dataset {
       for (const step of this.#recovery()) void step
     } finally {
       this.#resume()
+      this.scrub.resume()
       this.observer?.reloaded()
     }
   }
@@ -121,11 +125,14 @@ export class Dataset {
         if (!this.#closing) executor.runner.failures.stop(fatal, 'undoing a full sync')
       })
       throw error
+    } finally {
+      this.scrub.resume()
     }
   }
 
   async #reopenAndLoad(swap: boolean): Promise<void> {
     this.#parts.executor().hold(true)
+    await this.scrub.suspend()
     await new Promise(resolve => setImmediate(resolve))
     await this.#reopen(swap)
     await this.load(async () => {
@@ -180,6 +187,7 @@ export class Dataset {
   }
 
   async close(checkpoint: boolean): Promise<void> {
+    await this.scrub.stop()
     await this.store.close({ checkpoint })
     this.stopped = true
   }

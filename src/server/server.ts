@@ -116,7 +116,8 @@ export class MillraceServer implements Server {
     server.#expireCycle.start()
     server.timers.start()
     server.#memory.start()
-    server.#dataset.integrity.start()
+    server.#dataset.integrity.start(server.#dataset.scrub)
+    server.#dataset.scrub.start()
     server.replication.start()
     return server
   }
@@ -201,6 +202,9 @@ export class MillraceServer implements Server {
   get durability(): Durability {
     return this.#dataset.store
   }
+  get integrity(): Dataset['integrity'] {
+    return this.#dataset.integrity
+  }
   get tcpPort(): number {
     return this.#listener.port || this.#listener.portOf('tls')
   }
@@ -222,6 +226,7 @@ export class MillraceServer implements Server {
       ...this.#memory.infoFields(),
       ...this.#damages.infoFields(),
       ...this.#dataset.integrity.infoFields(),
+      ...this.#dataset.scrub.infoFields(),
       ...this.replication.stats,
     }
   }

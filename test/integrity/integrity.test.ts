@@ -12,7 +12,7 @@ function setUp(t: Test) {
   const open = () => new Integrity({ dir, log, quarantinedKeys: () => state.quarantined })
   const start = () => {
     const integrity = open()
-    integrity.start({ request: () => void state.requests++ })
+    integrity.start({ request: () => void state.requests++, schedule: () => undefined })
     return integrity
   }
   return { dir, state, open, start }

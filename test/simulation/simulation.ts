@@ -3,7 +3,7 @@
 
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { findingText } from '../../src/cli/admin/finding-text.js'
+import { findingText } from '../../src/integrity/finding-text.js'
 import { checkFolder } from '../../src/cli/admin/folder-check.js'
 import type { ConfigValues } from '../../src/config/config-options.js'
 import { Seeded } from '../support/seeded.js'

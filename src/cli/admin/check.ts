@@ -2,7 +2,7 @@
 
 import { systemClock } from '../../base/clock.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
-import { findingText } from './finding-text.js'
+import { findingText } from '../../integrity/finding-text.js'
 import { checkFolder } from './folder-check.js'
 import type { FolderReport } from './folder-check.js'
 import { parsed, toolCommand } from './tool-arguments.js'

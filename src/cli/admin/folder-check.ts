@@ -11,8 +11,8 @@ import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb
 import { checkJournal } from './journal-check.js'
 import type { JournalReport } from './journal-check.js'
 import { Progress } from './progress.js'
-import { checkStore } from './store-check.js'
-import type { StoreReport } from './store-check.js'
+import { checkStore } from '../../integrity/store-check.js'
+import type { StoreReport } from '../../integrity/store-check.js'
 
 export const STORE_FILE = 'data.mdb'
 

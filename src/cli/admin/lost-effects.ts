@@ -11,7 +11,7 @@ import { viewCommand } from '../../recovery/replay.js'
 import type { SetAside } from '../../recovery/set-aside.js'
 import { StagedArguments } from '../../exec/staged-arguments.js'
 import { Request } from '../../resp/request.js'
-import { quoted } from './finding-text.js'
+import { quoted } from '../../integrity/finding-text.js'
 
 export class LostEffects {
   readonly #table = commandTable()

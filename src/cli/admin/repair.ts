@@ -23,12 +23,12 @@ import type { KeyValue } from '../../types/key-value.js'
 import { Stream } from '../../types/stream/stream.js'
 import { TimerIndex } from '../../types/stream/policy/timer-index.js'
 import { typeByCode } from '../../types/types.js'
-import { findingText, quoted } from './finding-text.js'
+import { findingText, quoted } from '../../integrity/finding-text.js'
 import { copyOthers, copyStore, makeFolder } from './folder-copy.js'
 import { LostEffects } from './lost-effects.js'
 import { RepairRows } from './repair-rows.js'
-import { checkStore } from './store-check.js'
-import type { StoreReport } from './store-check.js'
+import { checkStore } from '../../integrity/store-check.js'
+import type { StoreReport } from '../../integrity/store-check.js'
 
 /** Returns what was done, one sentence each. @throws UsageError when it cannot be done */
 export async function repairFolder(from: string, to: string, output: ToolOutput, clock: Clock): Promise<string[]> {

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Redis } from 'ioredis'
 import { UsageError } from '../../base/errors.js'
-import { quoted } from './finding-text.js'
+import { quoted } from '../../integrity/finding-text.js'
 
 export type Reply = string | number | null | Reply[]
 type Words = readonly (string | number)[]

@@ -1,5 +1,5 @@
-// SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE, WAIT, WAITAOF: what is safe on the device, and making it so. A checkpoint takes
-// the place of Redis' dump and of its rewritten append-only file.
+// SAVE, BGSAVE, BGREWRITEAOF, SCRUB, LASTSAVE, WAIT, WAITAOF: what is safe on the device, and making it so. A checkpoint
+// takes the place of Redis' dump and of its rewritten append-only file.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
@@ -97,6 +97,20 @@ export const durabilityCommands: readonly CommandSpec<never>[] = [
     run({ reply, server }) {
       startCheckpoint(server)
       reply.status('Background append only file rewriting started')
+    },
+  }),
+  defineCommand({
+    ...COMMON,
+    name: 'scrub',
+    arity: 1,
+    flags: ADMIN | Flag.Stale,
+    since: '7.0.0',
+    summary: 'Starts a fast background check of the store for corruption. INFO storage shows the result.',
+    complexity: 'O(1)',
+    parse: nothing,
+    run({ reply, server }) {
+      server.integrity?.requestScrub()
+      reply.status('Background scrub started')
     },
   }),
   defineCommand({

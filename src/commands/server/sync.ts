@@ -15,7 +15,7 @@ const CAPABILITIES_MAX = 16
 const WORD_BYTES_MAX = 64
 const MEMBERSHIP_BYTES_MAX = 256
 
-function replconf({ request, reply, session, server: { replication } }: CommandContext): void {
+function replconf({ request, reply, session, server: { replication, integrity } }: CommandContext): void {
   const args = new Args(request, 1)
   if (args.remaining % 2 !== 0) throw new ReplyError(replyErrors.syntax)
   while (args.remaining > 0) {
@@ -31,7 +31,9 @@ function replconf({ request, reply, session, server: { replication } }: CommandC
       }
       return
     }
-    readOption(args, replication.handshakeOf(session))
+    if (!args.take('BAD-COPY')) readOption(args, replication.handshakeOf(session))
+    // The copy may have been corrupted on its way, so only this server's own scrub counts.
+    else if (args.integer() !== 0 && integrity?.corruption === undefined) integrity?.requestScrub()
   }
   reply.ok()
 }

@@ -259,6 +259,7 @@ export interface Server {
   readonly scripts: Scripts
   readonly stats: Stats
   readonly durability: Durability
+  readonly integrity?: { readonly corruption: string | undefined; requestScrub(): void }
   readonly timers?: PolicyTimers
   readonly replication: Replication
   readonly cluster?: Cluster

@@ -1,6 +1,6 @@
 // The child process that loads a primary's RDB file for a full sync.
 
-import { childMain } from '../../replication/child-process.js'
+import { childMain } from '../../runtime/child-process.js'
 import type { ImportJob } from '../../replication/import-process.js'
 import { withRuntimeTuning } from '../../runtime/tuning.js'
 import { importFiles } from './import-files.js'

@@ -1,5 +1,5 @@
 // What a check of stored data has come to know: the objects and trees that belong to somebody, and what is wrong. The
-// values of keys walk their own trees and tell it (KeyValue.check, tree-check.ts); admin/store-check.ts asks.
+// values of keys walk their own trees and tell it (KeyValue.check, tree-check.ts).
 
 import { CorruptionError } from '../../base/errors.js'
 import { LargeMap } from '../../base/large-map.js'
@@ -10,12 +10,26 @@ export interface TreeSize {
   readonly blocks: number
 }
 
+/** `nodeCount` is the number of its pages. */
+export interface NumberedBlock {
+  readonly number: number
+  readonly nodeCount: number
+}
+
+/** Limits a check to a part of a value. */
+export interface Portion {
+  /** The numbers of the blocks to read now, of all that the tree has. */
+  select(treeId: number, blocks: readonly NumberedBlock[]): ReadonlySet<number>
+}
+
 export class Inspection {
   /** Ids of objects, in the order met. */
   readonly objects: number[] = []
   readonly trees = new LargeMap<number, TreeSize>()
   /** The value at hand awaits lazy freeing, so parts of it may be gone already. */
   beingDropped = false
+  /** Everything is read without one. */
+  portion: Portion | undefined
   readonly #onFound: (what: string, recoverable: boolean) => void
   readonly #onPage: () => void
 

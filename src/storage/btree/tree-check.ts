@@ -18,7 +18,7 @@ export interface TreeCheck<K, P extends Page<K>> {
   each?(page: P, node: PageNode<K, P>): void
 }
 
-/** True when all of the tree is whole. */
+/** True when all of the tree was read and is whole. */
 export function checkTree<K, P extends Page<K>>(
   tree: PageTree<K, P>,
   inspection: Inspection,
@@ -45,7 +45,11 @@ class TreeWalk<K, P extends Page<K>> {
     const { blocks } = this.#tree
     const stored = blocks.filter(block => !block.inline).length
     this.#inspection.ownsTree(this.#tree.treeId, { pages: this.#tree.pageCount, blocks: stored })
-    for (let i = 0; i < blocks.length; i++) this.#block(blocks[i], blocks[i + 1])
+    const selected = this.#inspection.portion?.select(this.#tree.treeId, blocks)
+    for (let i = 0; i < blocks.length; i++) {
+      if (selected?.has(blocks[i].number) === false) this.#whole = false
+      else this.#block(blocks[i], blocks[i + 1])
+    }
     return this.#whole
   }
 

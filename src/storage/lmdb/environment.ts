@@ -279,11 +279,11 @@ export class Environment {
   }
 
   /**
-   * All keys of a table that begin with `prefix`, in order.
+   * All keys of a table that begin with `prefix`, in order; none below `from`.
    * @throws CorruptionError when LMDB cannot follow its own pages
    */
-  *keys(table: Table, prefix: Buffer = NOTHING): Iterable<Buffer> {
-    const range = prefix.length === 0 ? {} : { start: prefix, end: firstAfter(prefix) }
+  *keys(table: Table, prefix: Buffer = NOTHING, from?: Buffer): Iterable<Buffer> {
+    const range = prefix.length === 0 ? { start: from } : { start: from ?? prefix, end: firstAfter(prefix) }
     this.#checkTransaction()
     for (const key of this.#follow(table, this.tables[table].getKeys(range))) yield Buffer.from(key)
   }

@@ -399,7 +399,8 @@ export class PiecedString extends Row implements KeyValue, PieceOwner {
     inspection.owns(this.object.id)
     const { pieces, treeId } = this.#loaded
     inspection.ownsTree(treeId, { pages: pieces.length, blocks: 0 })
-    for (let number = 0; number < pieces.length; number++) {
+    const each = Array.from(pieces.keys(), number => ({ number, nodeCount: 1 }))
+    for (const number of inspection.portion?.select(treeId, each) ?? pieces.keys()) {
       inspection.attempt(() => void this.#read(number), '; the string is lost')
       inspection.pageRead()
     }

@@ -1,4 +1,4 @@
-// Both ends of a child process that converts an RDB file, away from the server's event loop and heap. The job is its
+// Both ends of a child process that works away from the server's event loop and heap. The job is its
 // argument, the result its standard output, and warnings or the cause of a failure its standard error.
 
 import { spawn } from 'node:child_process'
@@ -12,6 +12,15 @@ export interface ChildOptions {
   readonly log: Pick<Log, 'warning'>
   /** Kills the child. */
   readonly signal?: AbortSignal
+}
+
+export class ChildFailure extends Error {
+  constructor(
+    message: string,
+    readonly signal: NodeJS.Signals | null,
+  ) {
+    super(message)
+  }
 }
 
 /**
@@ -40,8 +49,10 @@ export async function* childOutput(
   signal?.addEventListener('abort', kill)
   try {
     yield* child.stdout
-    if ((await closed) !== 0)
-      throw new Error(messages.trim() || `the RDB process ended with ${child.signalCode ?? child.exitCode}`)
+    if ((await closed) !== 0) {
+      const { signalCode, exitCode } = child
+      throw new ChildFailure(messages.trim() || `the child process ended with ${signalCode ?? exitCode}`, signalCode)
+    }
     for (const line of messages.split('\n')) if (line !== '') log.warning(line)
   } finally {
     signal?.removeEventListener('abort', kill)

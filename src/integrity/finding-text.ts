@@ -1,6 +1,6 @@
-// Findings of a check, and names of keys, in words for a terminal. Used by: the tools.
+// Findings of a check, and names of keys, in words for a terminal.
 
-import type { Finding } from './store-check.js'
+import type { Finding } from './key-check.js'
 
 export function findingText({ database, key, what }: Finding): string {
   if (key === undefined) return what

@@ -1,0 +1,112 @@
+// Verifies the records of one snapshot of a store: the meta records, and keys with their values, by the types' own code.
+
+import { CorruptionError } from '../base/errors.js'
+import { DatabaseMap } from '../keyspace/database-map.js'
+import { decodeDirectoryRow, DIRECTORY_KEY, encodeDirectoryKey } from '../keyspace/directory-row.js'
+import type { DirectoryRow } from '../keyspace/directory-row.js'
+import { QUARANTINED } from '../keyspace/key-entry.js'
+import { Libraries } from '../keyspace/libraries.js'
+import { Inspection } from '../storage/btree/inspection.js'
+import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../storage/lmdb/store-position.js'
+import type { StorePosition } from '../storage/lmdb/store-position.js'
+import type { ReadRows } from '../storage/read-rows.js'
+import { Table } from '../storage/row.js'
+import { TimerIndex } from '../types/stream/policy/timer-index.js'
+import { typeByCode } from '../types/types.js'
+
+export interface Finding {
+  /** Undefined when it concerns no database, or one that was flushed. */
+  readonly database: number | undefined
+  /** latin1; undefined when it concerns no key. */
+  readonly key: string | undefined
+  readonly what: string
+  /** A server copes with it: it needs no repair, and does not prevent a restore. */
+  readonly recoverable?: boolean
+  /** Of its row in the directory. */
+  readonly directoryKey: Buffer | undefined
+}
+
+type Place = Pick<Finding, 'database' | 'key' | 'directoryKey'>
+
+const NOWHERE: Place = { database: undefined, key: undefined, directoryKey: undefined }
+
+export class KeyCheck {
+  readonly inspection: Inspection
+  /** Whether the values of flushed and unlinked keys are read too. */
+  readsDropped = true
+  readonly #rows: ReadRows
+  #databaseOf: (slot: number) => number | undefined = slot => slot
+  #deadSlots = new Set<number>()
+  #place = NOWHERE
+
+  /** @param onPage called after each page that was read */
+  constructor(rows: ReadRows, onFinding: (finding: Finding) => void, onPage: () => void) {
+    this.#rows = rows
+    this.inspection = new Inspection(
+      (what, recoverable) => onFinding({ ...this.#place, what, recoverable }),
+      () => {
+        rows.cache.advance()
+        onPage()
+      },
+    )
+  }
+
+  /** Call before key(). False when the database map is corrupt. */
+  databases(): boolean {
+    return this.inspection.attempt(() => {
+      const map = new DatabaseMap(this.#rows, 0)
+      map.load(0)
+      this.#databaseOf = map.reverseLookup()
+      this.#deadSlots = new Set(map.deadSlots)
+    })
+  }
+
+  position(): StorePosition {
+    let position = EMPTY_POSITION
+    this.inspection.attempt(() => {
+      const row = this.#rows.read(Table.Meta, POSITION_KEY)
+      if (row !== undefined) position = decodePosition(row)
+    })
+    return position
+  }
+
+  librariesAndTimers(): void {
+    this.inspection.attempt(() => new Libraries(this.#rows).load())
+    new TimerIndex(this.#rows).check(this.inspection)
+  }
+
+  /** @param key one that the directory lists */
+  key(key: Buffer): void {
+    const { inspection } = this
+    const slot = key.length >= DIRECTORY_KEY.NAME ? key.readUInt32BE(DIRECTORY_KEY.SLOT) : -1
+    const database = this.#databaseOf(slot)
+    this.#place = { database, key: nameIn(key), directoryKey: key }
+    inspection.attempt(() => {
+      const value = this.#rows.read(Table.Directory, key)
+      if (value === undefined) throw new CorruptionError('the directory lists it, and a search does not find it')
+      const row = decodeDirectoryRow(key, value)
+      this.#place = { database, key: row.name, directoryKey: key }
+      if (!encodeDirectoryKey(slot, row.name).equals(key)) inspection.found('the directory row has another name')
+      if (database === undefined && !this.#deadSlots.has(slot)) {
+        inspection.found(`the directory row is of slot ${slot}, which no database has`)
+      }
+      if (row.quarantined && database !== undefined) inspection.found(QUARANTINED)
+      inspection.beingDropped = this.#deadSlots.has(slot)
+      if (this.readsDropped || !inspection.beingDropped) this.#value(row)
+    }, '; the key is lost')
+    this.#place = NOWHERE
+    this.#rows.cache.advance()
+  }
+
+  #value(row: DirectoryRow): void {
+    const spec = typeByCode(row.typeCode)
+    if (spec === undefined) throw new CorruptionError(`the directory row names type ${row.typeCode}, which is unknown`)
+    spec.load(this.#rows, row.objectId).check(this.inspection)
+  }
+}
+
+/** The name as far as the key of a directory row tells it. */
+function nameIn(key: Buffer): string {
+  const digested = key[DIRECTORY_KEY.FORM] === 1
+  return digested ? `(SHA-256 ${key.toString('hex', DIRECTORY_KEY.NAME)})` : key.latin1Slice(DIRECTORY_KEY.NAME)
+}

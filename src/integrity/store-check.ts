@@ -1,0 +1,130 @@
+// Verifies everything in one snapshot of a store: each key and meta record, what was retired, and that no row belongs
+// to nobody. Needs memory for every key; store-walk.ts does without.
+
+import type { Inspection } from '../storage/btree/inspection.js'
+import type { Environment } from '../storage/lmdb/environment.js'
+import { firstFreeId } from '../storage/lmdb/first-free-id.js'
+import type { StorePosition } from '../storage/lmdb/store-position.js'
+import { ReadRows } from '../storage/read-rows.js'
+import { getU48, Table } from '../storage/row.js'
+import { KeyCheck } from './key-check.js'
+import type { Finding } from './key-check.js'
+
+export interface StoreReport {
+  readonly findings: readonly Finding[]
+  /** Rows that belong to nobody: space lost, nothing else. */
+  readonly waste: readonly string[]
+  /** Ids of objects, and of trees, that belong to a key or are retired. */
+  readonly owned: Pick<ReadonlySet<number>, 'has'>
+  readonly trees: Pick<ReadonlySet<number>, 'has'>
+  readonly position: StorePosition
+  readonly keys: number
+  readonly pages: number
+}
+
+/** @param onPage called after each page that was read */
+export function checkStore(environment: Environment, onPage: () => void): StoreReport {
+  return new StoreCheck(environment, onPage).run()
+}
+
+class StoreCheck {
+  readonly #environment: Environment
+  readonly #check: KeyCheck
+  readonly #inspection: Inspection
+  readonly #findings: Finding[] = []
+  readonly #waste: string[] = []
+  /** Ascending. Not a Set, which holds at most 2^24 ids. */
+  readonly #retired: number[] = []
+  #keys = 0
+  #pages = 0
+
+  constructor(environment: Environment, onPage: () => void) {
+    this.#environment = environment
+    this.#check = new KeyCheck(
+      new ReadRows(environment),
+      finding => void this.#findings.push(finding),
+      () => {
+        this.#pages++
+        onPage()
+      },
+    )
+    this.#inspection = this.#check.inspection
+  }
+
+  run(): StoreReport {
+    const inspection = this.#inspection
+    const position = this.#check.position()
+    this.#check.databases()
+    this.#check.librariesAndTimers()
+    inspection.attempt(() => {
+      for (const key of this.#environment.keys(Table.Directory)) {
+        this.#keys++
+        this.#check.key(key)
+      }
+    })
+    const objects = new Float64Array(inspection.objects).sort()
+    inspection.attempt(() => this.#belongings(objects, position.nextId))
+    const owned = { has: (id: number) => has(objects, id) || has(this.#retired, id) }
+    const trees = { has: (id: number) => inspection.trees.get(id) !== undefined || has(this.#retired, id) }
+    const [keys, pages] = [this.#keys, this.#pages]
+    return { findings: this.#findings, waste: this.#waste, owned, trees, position, keys, pages }
+  }
+
+  /** Every row of heads, parts, blocks and pages must belong to a value that was met, or be retired. */
+  #belongings(objects: Float64Array, nextId: number): void {
+    for (let i = 1; i < objects.length; i++) {
+      if (objects[i] === objects[i - 1]) this.#inspection.found(`object ${objects[i]} belongs to two keys`)
+    }
+    const retired = this.#retired
+    for (const key of this.#environment.keys(Table.Retired)) retired.push(getU48(key, 0))
+    const unallocated = new Set<number>()
+    for (const ids of [objects, this.#inspection.trees.keys(), retired]) {
+      for (const id of ids) if (id >= nextId) unallocated.add(id)
+    }
+    const known = (id: number) => has(objects, id) || has(retired, id)
+    for (const table of [Table.Heads, Table.Parts]) {
+      for (const [id, rows] of this.#rowsById(table)) {
+        if (id >= nextId) unallocated.add(id)
+        if (!known(id)) this.#waste.push(`${rows} rows of object ${id}, which belongs to no key`)
+      }
+    }
+    for (const table of [Table.Pages, Table.Blocks]) {
+      const what = table === Table.Pages ? 'pages' : 'blocks'
+      for (const [id, rows] of this.#rowsById(table)) {
+        if (id >= nextId) unallocated.add(id)
+        const size = this.#inspection.trees.get(id)
+        const more = rows - (size?.[what] ?? 0)
+        if (more > 0 && !has(retired, id)) this.#waste.push(`${more} ${what} of tree ${id}, which nothing refers to`)
+      }
+    }
+    for (const id of Float64Array.from(unallocated).sort()) {
+      const what = `id ${id} is in use before it was given out (the saved next id is ${nextId})`
+      if (id >= firstFreeId(this.#environment)) this.#inspection.found(what)
+      else this.#inspection.foundRecoverable(`${what}; starting a server and running SAVE corrects this`)
+    }
+  }
+
+  /** Ids in a table, ascending, with the number of rows under each. */
+  *#rowsById(table: Table): Iterable<readonly [id: number, rows: number]> {
+    let id = -1
+    let rows = 0
+    for (const key of this.#environment.keys(table)) {
+      const next = getU48(key, 0)
+      if (next !== id && rows > 0) yield [id, rows]
+      rows = next === id ? rows + 1 : 1
+      id = next
+    }
+    if (rows > 0) yield [id, rows]
+  }
+}
+
+function has(sorted: ArrayLike<number>, id: number): boolean {
+  let low = 0
+  let high = sorted.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (sorted[middle] < id) low = middle + 1
+    else high = middle
+  }
+  return sorted[low] === id
+}
