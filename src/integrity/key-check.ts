@@ -1,4 +1,4 @@
-// Verifies the records of one snapshot of a store: the meta records, and keys with their values, by the types' own code.
+// Verifies one snapshot of a store: the meta records, and keys with their values, by the types' own code.
 
 import { CorruptionError } from '../base/errors.js'
 import { DatabaseMap } from '../keyspace/database-map.js'

@@ -1,5 +1,5 @@
-// SAVE, BGSAVE, BGREWRITEAOF, SCRUB, LASTSAVE, WAIT, WAITAOF: what is safe on the device, and making it so. A checkpoint
-// takes the place of Redis' dump and of its rewritten append-only file.
+// SAVE, BGSAVE, BGREWRITEAOF, SCRUB, LASTSAVE, WAIT, WAITAOF: what is safe on the device, and making it so. A
+// checkpoint takes the place of Redis' dump and of its rewritten append-only file.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
