@@ -58,8 +58,6 @@ export class StoreWalk {
     for (let isDone = false; !isDone;) {
       const { environment } = this.#host
       environment.refresh()
-      // Begins the transaction here, where a failure to do so is not taken for corruption.
-      environment.countOf(Table.Meta)
       try {
         isDone = step()
       } catch (error) {

@@ -11,6 +11,7 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ['script|debug', 'the reference refuses it in a pipeline, which the cells are'],
   ['pfselftest', 'takes the reference seconds; differential/corrections runs it'],
   ['slotmove', 'the reference has no such command; test/cluster/reshard proves it'],
+  ['scrub', 'the reference has no such command; test/integrity proves it'],
   ['cluster|myshardid', 'the reference has no such command; test/cluster/clients proves it'],
   ['cluster|relay', 'sent between nodes; test/cluster/clients proves it'],
   ['ximport', 'internal: unknown to clients'],
