@@ -372,10 +372,8 @@ export class PiecedString extends Row implements KeyValue, PieceOwner {
   }
 
   digest(feed: (bytes: Uint8Array) => void): void {
-    this.visit(0, this.length, part => {
-      feed(part)
-      return false
-    })
+    // Cut as a StringValue cuts, whatever the size of this string's own pieces.
+    for (let at = 0; at < this.length; at += PIECE_BYTES) feed(this.bytes(at, Math.min(at + PIECE_BYTES, this.length)))
   }
 
   /** Both have the same bytes in memory, until one changes a piece. */

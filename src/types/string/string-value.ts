@@ -5,7 +5,7 @@
 // Buffers. Invariants: (1) bytes that were handed out (to a checkpoint, a reply, a copy) never change: appending writes
 // behind them, everything else copies first; (2) without content the row is clean; (3) short content is never a Buffer.
 
-import { allocate } from '../../base/allocation.js'
+import { allocate, PIECE_BYTES } from '../../base/allocation.js'
 import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessDamaged } from '../../base/errors.js'
 import { int64Of } from '../../base/numbers.js'
@@ -254,7 +254,10 @@ export class StringValue extends Row implements KeyValue, Evictable {
   }
 
   digest(feed: (bytes: Uint8Array) => void): void {
-    feed(this.bytes())
+    const bytes = this.bytes()
+    let at = 0
+    do feed(bytes.subarray(at, (at += PIECE_BYTES)))
+    while (at < bytes.length)
   }
 
   copy(): StringValue {

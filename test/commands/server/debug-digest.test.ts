@@ -1,7 +1,9 @@
 import t from 'tap'
+import { PIECE_BYTES } from '../../../src/base/allocation.js'
 import { digestOfAll, digestOfKey } from '../../../src/commands/server/debug-digest.js'
 import { stringCommands } from '../../../src/commands/string/string-commands.js'
 import { FakeContext } from '../../support/fake-context.js'
+import { noise } from '../../support/seeded.js'
 
 const NOTHING = '0'.repeat(40)
 
@@ -33,4 +35,21 @@ t.test('a key has the number of its value, whatever its name', async t => {
   t.equal(digestOfKey(db, 'a'), digestOfKey(db, 'b'))
   t.not(digestOfKey(db, 'a'), digestOfKey(db, 'c'))
   t.equal(digestOfKey(db, 'none'), NOTHING)
+})
+
+t.test('a string has one number, however it is cut for storage', async t => {
+  for (const length of [65, 5000, PIECE_BYTES, PIECE_BYTES + 1, 3 * PIECE_BYTES]) {
+    const text = noise(length).toString('hex').slice(0, length)
+    const numbers = [64, 4096, 1 << 20].map(stringRowMaxBytes => {
+      const ctx = holding()
+      ctx.settings = { ...ctx.settings, stringRowMaxBytes }
+      ctx.ask('SET', 'whole', text)
+      ctx.ask('SET', 'appended', '')
+      ctx.ask('APPEND', 'appended', text)
+      ctx.ask('SET', 'other', `${text.slice(0, -1)}!`)
+      t.not(digestOfKey(ctx.db, 'other'), digestOfKey(ctx.db, 'whole'))
+      return [digestOfKey(ctx.db, 'whole'), digestOfKey(ctx.db, 'appended')]
+    })
+    t.equal(new Set(numbers.flat()).size, 1, `${length} bytes`)
+  }
 })
