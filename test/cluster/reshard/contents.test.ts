@@ -4,7 +4,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
-import { digestOfKey } from '../../../src/commands/server/debug-digest.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../../net/tls/fixture.js'
 import { Workload } from '../../simulation/workload.js'
 import { startInProcess } from '../../support/in-process.js'
@@ -13,6 +12,8 @@ import { tempDir } from '../../support/temp-dir.js'
 import { NodeClient } from '../client.js'
 import { needsEtcd, runCli, startEtcd, until } from '../harness.js'
 import { reservePort } from '../network.js'
+import { keepEvidence, slotState } from './evidence.js'
+import type { SlotState } from './evidence.js'
 
 const ROUNDS = Number(process.env.RESHARD_ROUNDS ?? 1)
 const SLOT = hashSlot('{b}')
@@ -37,28 +38,20 @@ async function startNode(etcd: string, certificates: string) {
     masteruser: 'link',
     masterauth: 'secret',
   }
-  const running = await startInProcess(t, tempDir(t), values, undefined, { clock })
+  const dir = tempDir(t)
+  const running = await startInProcess(t, dir, values, undefined, { clock })
   const client = new NodeClient(running.port)
   t.teardown(() => client.close())
   running.server.timers.manual = true
   const run = async (...lines: string[]) => (await Promise.all(lines.map(one => client.call(...one.split(' '))))).at(-1)
   await run('ACL SETUSER link on >secret +slotmove')
   const db = () => running.server.keyspace.database(0)
-  return { ...running, address: `127.0.0.1:${running.port}`, raw: await running.connect(), client, run, db }
+  return { ...running, dir, address: `127.0.0.1:${running.port}`, raw: await running.connect(), client, run, db }
 }
 
 type Node = Awaited<ReturnType<typeof startNode>>
 
-function contentsOf({ server, db }: Node): Record<string, string> {
-  // Expired keys and fields are compared too.
-  server.keyspace.replaying = true
-  const keys = Array.from(db().keysInHashSlot(SLOT), key => [
-    key.name,
-    `${digestOfKey(db(), key.name)} ${key.expireAtMs}`,
-  ])
-  server.keyspace.replaying = false
-  return Object.fromEntries(keys)
-}
+const contentsOf = (node: Node) => slotState(node, SLOT).digests
 
 t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => {
   const { urls } = await startEtcd(t)
@@ -67,6 +60,13 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
   let [source, target] = [await startNode(urls, certificates), await startNode(urls, certificates)]
   const cli = (name: string, ...args: string[]) => runCli([name, '--timeout', '600', '--etcd', urls, ...args])
   t.match(await cli('create', '--replicas', '0', source.address, target.address), { status: 0 })
+
+  let round: { seed: number; commands: unknown[] } | undefined
+  function compared(expected: SlotState, found: SlotState) {
+    const evidence = keepEvidence([expected, found], { source, target }, { nowMs, round })
+    if (evidence !== undefined) t.comment(`The keys that differ, the logs and the data are in ${evidence}`)
+    return [expected.digests, found.digests]
+  }
 
   /** Runs `during` after the copy and before the hold. Resolves with both sides' keys at the switch. */
   async function move(during: () => Promise<unknown> = async () => undefined) {
@@ -82,7 +82,8 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
       return sync.call(moves, client)
     }
     store.commit = (basis, change) => {
-      if ('slots' in change.write) [seen.sent, seen.received] = [contentsOf(source), contentsOf(target)]
+      if ('slots' in change.write)
+        [seen.sent, seen.received] = compared(slotState(source, SLOT), slotState(target, SLOT))
       return commit.call(store, basis, change)
     }
     const { status, err } = await cli('rebalance', '--slots', String(SLOT), '--to', target.address)
@@ -101,11 +102,13 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
   await t.test('random data and random writes during the copy arrive exactly, and survive a replay', async t => {
     for (let seed = SEED; seed < SEED + ROUNDS; seed++) {
       const workload = new Workload(new Seeded(seed), { nowMs: () => nowMs, port: () => source.port })
+      round = { seed, commands: [] }
       const send = async (commands: (readonly string[])[]): Promise<void> => {
         for (const command of commands.filter(([name]) => !/^(FLUSH|MULTI|EXEC|DISCARD|DEBUG|MIGRATE)/.test(name))) {
           const tagged = command.map(word => (KEY.test(word) ? `{b}${word}` : word))
           // Nothing blocks inside a transaction.
           const replies = await Promise.all([['MULTI'], tagged, ['EXEC']].map(args => source.raw.text(...args)))
+          round!.commands.push([...tagged, '=>', replies[2]].map(word => word.slice(0, 100)).join(' '))
           workload.observe(command, replies[2].slice('*1\r\n'.length))
         }
       }
@@ -118,17 +121,19 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
         for (const { server } of [source, target]) server.timers.runDue()
       }
       await work()
-      const { sent, received, attempts } = await move(() => work().then(passTime))
+      const { sent, received, attempts } = await move(() => (round!.commands.push('(copied)'), work().then(passTime)))
       t.same({ received, attempts }, { received: sent, attempts: 1 }, `seed ${seed}`)
       t.same(contentsOf(target), {})
       source.server.activeExpire = false
-      const before = contentsOf(source)
+      const before = slotState(source, SLOT)
       await source.run('DEBUG LOADAOF')
-      t.same(contentsOf(source), before)
+      const [expected, replayed] = compared(before, slotState(source, SLOT))
+      t.same(replayed, expected, `replay of seed ${seed}`)
       source.server.activeExpire = true
       // An empty poll at a later time would change a consumer's seen time, which is not journaled.
       await source.run('FLUSHALL')
     }
+    round = undefined
   })
 
   await t.test('values of many pages, and every part of a stream', async t => {
