@@ -7,6 +7,7 @@
 import { Command } from 'ioredis'
 import type { Cluster, Redis } from 'ioredis'
 import { UsageError } from '../../base/errors.js'
+import { AnsweringNodes } from './answering-nodes.js'
 import { ClusterOrder } from './cluster-order.js'
 import { closeClient, CLOSED, openClient } from './open-client.js'
 import type { OpenOptions } from './open-client.js'
@@ -28,14 +29,18 @@ export class Connection {
   readonly #options: ClientOptions
   readonly #isOwned: boolean
   readonly #order: ClusterOrder | undefined
+  readonly #answering: AnsweringNodes | undefined
+  readonly #prefix: ClientOptions['keyPrefix']
   #isClosed = false
 
-  private constructor(client: Redis | Cluster, isOwned: boolean) {
+  private constructor(client: Redis | Cluster, isOwned: boolean, prefix = client.options.keyPrefix) {
+    this.#prefix = prefix
+    this.#answering = client.isCluster ? new AnsweringNodes(client as Cluster) : undefined
     this.#client = client
     this.#isOwned = isOwned
     this.#order = client.isCluster && !isOwned ? new ClusterOrder(client as Cluster) : undefined
     this.#options = client.isCluster ? ((client as Cluster).options.redisOptions ?? {}) : (client as Redis).options
-    this.keyPrefix = String(client.options.keyPrefix ?? '')
+    this.keyPrefix = String(prefix ?? '')
   }
 
   /** A new connection to the server of `target`; `close` ends it. @throws UsageError */
@@ -70,11 +75,24 @@ export class Connection {
     return asText(await this.send(name, ...args)) as Reply
   }
 
-  /** As `text`, for a command without keys: in a cluster it goes to the node that serves `key`. */
+  /**
+   * As `text`, for a command without keys that follows one on `key`: in a cluster it goes to the node that answered.
+   */
   async textAt<Reply = unknown>(key: string, name: CommandName, ...args: Arguments): Promise<Reply> {
-    const command = this.#command(name, args)
-    command.getSlot = () => this.#command('EXISTS', [key]).getSlot()
-    return asText(await this.#dispatch(command)) as Reply
+    if (this.nodeOf(key) === undefined) await this.send('EXISTS', key)
+    const node = this.nodeOf(key)
+    if (node === undefined) throw new Error(CLOSED)
+    return node.text(name, ...args)
+  }
+
+  /**
+   * In a cluster, the connection over which a command on the slot of `key` last succeeded, if it is still open. Its
+   * commands are not redirected. Otherwise this connection.
+   */
+  nodeOf(key: string): Connection | undefined {
+    if (this.#answering === undefined) return this
+    const node = this.#answering.of(this.#command('EXISTS', [key]).getSlot()!)
+    return node && new Connection(node, false, this.#prefix)
   }
 
   /** As `text`, for a command that ioredis may not know, and so would neither prefix nor route. */
@@ -119,12 +137,14 @@ export class Connection {
   }
 
   #command(name: string, args: Arguments): Command {
-    return new Command(name, args as Argument[], { keyPrefix: this.#client.options.keyPrefix })
+    return new Command(name, args as Argument[], { keyPrefix: this.#prefix })
   }
 
   async #dispatch(command: Command): Promise<unknown> {
     if (this.#isClosed) throw new Error(CLOSED)
+    const answered = this.#answering?.watch(command)
     const reply = await (this.#order?.send(command) ?? this.#client.sendCommand(command))
+    answered?.()
     const isMapped = this.#options.stringNumbers || this.#options.replyMapping === 'resp3'
     return withResp2Nesting(command.name, isMapped ? withPlainTypes(reply) : reply)
   }

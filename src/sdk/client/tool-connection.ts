@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import type { Command } from 'commander'
-import { Redis } from 'ioredis'
+import { Cluster, Redis } from 'ioredis'
 import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
 
@@ -132,6 +132,33 @@ export async function connectTool(
   } finally {
     clearTimeout(timer)
   }
+}
+
+/**
+ * As connectTool, but for a node of a cluster the client reaches all its shards. Where the addresses that the cluster
+ * announces are of no use, as behind a forwarded port, it stays with that node.
+ */
+export async function connectToolToAll(target: ServerTarget, context?: string): Promise<Redis | Cluster> {
+  const node = await connectTool(target, context)
+  const { host, port, path, username, password, tls } = target
+  if (path !== undefined || !(await node.info('cluster').catch(() => '')).includes('cluster_enabled:1')) return node
+  const cluster = new Cluster([{ host, port }], {
+    lazyConnect: true,
+    clusterRetryStrategy: () => null,
+    retryDelayOnFailover: 0,
+    redisOptions: { username, password, tls, disableClientInfo: true },
+  })
+  cluster.on('error', () => undefined)
+  const isReady = await new Promise<boolean>(resolve => {
+    cluster.once('close', () => resolve(false))
+    cluster.connect().then(
+      () => resolve(true),
+      () => resolve(false),
+    )
+  })
+  const [used, unused] = isReady ? [cluster, node] : [node, cluster]
+  unused.disconnect()
+  return used
 }
 
 function causeOf(error: unknown, tls: ConnectionOptions | undefined): string {

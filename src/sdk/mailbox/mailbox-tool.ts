@@ -1,11 +1,11 @@
 // `millrace mailbox …`: what an operator does to a shard that is out of service. Used by: tools (a row), main.
 
 import { parseArgs } from 'node:util'
-import type { Redis } from 'ioredis'
 import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
-import { connectTool, serverTarget, splitUrl, wholeNumber } from '../client/tool-connection.js'
+import type { RedisClient } from '../client/redis-client.js'
+import { connectToolToAll, serverTarget, splitUrl, wholeNumber } from '../client/tool-connection.js'
 import type { ServerTarget } from '../client/tool-connection.js'
 import { convertWatermarks } from './convert-watermarks.js'
 import { MailboxError } from './mailbox-error.js'
@@ -54,7 +54,7 @@ export async function runMailboxTool(argv: readonly string[], output: Output): P
     return argv.length === 0 ? 1 : 0
   }
   const options = optionsOf(argv)
-  const client = await connectTool(options.connection, `the server at ${options.connection.label} did not do it`)
+  const client = await connectToolToAll(options.connection, `the server at ${options.connection.label} did not do it`)
   try {
     output.out(`${printable(await act(client, options))}\n`)
     return 0
@@ -67,7 +67,7 @@ export async function runMailboxTool(argv: readonly string[], output: Output): P
   }
 }
 
-async function act(client: Redis, options: Options): Promise<string> {
+async function act(client: RedisClient, options: Options): Promise<string> {
   const { shard, prefix, durability } = options
   const keys = new MailboxKeys(prefix)
   const registry = new RedisRegistry(client, { keys, clock: systemClock, durability })

@@ -22,6 +22,7 @@ import { Fenced, MailboxError, Malformed, ShardNotOpen, WatermarkGap, WrongShard
 import type { Mailbox } from './mailbox-backend.js'
 import { mailboxSeq } from './mailbox-seq.js'
 import { DedupWindow } from './dedup-window.js'
+import { RetryCounts } from './retry-counts.js'
 import type { Ownership } from './shard-registry.js'
 import { lowestOf } from './watermarks.js'
 
@@ -41,7 +42,7 @@ export interface MaterializerOptions {
   readonly dedupWindowMs?: number
   /** Records between two collections of what has left that window; 10,000. */
   readonly collectEvery?: number
-  /** How often run() tries again after a broken connection; 20 (600 while a shard is down), 100 ms apart. */
+  /** How often run() retries a record; 20 after other errors and 600 while a shard is down, 100 ms apart. */
   readonly retriesMax?: number
   readonly retryMs?: number
   /**
@@ -66,11 +67,6 @@ export interface MaterializerCounts {
 
 const DAY_MS = 86_400_000
 const IDLE_LOOK_US = 500_000
-
-/** A cluster's refusals come at once, whereas ioredis waits for a broken connection before it fails a command. */
-function defaultRetries(error: unknown): number {
-  return /NOREPLICAS|CLUSTERDOWN|UNCONFIRMED|Too many Cluster redirections/.test(String(error)) ? 600 : 20
-}
 
 export class Materializer {
   readonly #mailbox: Mailbox
@@ -157,7 +153,7 @@ export class Materializer {
    */
   async run(signal: AbortSignal, idleMs = 5): Promise<void> {
     const { retriesMax, retryMs = 100, clock } = this.#options
-    let failures = 0
+    const retries = new RetryCounts(retriesMax)
     let lookedUs = clock.monotonicUs()
     while (!signal.aborted) {
       try {
@@ -170,9 +166,9 @@ export class Materializer {
             lookedUs = clock.monotonicUs()
           }
         }
-        failures = 0
+        retries.reset()
       } catch (error) {
-        if (error instanceof MailboxError || ++failures > (retriesMax ?? defaultRetries(error))) throw error
+        if (error instanceof MailboxError || !retries.allows(error, this.#position)) throw error
         await sleep(retryMs)
         await this.#lookAgain().catch(again => {
           if (again instanceof MailboxError) throw again

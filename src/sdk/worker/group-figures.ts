@@ -42,11 +42,11 @@ export interface StreamFigures {
 /** @throws the server's error */
 export async function streamFigures(redis: RedisClient, stream: string): Promise<StreamFigures> {
   const connection = Connection.borrow(redis)
-  const [facts, groups, time] = await Promise.all([
+  const [facts, groups] = await Promise.all([
     connection.text('XINFO', 'STREAM', stream, 'FULL', 'COUNT', 1),
     connection.text<unknown[]>('XINFO', 'GROUPS', stream),
-    connection.textAt<string[]>(stream, 'TIME'),
   ])
+  const time = await connection.textAt<string[]>(stream, 'TIME')
   const nowMs = Number(time[0]) * 1000 + Math.floor(Number(time[1]) / 1000)
   const rows = groups.map(fieldsOf)
   const replies = await Promise.all(

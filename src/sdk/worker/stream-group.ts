@@ -10,6 +10,7 @@ import type { ScriptArgument } from '../client/lua-scripts.js'
 import { selectedDb } from '../client/open-client.js'
 import type { RedisTarget } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
+import { BlockingReader } from './blocking-reader.js'
 import { findIds } from './find-ids.js'
 import { isUnscriptable, WORKER_SCRIPTS } from './worker-scripts.js'
 import type { WorkerScript } from './worker-scripts.js'
@@ -43,11 +44,9 @@ export class StreamGroup {
   readonly redis: Connection
   /** Whether the server retries entries, under a policy that this worker has stored. */
   hasPolicy = false
-  readonly #reader: Connection
+  readonly #reader: BlockingReader
   /** Whether XREADGROUP takes CLAIM; undefined until it was tried. */
   #readClaims: boolean | undefined
-  /** The reader's connection as the server numbers it; another one after each reconnect. */
-  #readerId: number | undefined
 
   constructor(
     where: RedisTarget,
@@ -62,8 +61,7 @@ export class StreamGroup {
     if (!readClaims) this.#readClaims = false
     const db = selectedDb(where)
     this.redis = Connection.open(where, { db })
-    this.#reader = Connection.open(where, { blockMs, db })
-    this.#reader.onDisconnect(() => (this.#readerId = undefined))
+    this.#reader = new BlockingReader(where, stream, { blockMs, db })
   }
 
   /** Whether reads claim idle entries as well; undefined until the first read. */
@@ -99,19 +97,18 @@ export class StreamGroup {
    * come before them.
    */
   async read(count: number, blockMs: number, idleMs: number): Promise<Entry[]> {
-    // In a cluster the stream may have moved to a node where the old number is somebody else's.
-    if (this.#readerId === undefined || this.#reader.isCluster) {
-      this.#readerId = await this.#reader.textAt<number>(this.stream, 'CLIENT', 'ID')
-    }
-    const words: (string | number)[] = ['GROUP', this.group, this.consumer, 'COUNT', count, 'BLOCK', blockMs]
-    const tail = ['STREAMS', this.stream, '>']
+    const words = ['GROUP', this.group, this.consumer, 'COUNT', count]
+    const read = (...claim: (string | number)[]): Promise<unknown> =>
+      this.#reader.read(blockMs, (connection, waitMs) =>
+        connection.send('XREADGROUP', words, 'BLOCK', waitMs, claim, 'STREAMS', this.stream, '>'),
+      )
     if (this.hasPolicy) {
       // This CLAIM takes nothing, but makes the reply show which entries are retries.
-      return this.#withDeliveries(await this.#reader.send('XREADGROUP', words, 'CLAIM', NEVER_IDLE_MS, tail))
+      return this.#withDeliveries(await read('CLAIM', NEVER_IDLE_MS))
     }
     if (this.#readClaims !== false) {
       try {
-        const reply = await this.#reader.send('XREADGROUP', [...words, 'CLAIM', idleMs, ...tail])
+        const reply = await read('CLAIM', idleMs)
         this.#readClaims = true
         return await this.#withDeliveries(reply)
       } catch (error) {
@@ -120,7 +117,7 @@ export class StreamGroup {
         this.#readClaims = false
       }
     }
-    return entriesOf(await this.#reader.send('XREADGROUP', [...words, ...tail])).map(({ id, words }) => ({
+    return entriesOf(await read()).map(({ id, words }) => ({
       id,
       words,
       deliveries: 1,
@@ -128,8 +125,8 @@ export class StreamGroup {
   }
 
   /** Makes a read that waits answer at once; nothing when none waits. */
-  async wakeReader(): Promise<void> {
-    if (this.#readerId !== undefined) await this.redis.textAt(this.stream, 'CLIENT', 'UNBLOCK', this.#readerId)
+  wakeReader(): Promise<void> {
+    return this.#reader.wake(this.redis)
   }
 
   async acknowledge(ids: readonly string[]): Promise<void> {

@@ -2,12 +2,13 @@
 // tools. It only reads, so it may run beside anything, on Millrace and on Redis.
 
 import { Command, CommanderError } from 'commander'
-import type { Redis } from 'ioredis'
 import { systemClock } from '../../base/clock.js'
 import type { Clock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import { printable, printableJson } from '../../base/printable.js'
-import { addConnectionOptions, connectTool, serverTarget, splitUrl } from '../client/tool-connection.js'
+import { Connection } from '../client/connection.js'
+import type { RedisClient } from '../client/redis-client.js'
+import { addConnectionOptions, connectToolToAll, serverTarget, splitUrl } from '../client/tool-connection.js'
 import type { ConnectionFlags } from '../client/tool-connection.js'
 import { pause } from '../client/waiting.js'
 import type { StreamFigures } from './group-figures.js'
@@ -41,7 +42,7 @@ export async function runWorkerCommand(
   const intervalMs = number('interval', options.interval, 0.01) * 1000
   const rounds = options.count === undefined ? Infinity : number('count', options.count, 1)
   const target = serverTarget(options)
-  const redis = await connectTool(target, `the server at ${target.label} did not answer`)
+  const redis = await connectToolToAll(target, `the server at ${target.label} did not answer`)
   try {
     let before: Shown | undefined
     for (let round = 1; round <= rounds; round++) {
@@ -98,18 +99,20 @@ function number(name: string, text: string, least: number): number {
   return value
 }
 
-async function streamNames(redis: Redis): Promise<string[]> {
+async function streamNames(redis: RedisClient): Promise<string[]> {
   const names = new Set<string>()
-  for (let cursor = '0'; ;) {
-    const [next, keys] = await redis.scan(cursor, 'COUNT', SCAN_COUNT, 'TYPE', 'stream')
-    for (const key of keys) names.add(key)
-    if (next === '0' || names.size >= STREAMS_MAX) return [...names].sort().slice(0, STREAMS_MAX)
-    cursor = next
+  for (const node of Connection.borrow(redis).primaries()) {
+    for (let cursor = '0'; names.size < STREAMS_MAX;) {
+      const [next, keys] = await node.text<[string, string[]]>('SCAN', cursor, 'COUNT', SCAN_COUNT, 'TYPE', 'stream')
+      for (const key of keys) names.add(key)
+      if ((cursor = next) === '0') break
+    }
   }
+  return [...names].sort().slice(0, STREAMS_MAX)
 }
 
 /** A stream that went away between the two looks, or is none, is left out. */
-async function figuresOf(redis: Redis, names: readonly string[]): Promise<StreamFigures[]> {
+async function figuresOf(redis: RedisClient, names: readonly string[]): Promise<StreamFigures[]> {
   const found: StreamFigures[] = []
   for (const name of names) {
     try {

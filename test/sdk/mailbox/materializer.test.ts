@@ -304,6 +304,31 @@ t.test('run() ends with the error when retries are used up, and at once when it 
   await t.rejects(fenced.run(new AbortController().signal, 1), { code: 'FENCED' })
 })
 
+t.test('waiting for a shard does not use up the retries for a broken connection', async t => {
+  const messages = [...Array<string>(50).fill('CLUSTERDOWN The shard is down'), ...Array<string>(30).fill('closed')]
+  const onStep = () => {
+    throw new Error(messages.shift())
+  }
+  const owner = await world().owner({ retryMs: 0, onStep })
+  await t.rejects(owner.run(new AbortController().signal, 1), { message: 'closed' })
+  t.equal(messages.length, 30 - 21)
+})
+
+t.test('each record has its own retries', async t => {
+  const w = world()
+  const stop = new AbortController()
+  let records = 0
+  const onStep = (step: string) => {
+    if (step !== 'fast') return
+    if (++records === 6) stop.abort()
+    throw new Error('Connection is closed.')
+  }
+  const owner = await w.owner({ retryMs: 0, retriesMax: 2, batch: 1, onStep })
+  for (let i = 0; i < 6; i++) await w.append(['u'])
+  await t.resolves(owner.run(stop.signal, 1))
+  t.equal(records, 6)
+})
+
 t.test('run() has more patience with a shard that is down', async t => {
   for (const [message, expected] of [
     ['NOREPLICAS Not enough in-sync replicas', 601],
