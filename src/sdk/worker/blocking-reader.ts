@@ -15,6 +15,8 @@ export class BlockingReader {
   readonly #stream: string
   /** The connection as its server numbers it; another one after each reconnect. */
   #known: { readonly node: Connection; readonly id: number } | undefined
+  /** The last long read failed, so its node may have been replaced without a word. */
+  #hasFailed = false
 
   constructor(where: RedisTarget, stream: string, options: { blockMs: number; db: number | undefined }) {
     this.#connection = Connection.open(where, options)
@@ -25,13 +27,18 @@ export class BlockingReader {
   /** May wait less than `blockMs`. */
   async read(blockMs: number, read: Read): Promise<unknown> {
     const connection = this.#connection
-    const routed = (): Promise<unknown> => read(connection, Math.min(blockMs || Infinity, ROUTED_BLOCK_MS))
+    const routed = async (): Promise<unknown> => {
+      const reply = await read(connection, Math.min(blockMs || Infinity, ROUTED_BLOCK_MS))
+      this.#hasFailed = false
+      return reply
+    }
     const node = connection.nodeOf(this.#stream)
-    if (node === undefined) return routed()
+    if (node === undefined || this.#hasFailed) return routed()
     try {
       this.#known ??= { node, id: await node.text<number>('CLIENT', 'ID') }
       return await read(node, blockMs)
     } catch (error) {
+      this.#hasFailed = connection.isCluster
       if (!connection.isCluster || !REDIRECTION.test((error as Error).message)) throw error
     } finally {
       if (connection.isCluster) this.#known = undefined
