@@ -70,10 +70,15 @@ groups:
         annotations:
           summary: 'Checkpoints fail on {{ $labels.instance }}.'
       - alert: MillraceCorruption
-        expr: millrace_corrupt_records + millrace_quarantined_keys > 0
+        expr: millrace_data_corrupt == 1
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} has corrupt data.'
+      - alert: MillraceScrubOverdue
+        expr: millrace_scrub_age_seconds > 7 * 86400 and millrace_scrub_enabled == 1
+        labels: { severity: warning }
+        annotations:
+          summary: 'No scrub has finished on {{ $labels.instance }} for a week.'
       - alert: MillraceTimersLate
         expr: millrace_timer_lag_seconds > 10
         for: 5m

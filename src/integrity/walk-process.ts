@@ -18,7 +18,7 @@ export type WalkEvent = { readonly finding: string } | { readonly fraction: numb
 export class WalkCrash extends Error {}
 
 /** What the child needs, about. */
-export const WALK_MEMORY_BYTES = 64 << 20
+export const WALK_MEMORY_BYTES = 96 << 20
 /** A child that neither reads nor pauses for so long is stuck in a corrupt tree or on a dead device. */
 const SILENCE_MS_MAX = 300_000
 

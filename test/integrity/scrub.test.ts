@@ -1,9 +1,12 @@
 // The scrub on running servers whose store is corrupted behind their back.
 
-import { existsSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { startNode, until } from '../replication/harness.js'
+import { RespClient } from '../support/resp-client.js'
+import { smallDisk } from '../support/small-disk.js'
+import { startServer } from '../support/start-server.js'
 import { breakLeaf, flipText, markedStream, scrubbed, storage } from './corrupt-store.js'
 
 t.setTimeout(300_000)
@@ -61,4 +64,38 @@ t.test('a slow pass begins again after a reload, and stops when it is turned off
   await node.say('CONFIG SET scrub-rate 0')
   await until('it has stopped', async () => !(await isRunning()))
   t.match(await storage(node), { data_corrupt: '0', scrub_passes: '0', scrub_last_status: 'none' })
+})
+
+t.test('a quarantined key is a finding until it is deleted', async t => {
+  const first = await startNode(t, { scrubInterval: 0 })
+  await first.say(`SET bad ${'the-old-value'.repeat(20)}`, 'SAVE', 'APPEND bad more')
+  await first.server.close({ save: false })
+  const repair = flipText(first.dir, 'the-old-value')
+  const second = await startNode(t, { scrubInterval: 0 }, first.dir)
+  repair()
+  t.match(await scrubbed(second), { quarantined_keys: '1', data_corrupt: '1' })
+  await second.say('DEL bad')
+  t.match(await scrubbed(second), { quarantined_keys: '0', data_corrupt: '0' })
+})
+
+t.test('on a full disk it works, and its finding survives a kill', async t => {
+  const disk = await smallDisk(t, 48)
+  if (disk === undefined) return
+  const start = async () => {
+    const server = await startServer({ dir: disk.inside, through: disk.through, args: ['--scrub-interval', '0'] })
+    const client = await RespClient.connect(server.port)
+    t.teardown(() => (client.close(), server.kill9()))
+    return { server, client }
+  }
+  const first = await start()
+  await first.client.lines([`SET key ${'the-only-value'.repeat(20)}`, 'SAVE'])
+  process.kill(first.server.pid, 'SIGSTOP')
+  rmSync(join(disk.outside, 'store/reserve'))
+  disk.fill(0)
+  process.kill(first.server.pid, 'SIGCONT')
+  t.match(await scrubbed(first), { data_corrupt: '0', scrub_last_status: 'ok' })
+  flipText(disk.outside, 'the-only-value')
+  t.match(await scrubbed(first), { data_corrupt: '1' })
+  await first.server.kill9()
+  t.match(await storage(await start()), { data_corrupt: '1' })
 })

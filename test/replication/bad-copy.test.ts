@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { walkInChild } from '../../src/integrity/walk-process.js'
 import { breakLeaf, flipText, markedStream, storage } from '../integrity/corrupt-store.js'
 import { caughtUp, info, startNode, until } from './harness.js'
 import type { Node } from './harness.js'
@@ -55,4 +56,13 @@ t.test('a full sync clears the finding of a corrupt replica', async t => {
   await replica.follow(primary)
   t.match(await storage(replica), { data_corrupt: '0' })
   t.notOk(existsSync(join(replica.dir, 'store/CORRUPT')))
+})
+
+t.test('a check that is cancelled ends without a finding', async t => {
+  const node = await startNode(t, NO_SCRUB)
+  await markedStream(node, 'q')
+  const stop = new AbortController()
+  const job = { store: join(node.dir, 'store'), bytesPerSecond: 1 }
+  const check = walkInChild(job, { log: node.server.log, signal: stop.signal }, () => stop.abort(new Error('stopped')))
+  await t.rejects(check, { message: 'stopped' })
 })

@@ -8,6 +8,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import t from 'tap'
 import { crc32c } from '../../src/native/crc32c.js'
+import { updateCrc64 } from '../../src/native/rdb.js'
 import { RECORD } from '../../src/native/journal-write.js'
 import { CHUNK_BYTES, encodeFrame, FrameType } from '../../src/replication/frames.js'
 import type { Store } from '../../src/storage/store.js'
@@ -172,4 +173,19 @@ t.test('a full sync that fails, in transit or while loading, leaves the old data
   t.ok(await reopens())
   await feed(stream)
   t.equal(await replica.say('MGET stored journaled theirs'), 'nil nil 1')
+})
+
+t.test('a corrupt or truncated RDB file leaves the old data', async t => {
+  await replica.say('FLUSHALL', 'SET stored 1', 'SAVE', 'SET journaled 2')
+  const body = Buffer.from('REDIS0009\xfe\x00\x00\x06theirs\x01x\xff', 'latin1')
+  const sync = (file: Buffer) =>
+    feed(Buffer.concat([Buffer.from(`+FULLRESYNC ${'a'.repeat(40)} 0\r\n$${file.length}\r\n`), file]), false)
+  const checksum = Buffer.alloc(8)
+  updateCrc64(body, checksum)
+  const corrupt = Buffer.from(body).fill('y', body.length - 2, body.length - 1)
+  for (const file of [Buffer.concat([corrupt, checksum]), body.subarray(0, -1)]) {
+    await sync(file)
+    t.equal(await replica.say('MGET stored journaled theirs'), '1 2 nil')
+  }
+  t.ok(await reopens())
 })
