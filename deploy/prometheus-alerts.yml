@@ -117,6 +117,24 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} cannot reach etcd, which failover needs.'
+      - alert: MillraceEtcdReadOnly
+        expr: millrace_cluster_etcd_writable == 0 and millrace_cluster_etcd_connected == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'etcd takes no writes from {{ $labels.instance }}, so no failover is possible. Check its quota.'
+      - alert: MillraceClusterConflict
+        expr: millrace_cluster_conflict == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'etcd contradicts what {{ $labels.instance }} or its peers have seen. Run millrace cluster recover.'
+      - alert: MillraceKeysOutsideSlots
+        expr: millrace_cluster_keys_outside_slots > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has keys that no client can reach. Run millrace cluster recover.'
       - alert: MillraceNodeOutOfSync
         expr: min by (job, shard, address) (millrace_cluster_node_in_sync) == 0
         for: 10m

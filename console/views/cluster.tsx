@@ -82,7 +82,14 @@ function Shard({ shard }: { shard: ClusterShard }): ReactNode {
   )
 }
 
-function Topology({ enabled, etcdConnected, shards }: Cluster): ReactNode {
+function Topology({
+  enabled,
+  etcdConnected,
+  etcdWritable,
+  conflict,
+  keysOutsideSlots = 0,
+  shards,
+}: Cluster): ReactNode {
   const nodes = shards.flatMap(shard => shard.nodes)
   if (!enabled) {
     return (
@@ -97,7 +104,22 @@ function Topology({ enabled, etcdConnected, shards }: Cluster): ReactNode {
   }
   return (
     <>
-      {etcdConnected === false && (
+      {conflict !== undefined && (
+        <Notice tone="warning" title="etcd contradicts what a node has seen">
+          {conflict}
+        </Notice>
+      )}
+      {etcdConnected === true && etcdWritable === false && (
+        <Notice tone="warning" title="etcd takes no writes">
+          No failover is possible. Check its quota and alarms.
+        </Notice>
+      )}
+      {keysOutsideSlots > 0 && (
+        <Notice tone="warning" title={`${count(keysOutsideSlots)} keys are outside this shard's slots`}>
+          No client can reach them. Run <code>millrace cluster recover</code>.
+        </Notice>
+      )}
+      {etcdConnected === false && conflict === undefined && (
         <Notice tone="warning" title="This node cannot reach etcd">
           Healthy shards keep serving, but failover needs etcd, and this view may be out of date.
         </Notice>

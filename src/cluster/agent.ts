@@ -6,23 +6,29 @@ import { ReplyError, UsageError } from '../base/errors.js'
 import { printable } from '../base/printable.js'
 import type { Address } from '../commands/table/replication.js'
 import type { ConfigValues } from '../config/config.js'
-import type { JournalSender } from '../replication/journal-sender.js'
 import type { ReplicationManager } from '../replication/manager.js'
 import type { ReplicationParts } from '../replication/parts.js'
 import { positionIn } from '../replication/position.js'
-import type { ShardHooks } from '../replication/shard-hooks.js'
-import { elect, isUnanimous, reportsOf } from './failover/election.js'
+import type { NodeAccount } from './evidence/account.js'
+import type { JournalExtent } from './evidence/claim.js'
+import { EvidenceGuard, RECOVER_ADVICE } from './evidence/guard.js'
+import { readEvidence } from './evidence/shard-evidence.js'
+import type { ShardEvidence } from './evidence/shard-evidence.js'
 import { HeldReplies } from './failover/held-replies.js'
 import { Identity } from './failover/identity.js'
+import { successorsAmong } from './failover/preference.js'
 import { PrimaryRole } from './failover/primary-role.js'
+import { Proposer } from './failover/proposer.js'
 import { Registration } from './failover/registration.js'
 import { ReplicaRole } from './failover/replica-role.js'
 import { Pending, SPARE } from './failover/role.js'
 import type { Availability, Role } from './failover/role.js'
 import type { LocalNode } from './local-node.js'
+import { healthFields, healthOf, keysBySlot } from './node-health.js'
 import { shardKey } from './records.js'
-import type { ElectionReport, NodeRecord, ShardRecord } from './records.js'
+import type { NodeRecord, ShardRecord } from './records.js'
 import { linkAddress, minInSync, nodeTimeoutMs, storeOptions } from './settings.js'
+import { ShardLinks } from './shard-links.js'
 import { ClusterStore } from './store.js'
 import { Topology } from './topology.js'
 
@@ -33,22 +39,25 @@ export interface AgentParts extends Omit<ReplicationParts, 'budget'> {
 export interface AgentSetup {
   readonly store: ClusterStore
   readonly identity: Identity
+  readonly evidence: ShardEvidence | undefined
 }
 
 const NO_TOPOLOGY = new Topology()
 const UNREGISTERED = 'This node has not registered in etcd'
 const BEATS_PER_TIMEOUT = 10
 const BEAT_MS_MAX = 200
-/** The part of the node timeout for which an election waits for members that are silent or disagree. */
-const REPORT_WAIT_SHARE = 1 / 3
+const EVIDENCE_SYNC_MS = 1000
 const SHUTDOWN_STEP_MS = 2000
 
 /** The part of startup that can fail; it holds no resources. @throws UsageError */
 export function agentSetup(values: ConfigValues): AgentSetup {
-  return { store: new ClusterStore(storeOptions(values)), identity: new Identity(values.dir) }
+  const store = new ClusterStore(storeOptions(values))
+  return { store, identity: new Identity(values.dir), evidence: readEvidence(values.dir) }
 }
 
-export class ClusterAgent implements LocalNode, ShardHooks {
+const epochName = (shard: ShardRecord | undefined): string => `${shard?.id}:${shard?.epoch}`
+
+export class ClusterAgent implements LocalNode {
   readonly store: ClusterStore
   topology = NO_TOPOLOGY
   shard: ShardRecord | undefined
@@ -57,27 +66,63 @@ export class ClusterAgent implements LocalNode, ShardHooks {
   readonly #parts: AgentParts
   readonly #values: ConfigValues
   readonly #identity: Identity
+  readonly #guard: EvidenceGuard
   readonly #registration: Registration
   readonly #gate: HeldReplies
+  readonly #proposer: Proposer
   readonly #listeners: (() => void)[] = []
   /** Everything that the current role was derived from. */
   #assignment = UNREGISTERED
+  /** Why the shard must not serve. */
+  #halt: string | undefined
+  /** The last epoch in which this node, or its earlier process, may have acted. */
+  #usedEpoch: string
+  /** It has been a primary, or has heard from one, since it started. */
+  #hasServed = false
+  #unsyncedMs = 0
   #availability: Availability | undefined
   #timer: NodeJS.Timeout | undefined
-  #isCommitting = false
-  #commitFailure: string | undefined
   #loggedProblem: string | undefined
   #stopping = false
 
-  constructor(parts: AgentParts, { store, identity }: AgentSetup) {
+  constructor(parts: AgentParts, { store, identity, evidence }: AgentSetup) {
     this.#parts = parts
     this.#values = parts.config.values
     this.store = store
     this.#identity = identity
-    this.#registration = new Registration(parts.executor.server, parts.log, store, identity, () => this.#position)
-    this.#gate = new HeldReplies(new Pending(this.#values, UNREGISTERED), () => this.#committed())
+    const hasKeys = (): boolean => parts.executor.keyspace.database(0).size > 0
+    const guard = new EvidenceGuard(this.#values, identity, evidence, { journal: () => this.#journal, hasKeys })
+    this.#guard = guard
+    this.#usedEpoch = epochName(evidence?.shard)
+    this.#registration = new Registration(parts.executor.server, parts.log, store, identity, known =>
+      identity.start(known, this.#position, guard.journal),
+    )
+    this.#gate = new HeldReplies(new Pending(this.#values, UNREGISTERED), {
+      releasing: () => this.#releasing(),
+      committed: () => this.#committed(),
+    })
     parts.executor.tick.gate = this.#gate
-    parts.replication.shard = this
+    this.#proposer = new Proposer({
+      values: this.#values,
+      node: this,
+      role: () => this.#gate.role,
+      standing: () => ({
+        incarnation: identity.incarnation,
+        sequence: parts.replication.sequence,
+        confirmed: guard.journal.claim(this.shard)?.sequence ?? 0,
+        lostUpTo: guard.journal.lostUpTo ?? 0,
+        restarted: !this.#hasServed && this.#values.clusterTestEvidence,
+      }),
+    })
+    parts.replication.shard = new ShardLinks({
+      node: this,
+      identity,
+      guard,
+      gate: this.#gate,
+      objected: () => void setImmediate(this.#step),
+      heardFromPrimary: () => void (this.#hasServed = true),
+      filesReplaced: () => this.#saveIdentity(() => identity.filesReplaced()),
+    })
     store.onChange(this.#step)
   }
 
@@ -88,7 +133,9 @@ export class ClusterAgent implements LocalNode, ShardHooks {
     if (this.#parts.executor.keyspace.databases.slice(1).some(({ size }) => size > 0)) {
       throw new UsageError('Cluster mode has only database 0, but this data directory has keys in others')
     }
-    if (!this.#values.clusterTestFencing) this.#parts.log.warning('Fencing is off: acknowledged writes can be lost')
+    if (!this.#values.clusterTestFencing || !this.#values.clusterTestEvidence) {
+      this.#parts.log.warning('A safety rule is off for a test: acknowledged writes can be lost')
+    }
     this.store.follow()
     this.#scheduleBeat()
   }
@@ -103,7 +150,7 @@ export class ClusterAgent implements LocalNode, ShardHooks {
       this.#changed()
       await bounded(this.confirmed())
       const record = role.resignation(role.set.responsiveMembers)
-      if (record !== undefined && this.store.failure === undefined) await bounded(this.#commit(record))
+      if (record !== undefined && this.#followsEtcd) await bounded(this.#proposer.commit(record))
     }
     await bounded(this.#registration.close())
     this.#gate.abort()
@@ -113,6 +160,7 @@ export class ClusterAgent implements LocalNode, ShardHooks {
     this.#stopping = true
     clearTimeout(this.#timer)
     this.store.close()
+    this.#guard.journal.close()
   }
 
   /** After an orderly shutdown has synced and closed the journal. */
@@ -139,13 +187,44 @@ export class ClusterAgent implements LocalNode, ShardHooks {
 
   confirmed(): Promise<void> {
     if (this.role !== 'primary') return Promise.reject(new Error('this node is not a primary'))
-    if (this.writeRefusal !== undefined) return Promise.reject(new Error(this.writeRefusal))
+    const { writeRefusal } = this.#gate.role
+    if (writeRefusal !== undefined) return Promise.reject(new Error(writeRefusal))
     this.#parts.executor.tick.schedule()
     return this.#gate.confirmed()
   }
 
   linkAddress(node: NodeRecord): Address {
     return linkAddress(this.#values, node)
+  }
+
+  async refresh(): Promise<void> {
+    await this.store.refresh()
+    if (this.#guard.etcdConflict === undefined) return
+    await this.#registration.idle()
+    this.#step()
+    await this.#registration.idle()
+  }
+
+  account(): NodeAccount {
+    if (!this.#registration.isValid) throw new ReplyError(`TRYAGAIN ${this.#problem ?? UNREGISTERED}`)
+    const guard = this.#guard
+    return {
+      node: this.#registration.record,
+      isPrimary: this.role === 'primary',
+      health: healthOf(this.#parts),
+      minInSync: this.#values.clusterMinInSync,
+      evidence: guard.evidence,
+      conflict: guard.notice(this.store.topology)?.reason,
+      journal: this.#journal,
+      claim: guard.journal.claim(guard.evidence?.shard),
+      lostUpTo: guard.journal.lostUpTo,
+      keys: keysBySlot(this.#parts),
+    }
+  }
+
+  forgetEvidence(): void {
+    this.#guard.forget(this.store.topology)
+    setImmediate(this.#step)
   }
 
   info(): Record<string, string | number> {
@@ -160,45 +239,11 @@ export class ClusterAgent implements LocalNode, ShardHooks {
       cluster_journal_offset: this.#parts.replication.sequence,
       cluster_confirmed_offset: Math.max(confirmed, 0),
       cluster_unconfirmed_disconnections: abortedClients,
-      cluster_etcd_status: this.store.failure === undefined ? 'up' : 'down',
+      cluster_etcd_status: !this.#followsEtcd ? 'down' : this.store.writeFailure === undefined ? 'up' : 'read-only',
       cluster_etcd_revision: this.topology.revision,
-      cluster_last_error: printable(this.#problem ?? ''),
+      cluster_conflict: Number((this.#guard.etcdConflict ?? this.#halt) !== undefined),
+      ...healthFields(this.#parts, this, this.#problem),
     }
-  }
-
-  // --- ShardHooks
-
-  get writeRefusal(): string | undefined {
-    return this.#gate.role.writeRefusal
-  }
-
-  get membership(): string {
-    return [this.shard?.id, this.shard?.epoch, this.id, this.#identity.incarnation].join(':')
-  }
-
-  accept(membership: string, open: () => JournalSender): void {
-    const { shard } = this
-    const { role } = this.#gate
-    const [shardId, epoch, id, incarnation] = membership.split(':')
-    if (!(role instanceof PrimaryRole) || shard?.id !== shardId || String(shard.epoch) !== epoch) {
-      throw new ReplyError('TRYAGAIN This node is not the primary of that shard and epoch')
-    }
-    const isKnown = incarnation !== undefined && this.topology.nodes.get(id)?.incarnation === incarnation
-    if (!isKnown || id === this.id || !shard.nodes.includes(id)) {
-      throw new ReplyError('TRYAGAIN That node is not a replica of this shard')
-    }
-    role.set.connected(id, incarnation, open())
-    role.heartbeat()
-  }
-
-  confirmedUpTo(sequence: number): void {
-    const gate = this.#gate
-    if (gate.role instanceof ReplicaRole) gate.role.confirm(sequence)
-    gate.afterCommit()
-  }
-
-  dataReplaced(): void {
-    this.#saveIdentity(() => this.#identity.filesReplaced())
   }
 
   // --- following the records
@@ -211,6 +256,8 @@ export class ClusterAgent implements LocalNode, ShardHooks {
       this.#gate.role.elapse(ms)
       if (this.isHandingOver !== this.#handsOver) this.#changed()
       this.#step()
+      this.#rebuildIfCorrupt()
+      this.#syncEvidence(ms)
       if (this.#availability === 'down') this.#refuseBlocked()
       this.#parts.executor.tick.schedule()
       this.#logProblem()
@@ -220,10 +267,16 @@ export class ClusterAgent implements LocalNode, ShardHooks {
   readonly #step = (): void => {
     const { executor } = this.#parts
     if (this.#stopping || executor.runner.dead) return
-    this.#follow(this.#registration.isValid ? this.store.topology : NO_TOPOLOGY)
+    const { topology } = this.store
+    const { isValid } = this.#registration
+    if (isValid) this.#guard.review(topology)
+    // Records that the evidence contradicts are as good as none: the node keeps the view that it has, if any.
+    this.#follow(!isValid ? NO_TOPOLOGY : this.#guard.etcdConflict === undefined ? topology : this.topology)
     // While the data is being reopened, its position is unknown.
     const isOpen = !executor.held && !executor.loading
-    this.#registration.report = isOpen ? this.#report() : undefined
+    const report = isOpen && this.#mayChangeShard ? this.#proposer.report : undefined
+    const conflict = this.#guard.notice(topology)
+    this.#registration.presence = { ...healthOf(this.#parts), ...(report && { report }), ...(conflict && { conflict }) }
     if (isOpen || this.#registration.isValid) this.#registration.maintain(this.#step)
     if (isOpen) this.#propose()
   }
@@ -232,8 +285,11 @@ export class ClusterAgent implements LocalNode, ShardHooks {
     const shard = topology.shardOfNode(this.id)
     const primary = shard === undefined || shard.primary === this.id ? undefined : topology.nodes.get(shard.primary)
     const address = primary && this.linkAddress(primary)
+    const halt = (this.#halt = shard && this.#guard.haltReason(topology, shard))
     const assignment =
-      topology === NO_TOPOLOGY ? UNREGISTERED : JSON.stringify([shard?.id, shard?.epoch, shard?.primary, address])
+      topology === NO_TOPOLOGY
+        ? (this.#guard.etcdProblem ?? UNREGISTERED)
+        : JSON.stringify([epochName(shard), shard?.primary, address, halt])
     if (topology === this.topology && assignment === this.#assignment) return
     // Output written so far gets its ticket from the role that produced it.
     this.#parts.executor.tick.flush()
@@ -245,7 +301,7 @@ export class ClusterAgent implements LocalNode, ShardHooks {
     this.shard = shard
     if (assignment === this.#assignment) return this.#changed()
     this.#assignment = assignment
-    this.#setRole(this.#newRole(address))
+    this.#setRole(this.#newRole(halt === undefined ? address : undefined))
   }
 
   #newRole(primary: Address | undefined): Role {
@@ -253,33 +309,39 @@ export class ClusterAgent implements LocalNode, ShardHooks {
     const { shard } = this
     // This is the fence: from here on, the node answers no round of an earlier epoch.
     const linkEnded = replication.assign(primary)
-    if (this.topology === NO_TOPOLOGY) return new Pending(this.#values, UNREGISTERED)
+    if (this.topology === NO_TOPOLOGY) return new Pending(this.#values, this.#assignment)
     if (shard === undefined) return SPARE
+    if (this.#halt !== undefined) return new Pending(this.#values, printable(this.#halt))
     if (primary !== undefined) {
       log.notice(`Replica of node ${shard.primary} in epoch ${shard.epoch}`)
       return new ReplicaRole(this.#values, replication)
     }
     // A new epoch invalidates the transactions that an earlier process may still have in flight.
-    const { inherited } = this.#registration
-    const isInherited = inherited?.id === shard.id && inherited.epoch === shard.epoch
-    if (isInherited || shard.primary !== this.id || !this.topology.isInSync(this.id)) {
-      return new Pending(this.#values, 'The shard has no primary: waiting for a node that has all its data', true)
+    const isUsed = [this.#usedEpoch, epochName(this.#registration.inherited)].includes(epochName(shard))
+    if (isUsed || shard.primary !== this.id || shard.inSync[this.id] !== this.#identity.incarnation) {
+      const reason = `waiting for a node that has all its data. If none returns, ${RECOVER_ADVICE}`
+      return new Pending(this.#values, `The shard has no primary: ${reason}`, true)
     }
     const pending = new Pending(this.#values, 'This node is becoming the primary')
-    void linkEnded.then(() => this.#gate.role === pending && !this.#stopping && this.#promote(shard))
+    void linkEnded.then(() => this.#gate.role === pending && !this.#stopping && this.#promote(this.shard!))
     return pending
   }
 
-  #promote({ epoch }: ShardRecord): void {
+  #promote(shard: ShardRecord): void {
     const { replication, dataset, executor, log } = this.#parts
     dataset.applyState.recovered(false)
-    log.notice(`Primary in epoch ${epoch}`)
+    this.#usedEpoch = epochName(shard)
+    this.#hasServed = true
+    this.#guard.journal.restart(shard)
+    log.notice(`Primary in epoch ${shard.epoch}`)
     this.#setRole(
       new PrimaryRole({
         values: this.#values,
         sequence: () => replication.sequence,
-        reachesEtcd: () => this.store.isCurrent,
+        reachesEtcd: () => this.store.isCurrent && this.#followsEtcd,
         journalFails: () => dataset.store.writeFault !== undefined,
+        successorsAmong: members => successorsAmong(this.topology, members),
+        isCorrupt: id => this.topology.presence.get(id)?.corrupt === true,
         scheduleCommit: () => executor.tick.schedule(),
       }),
     )
@@ -314,10 +376,18 @@ export class ClusterAgent implements LocalNode, ShardHooks {
     return role instanceof PrimaryRole && (this.#stopping || role.isHandingOver)
   }
 
+  #releasing(): void {
+    const { role } = this.#gate
+    const journal = this.#parts.dataset.store.sink.opened
+    if (!(role instanceof PrimaryRole) || journal === undefined) return
+    const sequence = Math.min(role.visibleSequence, journal.writtenSequence - 1)
+    this.#guard.journal.vouch(sequence, sequence, this.shard!.epoch)
+  }
+
   #committed(): void {
     this.#applyAvailability()
     // Clients are waiting for a handover, so it does not wait for the next heartbeat.
-    if (this.shard?.successor !== undefined && this.#commitFailure === undefined) this.#propose()
+    if (this.shard?.successor !== undefined && this.#proposer.failure === undefined) this.#propose()
   }
 
   #applyAvailability(): void {
@@ -339,41 +409,27 @@ export class ClusterAgent implements LocalNode, ShardHooks {
     }
   }
 
-  // --- changing the records
-
-  #report(): ElectionReport | undefined {
-    const { shard } = this
-    if (shard?.inSync[this.id] === undefined) return undefined
-    const suspects = this.#gate.role.suspectedMs >= 0
-    const isAsked = this.role === 'replica' && reportsOf(this.topology, shard).some(report => report.suspects)
-    if (!suspects && !isAsked) return undefined
-    const { sequence } = this.#parts.replication
-    return { epoch: shard.epoch, incarnation: this.#identity.incarnation, sequence, suspects }
+  /** The copy is verified before it replaces anything, but a primary that is known to be corrupt is not asked. */
+  #rebuildIfCorrupt(): void {
+    const { role } = this.#gate
+    const { corruption } = this.#parts.dataset.integrity
+    if (corruption === undefined || !(role instanceof ReplicaRole)) return
+    if (this.topology.presence.get(this.shard!.primary)?.corrupt === true || !role.rebuild()) return
+    this.#parts.log.warning(`Replacing this node's data with its primary's: ${corruption}`)
   }
 
-  #election(shard: ShardRecord): ShardRecord | undefined {
-    if (this.#registration.report?.suspects !== true) return undefined
-    const reports = reportsOf(this.topology, shard)
-    if (!reports.some(({ id, suspects }) => id === this.id && suspects)) return undefined
-    const hasWaited = this.#gate.role.suspectedMs >= nodeTimeoutMs(this.#values) * REPORT_WAIT_SHARE
-    return hasWaited || isUnanimous(shard, reports) ? elect(shard, reports, minInSync(this.#values, shard)) : undefined
+  // --- changing the records
+
+  get #followsEtcd(): boolean {
+    return this.store.failure === undefined && this.#guard.etcdConflict === undefined
+  }
+
+  get #mayChangeShard(): boolean {
+    return this.#guard.etcdConflict === undefined && this.#halt === undefined
   }
 
   #propose(): void {
-    if (this.#isCommitting || this.#stopping || this.shard === undefined || this.store.failure !== undefined) return
-    const record = this.#gate.role.propose?.() ?? this.#election(this.shard)
-    if (record === undefined) this.#commitFailure = undefined
-    else void this.#commit(record)
-  }
-
-  /** The outcome takes effect only through the view, so an unknown outcome needs no handling. */
-  async #commit(record: ShardRecord): Promise<void> {
-    this.#isCommitting = true
-    this.#commitFailure = await this.store.commit(this.topology, { write: { [shardKey(record.id)]: record } }).then(
-      () => undefined,
-      (error: Error) => error.message,
-    )
-    this.#isCommitting = false
+    if (!this.#stopping && this.#followsEtcd && this.#mayChangeShard) this.#proposer.propose()
   }
 
   // --- local state
@@ -382,6 +438,16 @@ export class ClusterAgent implements LocalNode, ShardHooks {
   get #position(): string {
     const { id, sequence } = positionIn(this.#parts.dataset.store.sink.journal)
     return `${id.includes('@') ? '-' : id} ${sequence}`
+  }
+
+  get #journal(): JournalExtent {
+    return { history: this.#parts.dataset.store.sink.journal.history, sequence: this.#parts.replication.sequence }
+  }
+
+  #syncEvidence(elapsedMs: number): void {
+    if ((this.#unsyncedMs += elapsedMs) < EVIDENCE_SYNC_MS) return
+    this.#unsyncedMs = 0
+    this.#guard.sync()
   }
 
   #saveIdentity(save: () => void): void {
@@ -395,7 +461,8 @@ export class ClusterAgent implements LocalNode, ShardHooks {
   get #problem(): string | undefined {
     const { role } = this.#gate
     const refusal = role instanceof PrimaryRole ? role.writeRefusal : role.readRefusal
-    return this.store.failure ?? this.#registration.failure ?? this.#commitFailure ?? refusal
+    const etcdProblem = this.store.failure ?? this.#guard.etcdProblem ?? this.#halt ?? this.store.writeFailure
+    return etcdProblem ?? this.#registration.failure ?? this.#proposer.failure ?? refusal ?? this.#guard.failure
   }
 
   #logProblem(): void {

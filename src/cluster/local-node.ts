@@ -1,6 +1,7 @@
 // This server as a node of the cluster: what routing, resharding and monitoring build on.
 
 import type { Address } from '../commands/table/replication.js'
+import type { NodeAccount } from './evidence/account.js'
 import type { NodeRecord, ShardRecord } from './records.js'
 import type { ClusterStore } from './store.js'
 import type { Topology } from './topology.js'
@@ -27,6 +28,12 @@ export interface LocalNode {
   confirmed(): Promise<void>
   /** Where to connect to a node. Links use masteruser, masterauth and tls-replication. */
   linkAddress(node: NodeRecord): Address
+  /** @throws ReplyError before the node has registered */
+  account(): NodeAccount
+  /** Lets a node that etcd contradicts join another shard. @throws ReplyError if that could cost it keys */
+  forgetEvidence(): void
+  /** Resolves when the node has read all earlier changes in etcd, and has published any objection to them. */
+  refresh(): Promise<void>
   /** Fields for CLUSTER INFO. */
   info(): Record<string, string | number>
 }

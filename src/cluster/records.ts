@@ -5,6 +5,7 @@ export const SLOT_COUNT = 16384
 export const DEFAULT_CLUSTER_NAME = 'default'
 
 export const SLOTS_KEY = 'slots'
+export const GENERATION_KEY = 'generation'
 export const nodeKey = (id: string): string => `nodes/${id}`
 export const presenceKey = (id: string): string => `presence/${id}`
 export const shardKey = (id: string): string => `shards/${id}`
@@ -25,10 +26,31 @@ export interface NodeRecord {
   readonly starts: number
 }
 
-/** Exists while the node renews its lease. No safety rule depends on the lease. */
-export interface PresenceRecord {
+/** A node of an earlier release publishes none of this. */
+export interface NodeHealth {
+  /** `replica-priority`. */
+  readonly priority?: number
+  readonly diskFull?: boolean
+  readonly corrupt?: boolean
+}
+
+/** Exists while the node renews its lease. */
+export interface PresenceRecord extends NodeHealth {
   readonly id: string
   readonly report?: ElectionReport
+  readonly conflict?: ConflictNotice
+}
+
+/** The node has evidence against the records in etcd. The shard that it names stops. */
+export interface ConflictNotice {
+  readonly shard: string
+  /** The latest that the node has seen. */
+  readonly epoch: number
+  /** Of the records that it objects to. */
+  readonly generation: number
+  readonly reason: string
+  /** The slot map is wrong, so all shards stop. */
+  readonly ofSlots: boolean
 }
 
 /** What a member of the in-sync set publishes while any member calls for an election. */
@@ -39,6 +61,12 @@ export interface ElectionReport {
   readonly sequence: number
   /** It has no working primary. */
   readonly suspects: boolean
+  /** The last of its records that a client may have seen, as far as it knows. */
+  readonly confirmed?: number
+  /** Unless 0: its journal has lost its tail, up to this record. */
+  readonly lostUpTo?: number
+  /** It has not been in touch with its shard since it started. */
+  readonly restarted?: boolean
 }
 
 /** Changed only by compare-and-swap. */
@@ -53,6 +81,13 @@ export interface ShardRecord {
   readonly inSync: Readonly<Record<string, string>>
   /** Asks the primary to hand over to this member. The primary clears it if that fails. */
   readonly successor?: string
+  /** The last epoch that an operator began by force. What was acknowledged before it may be discarded. */
+  readonly forcedEpoch?: number
+}
+
+/** Counts the times that the records were rebuilt, after which their revisions say nothing. Absent for 0. */
+export interface GenerationRecord {
+  readonly number: number
 }
 
 /** Both ends are included. */
@@ -80,17 +115,26 @@ const VALIDATORS = new Map<string, (record: Fields, id: string) => boolean>([
     ({ id, host, hostname, incarnation, port, tlsPort, starts }, name) =>
       id === name && [host, hostname, incarnation].every(isText) && [port, tlsPort, starts].every(isCount),
   ],
-  ['presence', ({ id, report }, name) => id === name && (report === undefined || isReport(report))],
+  ['presence', (record, name) => record.id === name && isPresence(record)],
+  [GENERATION_KEY, ({ number }) => isCount(number)],
   ['shards', (record, name) => record.id === name && isShard(record)],
   [SLOTS_KEY, ({ ranges }) => Array.isArray(ranges) && ranges.every((one, i) => isRange(one, ranges[i - 1]?.to ?? -1))],
 ])
 
-function isReport(report: unknown): boolean {
-  return isObject(report) && isCount(report.epoch) && isCount(report.sequence) && isText(report.incarnation)
+function isPresence({ report, conflict, priority = 0 }: Fields): boolean {
+  if (!isCount(priority) || (report !== undefined && !isReport(report))) return false
+  return conflict === undefined || (isObject(conflict) && isCount(conflict.epoch) && isText(conflict.reason))
 }
 
-function isShard({ epoch, primary, nodes, inSync, successor = '' }: Fields): boolean {
-  if (!isCount(epoch) || !isText(primary) || !isText(successor) || !isObject(inSync)) return false
+function isReport(report: unknown): boolean {
+  if (!isObject(report)) return false
+  const { epoch, sequence, confirmed = 0, lostUpTo = 0, incarnation } = report
+  return [epoch, sequence, confirmed, lostUpTo].every(isCount) && isText(incarnation)
+}
+
+function isShard({ epoch, primary, nodes, inSync, successor = '', forcedEpoch = 0 }: Fields): boolean {
+  if (!isCount(epoch) || !isCount(forcedEpoch) || !isText(primary) || !isText(successor) || !isObject(inSync))
+    return false
   if (!Array.isArray(nodes) || !nodes.every(isText) || !Object.hasOwn(inSync, primary)) return false
   return Object.entries(inSync).every(([id, incarnation]) => nodes.includes(id) && isText(incarnation))
 }

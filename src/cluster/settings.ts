@@ -43,7 +43,7 @@ export function nodeTimeoutMs(values: ConfigValues): number {
 }
 
 /** Counts the primary. */
-export function minInSync(values: ConfigValues, shard: ShardRecord): number {
+export function minInSync(values: Pick<ConfigValues, 'clusterMinInSync'>, shard: Pick<ShardRecord, 'nodes'>): number {
   return values.clusterMinInSync || (shard.nodes.length >= 3 ? 2 : 1)
 }
 

@@ -37,8 +37,16 @@ export function withSuccessor(shard: ShardRecord, { id, incarnation }: NodeRecor
   return { ...shard, successor: id }
 }
 
-/** Promotes without the primary's help. If the node is not in sync, the writes that it lacks are lost. */
-export function withForcedPrimary(shard: ShardRecord, { id, incarnation }: NodeRecord): ShardRecord {
-  const inSync = shard.inSync[id] === incarnation ? shard.inSync : { [id]: incarnation }
-  return { ...shard, epoch: shard.epoch + 1, primary: id, inSync, successor: undefined }
+/** Promotes a member of the in-sync set without the primary's help. */
+export function withTakeover(shard: ShardRecord, { id }: NodeRecord): ShardRecord {
+  return { ...shard, epoch: shard.epoch + 1, primary: id, successor: undefined }
+}
+
+/**
+ * Promotes any node. The others discard whatever it lacks, acknowledged or not.
+ * @param seenEpoch the latest that any node has seen
+ */
+export function withForcedPrimary(shard: ShardRecord, node: NodeRecord, seenEpoch = 0): ShardRecord {
+  const epoch = Math.max(shard.epoch, seenEpoch) + 1
+  return { ...withTakeover(shard, node), epoch, forcedEpoch: epoch, inSync: { [node.id]: node.incarnation } }
 }

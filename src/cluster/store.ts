@@ -2,10 +2,11 @@
 // read; the watch only says when to read.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import { UsageError } from '../base/errors.js'
 import { EtcdClient } from './etcd/client.js'
 import type { KeyValue } from './etcd/client.js'
-import type { EtcdOptions } from './etcd/gateway.js'
+import type { EtcdError, EtcdOptions } from './etcd/gateway.js'
 import { decodeRecord, DEFAULT_CLUSTER_NAME, encodeRecord } from './records.js'
 import { Topology } from './topology.js'
 import type { StoredRecord } from './topology.js'
@@ -26,13 +27,17 @@ export interface Change {
 const POLL_MS = 1000
 const REWATCH_MS = 250
 const CURRENT_MS = 2500
+const PROBE_MS = 4000
+const PROBE_KEY = 'probe'
 
 export class ClusterStore {
   readonly etcd: EtcdClient
-  /** The latest view. It never goes back, and is replaced only when a record has changed. */
+  /** The latest view, replaced only when a record has changed. It goes back if etcd is restored from a snapshot. */
   topology = new Topology()
   /** Why the last read failed; undefined if it succeeded. */
   failure: string | undefined = 'etcd has not answered yet'
+  /** Why etcd takes no writes although it can be read. Known only after follow(). */
+  writeFailure: string | undefined
   readonly #prefix: string
   readonly #listeners = new Set<(topology: Topology) => void>()
   readonly #closing = new AbortController()
@@ -40,7 +45,9 @@ export class ClusterStore {
   #nextRead: Promise<Topology> | undefined
   #readRevision = 0
   #readAtMs = -Infinity
-  #wentBack = false
+  #isWatching = false
+  /** One watch has been open since the last complete read, so etcd has not been replaced. */
+  #isContinuous = false
 
   /** Does not connect yet. @throws UsageError */
   constructor(options: StoreOptions) {
@@ -69,7 +76,6 @@ export class ClusterStore {
    * After a rejection the outcome is unknown: it may still commit, until one of those keys changes.
    */
   async commit(basis: Topology, { write, unchanged = [], lease }: Change): Promise<boolean> {
-    this.#checkHistory()
     const keys = [...new Set([...Object.keys(write), ...unchanged])]
     const committed = await this.etcd.transact(
       keys.map(key => ({ key: this.#prefix + key, revision: basis.revisionOf(key) })),
@@ -100,9 +106,8 @@ export class ClusterStore {
   /** Keeps the view current until close(). */
   follow(): void {
     void this.#repeat(POLL_MS, () => this.refresh())
-    void this.#repeat(REWATCH_MS, async () => {
-      if (this.failure === undefined) await this.etcd.watch(this.#prefix, () => void this.refresh())
-    })
+    void this.#repeat(REWATCH_MS, async () => this.failure === undefined && this.#watch())
+    void this.#repeat(PROBE_MS, async () => this.failure === undefined && this.#probe())
   }
 
   close(): void {
@@ -119,12 +124,35 @@ export class ClusterStore {
     }
   }
 
+  async #watch(): Promise<void> {
+    try {
+      await this.etcd.watch(this.#prefix, () => {
+        this.#isWatching = true
+        void this.refresh()
+      })
+    } finally {
+      this.#isWatching = this.#isContinuous = false
+    }
+  }
+
+  /** etcd checks its quota and the user's rights before the comparison, which never holds. */
+  async #probe(): Promise<void> {
+    const key = this.#prefix + PROBE_KEY
+    try {
+      await this.etcd.transact([{ key, revision: Number.MAX_SAFE_INTEGER }], [{ key, value: '' }])
+      this.writeFailure = undefined
+    } catch (error) {
+      // Without an answer from etcd, the reads will tell.
+      if ((error as EtcdError).code !== undefined) this.writeFailure = (error as Error).message
+    }
+  }
+
   async #refresh(): Promise<Topology> {
     this.#nextRead = undefined
     const startMs = performance.now()
-    // etcd reads every key of a range, so idle polls would cost it the square of the number of nodes.
-    const isIdle = this.failure === undefined && (await this.etcd.revision(this.#prefix)) === this.#readRevision
-    const topology = isIdle ? this.topology : await this.#read(this.topology)
+    const isContinuous = this.#isContinuous && this.failure === undefined
+    this.#isContinuous = this.#isWatching
+    const topology = await (isContinuous ? this.#readChanges() : this.#readAll())
     this.failure = undefined
     this.#readAtMs = startMs
     if (topology === this.topology) return topology
@@ -133,23 +161,28 @@ export class ClusterStore {
     return topology
   }
 
-  async #read(known: Topology): Promise<Topology> {
-    const { revision, count, changed } = await this.etcd.range(this.#prefix, known.revision)
-    this.#wentBack ||= revision < this.#readRevision
-    this.#readRevision = revision
-    this.#checkHistory()
-    if (known.revision > 0 && changed.length === 0 && count === known.records.size) return known
+  async #readChanges(): Promise<Topology> {
+    const known = this.topology
+    // etcd reads every key of a range, so idle polls would cost it the square of the number of nodes.
+    if ((await this.etcd.revision(this.#prefix)) === this.#readRevision) return known
+    const { revision, count, changed } = await this.etcd.range(this.#prefix, this.#readRevision)
     const records = new Map([...known.records, ...changed.map(one => this.#decode(one))])
     // A deletion shows only in the count.
-    return records.size === count || known.revision === 0 ? new Topology(revision, records) : this.#read(new Topology())
+    if (records.size !== count || revision < this.#readRevision || !this.#isContinuous) return this.#readAll()
+    this.#readRevision = revision
+    return changed.length === 0 ? known : new Topology(revision, records)
+  }
+
+  async #readAll(): Promise<Topology> {
+    const known = this.topology
+    const { revision, changed } = await this.etcd.range(this.#prefix)
+    const records = new Map(changed.map(one => this.#decode(one)))
+    this.#readRevision = revision
+    return known.revision > 0 && isDeepStrictEqual(records, known.records) ? known : new Topology(revision, records)
   }
 
   #decode({ key, value, revision }: KeyValue): [string, StoredRecord] {
     const name = key.slice(this.#prefix.length)
     return [name, { record: decodeRecord(name, value), revision }]
-  }
-
-  #checkHistory(): void {
-    if (this.#wentBack) throw new Error('etcd has gone back to an earlier revision; its records are no longer trusted')
   }
 }

@@ -1,7 +1,7 @@
 // An immutable view of all the cluster's records at one etcd revision.
 
-import { SLOT_COUNT, SLOTS_KEY } from './records.js'
-import type { NodeRecord, PresenceRecord, ShardRecord, SlotRange, SlotsRecord } from './records.js'
+import { GENERATION_KEY, SLOT_COUNT, SLOTS_KEY } from './records.js'
+import type { GenerationRecord, NodeRecord, PresenceRecord, ShardRecord, SlotRange, SlotsRecord } from './records.js'
 
 export interface StoredRecord {
   readonly record: object
@@ -27,6 +27,10 @@ export class Topology {
     this.shards = this.list('shards/')
     this.ranges = this.get<SlotsRecord>(SLOTS_KEY)?.ranges ?? []
     for (const shard of this.shards.values()) for (const id of shard.nodes) this.#shardsByNode.set(id, shard)
+  }
+
+  get generation(): number {
+    return this.get<GenerationRecord>(GENERATION_KEY)?.number ?? 0
   }
 
   get<T>(key: string): T | undefined {

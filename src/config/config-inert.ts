@@ -80,7 +80,6 @@ const cluster = {
   'cluster-allow-replica-migration': flag(true, CLUSTER),
   'cluster-announce-bus-port': int(0, CLUSTER, 0, PORT_MAX),
   'cluster-migration-barrier': int(1, CLUSTER),
-  'cluster-replica-no-failover': flag(false, CLUSTER, { aliases: ['cluster-slave-no-failover'] }),
   'cluster-replica-validity-factor': option(integer(0, INT32_MAX), 10, CLUSTER, {
     aliases: ['cluster-slave-validity-factor'],
   }),

@@ -356,7 +356,7 @@ const replication = {
   'replica-ignore-maxmemory': option(yesNo(), true, 'A replica leaves eviction to its primary.', {
     aliases: ['slave-ignore-maxmemory'],
   }),
-  'replica-priority': option(integer(0, INT32_MAX), 100, 'Sentinel promotes the lowest first, and never 0.', {
+  'replica-priority': option(integer(0, INT32_MAX), 100, 'Sentinel and a cluster promote the lowest first, never 0.', {
     aliases: ['slave-priority'],
   }),
   'replica-read-only': option(yesNo(), true, 'A replica refuses writes from clients.', {
@@ -531,6 +531,9 @@ const cluster = {
     false,
     'Whether a primary that reaches neither its replicas nor etcd serves reads, which may be stale.',
   ),
+  'cluster-replica-no-failover': option(yesNo(), false, 'The same as `replica-priority 0`.', {
+    aliases: ['cluster-slave-no-failover'],
+  }),
   'cluster-announce-ip': option(
     announcedHost,
     '',
@@ -550,6 +553,7 @@ const cluster = {
     'Published messages that may wait for one other node; 0 means 32 MiB.',
   ),
   'cluster-test-link-map': option(text(), '', 'For tests: `announced=dialed` addresses.', { hidden: true }),
+  'cluster-test-evidence': option(yesNo(), true, 'For tests: `no` loses writes.', { ...FIXED, hidden: true }),
   'cluster-test-fencing': option(yesNo(), true, 'For tests: `no` loses writes.', { ...FIXED, hidden: true }),
 }
 

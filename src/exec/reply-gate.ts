@@ -10,5 +10,7 @@ export interface ReplyGate {
   admit(session: ClientSession, row: TableRow): boolean
   /** Before the journal write, with the sessions whose output is about to be sealed. */
   beforeCommit(sessions: readonly ClientSession[]): void
+  /** The journal is as durable as `appendfsync` asks, and the replies that the gate does not hold leave next. */
+  journaled(): void
   afterCommit(): void
 }

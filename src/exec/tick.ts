@@ -136,6 +136,7 @@ export class Tick {
     }
     let outputs: Output[] | undefined
     this.#commit(fault => {
+      this.gate?.journaled()
       if (held !== undefined) this.#releaseAfterSync(held, fault)
       outputs ??= sealAll(sessions, fault === undefined)
       for (const { session, sealed } of outputs) {

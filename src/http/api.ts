@@ -263,6 +263,11 @@ export interface ClusterView {
   readonly enabled: boolean
   readonly ok: boolean
   readonly etcdConnected: boolean | null
+  /** False while etcd answers but takes no writes, so that no failover is possible. */
+  readonly etcdWritable?: boolean
+  /** What a node knows contradicts etcd: why, and what to run. */
+  readonly conflict?: string
+  readonly keysOutsideSlots?: number
   /** The error with which this primary refuses writes, for lack of replicas or of a confirmed role. */
   readonly writeRefusal: string | null
   readonly shards: readonly ClusterShard[]

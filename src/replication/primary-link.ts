@@ -56,6 +56,7 @@ export class PrimaryLink {
   #applier: Applier | undefined
   #writtenOffset = 0
   #syncedOffset = -1
+  #wantsFullSync = false
 
   constructor(parts: PrimaryLinkParts, address: Address, handover?: Handover) {
     this.#parts = parts
@@ -91,6 +92,12 @@ export class PrimaryLink {
     this.socket?.close('replication was stopped')
   }
 
+  /** One attempt: if it fails, the link resumes from the data that the replica has. */
+  requestFullSync(): void {
+    this.#wantsFullSync = true
+    this.socket?.close('its data is to be replaced')
+  }
+
   /** Once a second. */
   tick(): void {
     const { replTimeout, appendfsync } = this.#parts.config.values
@@ -109,10 +116,12 @@ export class PrimaryLink {
     if (parts.shard !== undefined && (await socket.call(['REPLCONF', 'cluster', parts.shard.membership])) !== '+OK') {
       throw new Error('the server at that address is not a cluster node')
     }
-    const psync = ['PSYNC', receiver.id, receiver.id === '?' ? -1 : receiver.offset + 1]
+    const id = this.#wantsFullSync || parts.shard?.needsFullSync === true ? '?' : receiver.id
+    const psync = ['PSYNC', id, id === '?' ? -1 : receiver.offset + 1]
     const reply = await socket.call(this.#handover === undefined ? psync : [...psync, 'FAILOVER'])
     if (!reply.startsWith('+')) throw new Error(`the primary answered: ${reply}`)
     this.#settleHandover()
+    this.#wantsFullSync = false
     this.state = 'sync'
     this.transfer = { totalBytes: -1, readBytes: 0 }
     this.isDiverged = !reply.startsWith('+CONTINUE')
@@ -184,7 +193,7 @@ export class PrimaryLink {
   }
 
   /** Answers once the records before the round are as durable as appendfsync asks. */
-  #answer(socket: LinkSocket, { number, confirmedSequence }: Round): void {
+  #answer(socket: LinkSocket, round: Round): void {
     socket.signal.throwIfAborted()
     const { dataset, executor, shard } = this.#parts
     const { journal } = dataset.store.sink
@@ -193,9 +202,10 @@ export class PrimaryLink {
     if (journal.nextSequence !== offset + 1) throw new DivergedError('the journal has records that the primary lacks')
     dataset.store.commit(fault => {
       if (fault !== undefined || journal.writeFault !== undefined || socket.signal.aborted) return
-      socket.send(['REPLCONF', 'ACK', offset, 'FACK', this.#syncedOffset, 'ROUND', number])
+      shard?.answering(offset, round)
+      socket.send(['REPLCONF', 'ACK', offset, 'FACK', this.#syncedOffset, 'ROUND', round.number])
     })
-    shard?.confirmedUpTo(confirmedSequence)
+    shard?.confirmedUpTo(round.confirmedSequence)
   }
 
   #disconnected(error: Error): void {

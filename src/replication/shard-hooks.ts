@@ -10,8 +10,11 @@ export interface ShardHooks {
   readonly writeRefusal: string | undefined
   /** What this node sends its primary as `REPLCONF cluster`. */
   readonly membership: string
+  readonly needsFullSync: boolean
   /** Calls `open` if the replica belongs to this primary and epoch. @throws ReplyError */
   accept(membership: string, open: () => JournalSender): void
+  /** A replica is about to tell its primary that it has the records up to `sequence`. */
+  answering(sequence: number, round: Round): void
   /** On a replica: the whole in-sync set has the records up to `sequence`. */
   confirmedUpTo(sequence: number): void
   /** A full sync has replaced the data files. */

@@ -7,6 +7,7 @@ import type { ToolOutput, ToolRun } from '../../base/tool.js'
 import { isUsable, isWhole, STATUS_DAMAGED } from './check.js'
 import { checkFolder } from './folder-check.js'
 import { copyFolder } from './folder-copy.js'
+import type { CopyReport } from './folder-copy.js'
 import { parsed, toolCommand } from './tool-arguments.js'
 
 interface Options {
@@ -28,6 +29,7 @@ export const backupTool: ToolRun = async (argv, output) => {
   if (json === true) output.out(`${JSON.stringify({ folder, target, ...report, whole })}\n`)
   else {
     output.out(`${target}: ${report.storeBytes} bytes of the store, ${report.records} journal records behind it`)
+    output.out(slotsText(report))
     output.out(whole === undefined ? '\n' : whole ? '; verified\n' : '; damaged, see: millrace check\n')
   }
   return whole === false ? STATUS_DAMAGED : 0
@@ -41,9 +43,14 @@ export const restoreTool: ToolRun = async (argv, output) => {
   if (!parsed(command, argv)) return 0
   const [backup, folder] = command.args
   if (command.opts<Options>().check === true) await refuseDamaged(backup, output)
-  const { storeBytes, records } = await copyFolder(backup, folder, output, systemClock)
-  output.out(`${folder}: ${storeBytes} bytes of the store, ${records} journal records behind it\n`)
+  const report = await copyFolder(backup, folder, output, systemClock)
+  const { storeBytes, records } = report
+  output.out(`${folder}: ${storeBytes} bytes of the store, ${records} journal records behind it${slotsText(report)}\n`)
   return 0
+}
+
+function slotsText({ slots }: CopyReport): string {
+  return slots === undefined ? '' : `; slots ${slots || 'none'}`
 }
 
 async function refuseDamaged(backup: string, output: ToolOutput): Promise<void> {

@@ -25,7 +25,10 @@ import type { Clock } from '../../base/clock.js'
 import { FILE_MODE, makeDirectory, renameDurably, syncPath, writeAll } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { EVIDENCE_FILE, readEvidence, writeEvidence } from '../../cluster/evidence/shard-evidence.js'
+import type { ShardEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { IDENTITY_FILE } from '../../cluster/failover/identity.js'
+import { formatSpans } from '../../cluster/reshard/plan.js'
 import { FORMAT_NAME, isRedisFile, makePrivate, placesIn } from '../../storage/data-folder.js'
 import type { FolderPlaces } from '../../storage/data-folder.js'
 import { Environment } from '../../storage/lmdb/environment.js'
@@ -47,6 +50,8 @@ export interface CopyReport {
   readonly storeBytes: number
   readonly journalBytes: number
   readonly records: number
+  /** Of a cluster node's data. */
+  readonly slots?: string
 }
 
 /**
@@ -112,13 +117,18 @@ async function copyInto(draft: string, places: FolderPlaces, output: ToolOutput,
       await copyStore(places.store, copy.store, output, clock)
       held.look()
       const position = await positionOf(copy.store)
+      const evidence = readEvidence(places.path)
       const journalBytes = held.copyTo(copy.journal, position)
+      const slots = slotsOf(evidence)
       const { findings, records } = checkJournal(copy.journal, () => position, true)
-      if (findings.length === 0) {
+      const hasMoved = slots !== slotsOf(readEvidence(places.path))
+      if (findings.length === 0 && !hasMoved) {
         copyOthers(places.path, draft)
+        copyEvidence(evidence, draft, 'backup')
         const storeBytes = statSync(join(copy.store, STORE_FILE), { throwIfNoEntry: false })?.size ?? 0
-        return { storeBytes, journalBytes, records }
+        return { storeBytes, journalBytes, records, ...(slots !== undefined && { slots }) }
       }
+      if (hasMoved && tries === TRIES_MAX) throw new UsageError('Slots keep moving; try again after the rebalance.')
       if (!places.inUse || tries === TRIES_MAX) throw new CorruptionError(findings[0])
       rmSync(copy.store, { recursive: true })
       rmSync(copy.journal, { recursive: true })
@@ -166,11 +176,20 @@ export function copyOthers(from: string, to: string): void {
   for (const entry of readdirSync(from, { withFileTypes: true })) {
     if (!entry.isFile() || entry.name === LOCK_NAME || isRedisFile(entry.name)) continue
     // A copy must not pass for the cluster node that it was taken from.
-    if (entry.name === IDENTITY_FILE) continue
+    if (entry.name.startsWith(IDENTITY_FILE) || entry.name.startsWith(EVIDENCE_FILE)) continue
     copyFileSync(join(from, entry.name), join(to, entry.name))
     syncPath(join(to, entry.name))
   }
   syncPath(to)
+}
+
+/** Records the shard and slots of a cluster node's data in a copy of it. A copy of a repaired directory is one too. */
+export function copyEvidence(evidence: ShardEvidence | undefined, to: string, copy: ShardEvidence['copy']): void {
+  if (evidence !== undefined) writeEvidence(to, { ...evidence, copy: evidence.copy === 'repair' ? 'repair' : copy })
+}
+
+function slotsOf(evidence: ShardEvidence | undefined): string | undefined {
+  return evidence?.held && formatSpans(evidence.held.slots)
 }
 
 /** Segments of a journal that somebody else writes and deletes, kept open. */

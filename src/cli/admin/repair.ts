@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import type { Clock } from '../../base/clock.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput } from '../../base/tool.js'
+import { readEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { carriedEffects } from '../../recovery/carried-effects.js'
 import { SetAside } from '../../recovery/set-aside.js'
 import { placesIn, syncPath, upgradeFormat } from '../../storage/data-folder.js'
@@ -24,7 +25,7 @@ import { Stream } from '../../types/stream/stream.js'
 import { TimerIndex } from '../../types/stream/policy/timer-index.js'
 import { typeByCode } from '../../types/types.js'
 import { findingText, quoted } from '../../integrity/finding-text.js'
-import { copyOthers, copyStore, makeFolder } from './folder-copy.js'
+import { copyEvidence, copyOthers, copyStore, makeFolder } from './folder-copy.js'
 import { LostEffects } from './lost-effects.js'
 import { RepairRows } from './repair-rows.js'
 import { checkStore } from '../../integrity/store-check.js'
@@ -41,6 +42,7 @@ export async function repairFolder(from: string, to: string, output: ToolOutput,
     mkdirSync(journal)
     await copyStore(places.store, store, output, clock)
     copyOthers(places.path, draft)
+    copyEvidence(readEvidence(places.path), draft, 'repair')
     upgradeFormat(draft)
     const environment = new Environment(store)
     try {

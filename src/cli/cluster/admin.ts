@@ -6,8 +6,11 @@ import type { Command } from 'commander'
 import type { Redis } from 'ioredis'
 import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
+import { printable } from '../../base/printable.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { EtcdError } from '../../cluster/etcd/gateway.js'
+import type { NodeAccount } from '../../cluster/evidence/account.js'
+import { objectionsIn, RECOVER_ADVICE } from '../../cluster/evidence/guard.js'
 import { DEFAULT_CLUSTER_NAME } from '../../cluster/records.js'
 import type { NodeRecord } from '../../cluster/records.js'
 import { ClusterStore } from '../../cluster/store.js'
@@ -67,6 +70,13 @@ function formatAddress(host: string, port: number): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 
+/** A change made on top of records that are out of date would hide that they are. */
+export function refuseConflict(topology: Topology): void {
+  const [objection] = objectionsIn(topology)
+  if (objection === undefined) return
+  throw new UsageError(printable(`node ${objection.node} says: ${objection.reason}; ${RECOVER_ADVICE}`))
+}
+
 /** Methods reject with UsageError or EtcdError. */
 export class ClusterAdmin {
   readonly store: ClusterStore
@@ -97,14 +107,19 @@ export class ClusterAdmin {
   async topology(): Promise<Topology> {
     const topology = await this.store.refresh()
     if (topology.shards.size > 0) return topology
-    throw new UsageError(`etcd holds no cluster named '${this.flags.name}'. See: millrace cluster create --help`)
+    const hadOne = [...topology.presence.values()].some(({ conflict }) => conflict !== undefined)
+    const advice = hadOne ? `, but its nodes have data; ${RECOVER_ADVICE}` : '. See: millrace cluster create --help'
+    throw new UsageError(`etcd holds no cluster named '${this.flags.name}'${advice}`)
   }
 
   /** As ClusterStore.update(), but the error says when the outcome is unknown. */
-  async update(decide: (topology: Topology) => Change | undefined): Promise<Topology> {
+  async update(decide: (topology: Topology) => Change | undefined, despiteConflict = false): Promise<Topology> {
     let change: Change | undefined
     try {
-      return await this.store.update(topology => (change = decide(topology)))
+      return await this.store.update(topology => {
+        if (!despiteConflict) refuseConflict(topology)
+        return (change = decide(topology))
+      })
     } catch (error) {
       if (change === undefined || !(error instanceof EtcdError)) throw error
       throw new UsageError(`${error.message}. The change may still take effect; see: millrace cluster status`)
@@ -145,12 +160,38 @@ export class ClusterAdmin {
       if (hasData && address !== mayHaveData) {
         throw new UsageError(
           `${address} is not empty; start it with a new data directory. ` +
-            `Only the first node of 'create --keep-data' may have data`,
+            `Only the first node of 'create --keep-data' may have data. To bring a cluster back, ${RECOVER_ADVICE}`,
         )
       }
       nodes.push(topology.nodes.get(id)!)
     }
+    refuseConflict(this.store.topology)
+    for (const address of addresses) await this.forgetEvidence(address)
     return nodes
+  }
+
+  async account(address: string): Promise<NodeAccount> {
+    return JSON.parse(await this.call<string>(address, ['CLUSTER', 'EVIDENCE']))
+  }
+
+  /** Before a node joins another shard than the one that it remembers. Nodes of earlier releases remember none. */
+  async forgetEvidence(address: string): Promise<void> {
+    await this.call(address, ['CLUSTER', 'EVIDENCE', 'FORGET']).catch((error: Error) => {
+      if (!/unknown subcommand/i.test(error.message)) throw error
+    })
+  }
+
+  /** Repeats `ask` while the node says that it is starting, for at most --timeout. */
+  async answered(address: string, ask: (address: string) => Promise<void>): Promise<void> {
+    let failure: Error | undefined
+    await this.until(async () => {
+      failure = await ask(address).then(
+        () => undefined,
+        (error: Error) => error,
+      )
+      return /: (LOADING|TRYAGAIN) /.test(failure?.message ?? '') ? failure!.message : undefined
+    })
+    if (failure !== undefined) throw failure
   }
 
   async call<T = unknown>(address: string, [name, ...args]: readonly string[]): Promise<T> {

@@ -11,6 +11,7 @@ import { createCommand } from './create.js'
 import { DEV_SUMMARY, devTool } from './dev.js'
 import { failoverCommand } from './failover.js'
 import { rebalanceCommand } from './rebalance.js'
+import { recoverCommand } from './recover.js'
 import { removeCommand } from './remove.js'
 import { statusCommand } from './status.js'
 
@@ -21,6 +22,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
   removeCommand,
   rebalanceCommand,
   failoverCommand,
+  recoverCommand,
 ]
 
 export const clusterTool: ToolRun = async ([name, ...argv], output) => {

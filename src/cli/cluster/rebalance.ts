@@ -15,6 +15,7 @@ interface Options {
   readonly slots?: string
   readonly to?: string
   readonly dryRun?: boolean
+  readonly force?: boolean
   readonly cancel?: boolean
   readonly wait: boolean
 }
@@ -27,6 +28,7 @@ export const rebalanceCommand: Subcommand = {
       .option('--slots <list>', 'move only these, such as 0-99,512')
       .option('--to <shard>', 'their new shard, given by its id or one of its nodes')
       .option('--dry-run', 'only print the moves')
+      .option('--force', 'DELETE the keys that a shard has hidden in the slots that it gets')
       .option('--no-wait', 'return as soon as the nodes have the plan')
       .addOption(new Option('--cancel', 'stop the moves in progress').conflicts(['slots', 'to', 'dryRun'])),
   async run(admin, command) {
@@ -36,7 +38,7 @@ export const rebalanceCommand: Subcommand = {
   },
 }
 
-async function rebalance(admin: ClusterAdmin, { slots, to, dryRun, wait }: Options): Promise<string> {
+async function rebalance(admin: ClusterAdmin, { slots, to, dryRun, wait, force }: Options): Promise<string> {
   if ((slots === undefined) !== (to === undefined)) throw new UsageError('--slots and --to go together')
   const chosen = slots === undefined ? [] : parseSlots(slots)
   const target = to === undefined ? undefined : await findShard(admin, to)
@@ -49,7 +51,7 @@ async function rebalance(admin: ClusterAdmin, { slots, to, dryRun, wait }: Optio
       '\n',
     )
   }
-  const count = wait ? await makeMoves(admin, choose) : countSlots(await startMoves(admin, choose))
+  const count = wait ? await makeMoves(admin, choose, force) : countSlots(await startMoves(admin, choose, force))
   return count === 0 ? 'No slots are left to move' : `${wait ? 'Moved' : 'Moving'} ${count} slots`
 }
 

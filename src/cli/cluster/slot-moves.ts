@@ -4,8 +4,9 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
+import { RECOVER_ADVICE } from '../../cluster/evidence/guard.js'
 import { SLOTS_KEY } from '../../cluster/records.js'
-import { actorOf, formatSpans, PLAN_KEY, planOf, slotsIn } from '../../cluster/reshard/plan.js'
+import { actorOf, formatSpans, PLAN_KEY, planOf, slotsIn, spansOf } from '../../cluster/reshard/plan.js'
 import type { Move, Plan } from '../../cluster/reshard/plan.js'
 import type { Topology } from '../../cluster/topology.js'
 import type { ClusterAdmin } from './admin.js'
@@ -28,6 +29,8 @@ export interface ReshardingStatus {
   /** Why the move's last attempt failed. */
   readonly error?: string
 }
+
+type Choice = (topology: Topology) => Move[]
 
 export function countSlots(moves: readonly Move[]): number {
   return moves.reduce((sum, { slots }) => sum + slotsIn(slots).length, 0)
@@ -69,8 +72,25 @@ export function formatResharding(status: ReshardingStatus): string {
   return `${status.movedSlots} of ${status.totalSlots} slots moved; ${status.move}: ${facts.filter(Boolean).join(', ')}`
 }
 
+/** A move begins by emptying its slots on the target, and keys that are hidden there may be the last copy. */
+async function refuseHiddenKeys(admin: ClusterAdmin, topology: Topology, moves: readonly Move[]): Promise<void> {
+  for (const target of new Set(moves.map(move => move.target))) {
+    const address = shardName(admin, topology, target)
+    const incoming = new Set(moves.flatMap(move => (move.target === target ? slotsIn(move.slots) : [])))
+    const { keys = [] } = (await admin.account(address).catch(() => undefined)) ?? {}
+    const hidden = keys.map(([slot]) => slot).filter(slot => incoming.has(slot))
+    if (hidden.length === 0) continue
+    throw new UsageError(
+      `${address} has hidden keys in slots ${formatSpans(spansOf(hidden))}, which the move would delete; ` +
+        `${RECOVER_ADVICE}, or give up those keys with 'rebalance --force'`,
+    )
+  }
+}
+
 /** @throws UsageError while there is another plan */
-export async function startMoves(admin: ClusterAdmin, choose: (topology: Topology) => Move[]): Promise<Move[]> {
+export async function startMoves(admin: ClusterAdmin, choose: Choice, force = false): Promise<Move[]> {
+  const before = await admin.topology()
+  if (!force && planOf(before) === undefined) await refuseHiddenKeys(admin, before, choose(before))
   let moves: Move[] = []
   await admin.update(topology => {
     if (planOf(topology) !== undefined) throw new UsageError('slots are being moved; see: millrace cluster status')
@@ -82,10 +102,10 @@ export async function startMoves(admin: ClusterAdmin, choose: (topology: Topolog
 }
 
 /** Waits for an earlier plan, makes the moves, and resolves with the number of their slots. */
-export async function makeMoves(admin: ClusterAdmin, choose: (topology: Topology) => Move[]): Promise<number> {
+export async function makeMoves(admin: ClusterAdmin, choose: Choice, force = false): Promise<number> {
   const earlier = planOf(await admin.topology())
   await untilMade(admin, earlier?.phase === 'undo' ? [] : (earlier?.moves ?? []))
-  const moves = await startMoves(admin, choose)
+  const moves = await startMoves(admin, choose, force)
   await untilMade(admin, moves)
   return countSlots(moves)
 }

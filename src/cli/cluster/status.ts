@@ -1,13 +1,15 @@
 // `millrace cluster status`: the records in etcd, combined with what each node reports.
 
 import { UsageError } from '../../base/errors.js'
+import { printable } from '../../base/printable.js'
+import { RECOVER_ADVICE } from '../../cluster/evidence/guard.js'
 import { SLOT_COUNT } from '../../cluster/records.js'
 import type { Topology } from '../../cluster/topology.js'
 import type { ClusterAdmin, Subcommand } from './admin.js'
 import { formatResharding, readResharding } from './slot-moves.js'
 import type { ReshardingStatus } from './slot-moves.js'
 
-/** Degraded: writes are accepted, but a node is unreachable or not in sync. Down: some writes are not. */
+/** Degraded: writes are accepted, but a node or etcd has a problem. Down: some writes are not. */
 type Health = 'ok' | 'degraded' | 'down'
 
 export interface NodeStatus {
@@ -17,12 +19,19 @@ export interface NodeStatus {
   /** It holds a lease in etcd. */
   readonly online: boolean
   readonly inSync: boolean
+  /** It takes all kinds of write. */
   readonly writable?: boolean
+  readonly diskFull?: boolean
+  readonly corrupt?: boolean
+  /** Its evidence contradicts etcd, or another node's does. */
+  readonly conflict?: boolean
+  readonly etcd?: string
+  readonly keysOutsideSlots?: number
   readonly keys?: number
   /** In journal records. */
   readonly offset?: number
   readonly lag?: number
-  /** Why it did not answer, why its link to the primary is down, or why a primary takes no writes. */
+  /** Why it did not answer, why its link to the primary is down, or what else is wrong with it. */
   readonly error?: string
 }
 
@@ -38,6 +47,8 @@ export interface ShardStatus {
 export interface ClusterStatus {
   readonly state: Health
   readonly slotsServed: number
+  /** Read-only: no failover is possible. */
+  readonly etcd: 'up' | 'read-only'
   readonly shards: readonly ShardStatus[]
   readonly spares: readonly NodeStatus[]
   readonly resharding?: ReshardingStatus
@@ -73,9 +84,11 @@ export async function readStatus(admin: ClusterAdmin): Promise<ClusterStatus> {
   shards.sort((a, b) => (a.slots[0]?.[0] ?? SLOT_COUNT) - (b.slots[0]?.[0] ?? SLOT_COUNT))
   const served = shards.flatMap(({ state, slots }) => (state === 'down' ? [] : slots))
   const slotsServed = served.reduce((sum, [from, to]) => sum + to - from + 1, 0)
-  const state = slotsServed < SLOT_COUNT ? 'down' : shards.every(shard => shard.state === 'ok') ? 'ok' : 'degraded'
+  const etcd = all.some(node => node.etcd === 'read-only') ? 'read-only' : 'up'
+  const isWhole = shards.every(shard => shard.state === 'ok') && etcd === 'up' && !all.some(node => node.conflict)
+  const state = slotsServed < SLOT_COUNT ? 'down' : isWhole ? 'ok' : 'degraded'
   const spares = all.filter(({ role }) => role === 'spare')
-  return { state, slotsServed, shards, spares, resharding: await readResharding(admin, topology) }
+  return { state, slotsServed, etcd, shards, spares, resharding: await readResharding(admin, topology) }
 }
 
 /** Without a link, the two journals may not be comparable. */
@@ -97,14 +110,28 @@ async function readNode(admin: ClusterAdmin, topology: Topology, id: string): Pr
   try {
     const info = await admin.fields(node.address, ['INFO', 'replication', 'keyspace'])
     const cluster = await admin.fields(node.address, ['CLUSTER', 'INFO'])
-    const writable = cluster.cluster_writable === '1'
-    const refusal = (node.role === 'primary' && !writable && cluster.cluster_last_error) || undefined
+    const [diskFull, corrupt, conflict] = ['disk_full', 'corrupt', 'conflict'].map(
+      name => cluster[`cluster_${name}`] === '1',
+    )
+    const writable = cluster.cluster_writable === '1' && !diskFull
+    const keysOutsideSlots = Number(cluster.cluster_keys_outside_slots ?? 0)
+    const isTroubled = diskFull || corrupt || conflict || (node.role === 'primary' && !writable)
+    const problems = [
+      info.master_link_status === 'down' && `link down: ${info.master_link_last_error || 'syncing'}`,
+      isTroubled && cluster.cluster_last_error,
+      keysOutsideSlots > 0 && `${keysOutsideSlots} keys are hidden outside its shard's slots; ${RECOVER_ADVICE}`,
+    ]
     return {
       ...node,
       writable,
+      diskFull,
+      corrupt,
+      conflict,
+      etcd: cluster.cluster_etcd_status,
+      keysOutsideSlots,
       keys: Number(/keys=(\d+)/.exec(info.db0 ?? '')?.[1] ?? 0),
       offset: Number(info.slave_repl_offset ?? info.master_repl_offset),
-      error: info.master_link_status === 'down' ? `link down: ${info.master_link_last_error || 'syncing'}` : refusal,
+      error: problems.filter(Boolean).join('; ') || undefined,
     }
   } catch (error) {
     // Wrong credentials say nothing about the cluster's health.
@@ -113,21 +140,25 @@ async function readNode(admin: ClusterAdmin, topology: Topology, id: string): Pr
   }
 }
 
-export function formatStatus({ state, slotsServed, shards, spares, resharding }: ClusterStatus): string {
+export function formatStatus({ state, slotsServed, etcd, shards, spares, resharding }: ClusterStatus): string {
   const sections = shards.map(shard => {
     const slots = shard.slots.map(([from, to]) => (from === to ? from : `${from}-${to}`)).join(',') || 'none'
     return [`Shard ${shard.id}: ${shard.state}, epoch ${shard.epoch}, slots ${slots}`, ...shard.nodes.map(formatNode)]
   })
   if (spares.length > 0) sections.push(['In no shard:', ...spares.map(formatNode)])
   if (resharding !== undefined) sections.push([`Resharding: ${formatResharding(resharding)}`])
-  return `${sections.flat().join('\n')}\nCluster ${state}: ${slotsServed} of ${SLOT_COUNT} slots accept writes\n`
+  if (etcd === 'read-only')
+    sections.push(["etcd takes no writes, so no failover is possible; see a node's CLUSTER INFO"])
+  return `${sections.flat().map(printable).join('\n')}\nCluster ${state}: ${slotsServed} of ${SLOT_COUNT} slots accept writes\n`
 }
 
-function formatNode({ address, role, inSync, online, keys, lag, error }: NodeStatus): string {
+function formatNode({ address, role, inSync, online, diskFull, corrupt, keys, lag, error }: NodeStatus): string {
   const facts = [
     role !== 'spare' && (inSync ? 'in sync' : 'not in sync'),
     keys !== undefined && `${keys} keys`,
     lag !== undefined && `lag ${lag}`,
+    diskFull === true && 'disk full',
+    corrupt === true && 'corrupt',
     !online && 'no lease in etcd',
     error,
   ]

@@ -4,7 +4,7 @@ import { ReplyError } from '../../base/errors.js'
 import type { Cluster, NodeView, ShardView } from '../../commands/table/cluster.js'
 import { nodeKey, shardKey } from '../records.js'
 import type { ShardRecord } from '../records.js'
-import { withForcedPrimary, withSuccessor } from '../shard-changes.js'
+import { withSuccessor, withTakeover } from '../shard-changes.js'
 import type { Topology } from '../topology.js'
 import type { FrontendParts } from './parts.js'
 import { Relay } from './relay.js'
@@ -54,10 +54,19 @@ export class ClusterFrontend implements Cluster {
     const { node } = this.#parts
     this.#shardToLead(node.topology)
     return node.store.update(topology => {
+      if (topology !== node.topology) throw new ReplyError('ERR This node does not follow etcd; see CLUSTER INFO')
       const shard = this.#shardToLead(topology)
-      const changed = (force ? withForcedPrimary : withSuccessor)(shard, topology.nodes.get(node.id)!)
+      const changed = (force ? withTakeover : withSuccessor)(shard, topology.nodes.get(node.id)!)
       return { write: { [shardKey(shard.id)]: changed }, unchanged: [nodeKey(node.id)] }
     })
+  }
+
+  account(): object {
+    return this.#parts.node.account()
+  }
+
+  forgetEvidence(): void {
+    this.#parts.node.forgetEvidence()
   }
 
   stop(): void {

@@ -35,6 +35,9 @@ const LOGIN_TIMEOUT_FACTOR = 3
 const UNAUTHENTICATED = 16
 /** Invalid argument, not found, permission denied, failed precondition: every member would answer the same. */
 const FINAL_CODES: readonly (number | undefined)[] = [3, 5, 7, 9]
+const OVER_QUOTA = /database space exceeded/
+/** The token is out of date, or none was sent because authentication was off. */
+const NEEDS_LOGIN = /revision.* is old|invalid auth token|user name is empty/
 const CERTIFICATE_ALERT = /alert (bad certificate|certificate required|unknown ca)/
 const ERROR_LENGTH_MAX = 200
 
@@ -68,7 +71,7 @@ export class Gateway {
       } catch (error) {
         const { message, code, syscall } = error as NodeJS.ErrnoException
         const status = error instanceof EtcdError ? error.code : undefined
-        const isFinal = this.#closed || FINAL_CODES.includes(status)
+        const isFinal = this.#closed || FINAL_CODES.includes(status) || OVER_QUOTA.test(message)
         if (!isFinal) this.#leave(url)
         if (isFinal || left === 0 || !(idempotent || syscall === 'connect')) {
           const cause = CERTIFICATE_ALERT.test(message) ? 'it requires a client certificate that it trusts' : message
@@ -105,7 +108,7 @@ export class Gateway {
       return await send()
     } catch (error) {
       if (!user || !(error instanceof EtcdError)) throw error
-      if (error.code !== UNAUTHENTICATED && !/revision.* is old|invalid auth token/.test(error.message)) throw error
+      if (error.code !== UNAUTHENTICATED && !NEEDS_LOGIN.test(error.message)) throw error
       this.#token = undefined
       return send()
     }
@@ -116,7 +119,9 @@ export class Gateway {
     if (!name) return undefined
     this.#token ??= this.#post(url, 'auth/authenticate', { name, password }, '', timeoutMs * LOGIN_TIMEOUT_FACTOR)
       .then(async response => (await readJson<{ token: string }>(response)).token)
-      .catch((error: unknown) => {
+      .catch((error: Error) => {
+        // Clients need their logins before authentication can be turned on.
+        if (/authentication is not enabled/.test(error.message)) return ''
         this.#token = undefined
         throw error
       })

@@ -15,6 +15,12 @@ interface Batch {
   readonly settle?: (error?: Error) => void
 }
 
+export interface GateObserver {
+  /** Replies may be about to leave. */
+  releasing(): void
+  committed(): void
+}
+
 function usesData(row: TableRow): boolean {
   return (row.flags & (Flag.Write | Flag.ReadOnly)) !== 0 || row.runsCommands
 }
@@ -30,11 +36,11 @@ export class HeldReplies implements ReplyGate {
   /** Connections closed because their replies could not be confirmed. */
   abortedClients = 0
   readonly #batches: Batch[] = []
-  readonly #committed: () => void
+  readonly #observer: GateObserver
 
-  constructor(role: Role, committed: () => void) {
+  constructor(role: Role, observer: GateObserver) {
     this.role = role
-    this.#committed = committed
+    this.#observer = observer
   }
 
   get isEmpty(): boolean {
@@ -64,17 +70,22 @@ export class HeldReplies implements ReplyGate {
     role.beforeCommit?.()
   }
 
+  journaled(): void {
+    this.#observer.releasing()
+  }
+
   afterCommit(): void {
     const { role } = this
     const batches = this.#batches
     role.afterCommit?.()
+    this.#observer.releasing()
     while (batches.length > 0 && batches[0].ticket <= role.confirmedTicket) {
       const { outputs, settle } = batches.shift()!
       for (const { session, barrier } of outputs) session.release(barrier)
       settle?.()
     }
     if (role.availability === 'down') this.abort()
-    this.#committed()
+    this.#observer.committed()
   }
 
   /** Settles at a later commit, as a reply written now would. */

@@ -16,19 +16,25 @@ const BOOT_ID_PATH = '/proc/sys/kernel/random/boot_id'
 interface Saved {
   readonly version: number
   readonly id: string
-  /** `<id of the data>.<power losses>` */
+  /** `<id of the data>.<times that its journal may have lost its tail>` */
   readonly incarnation: string
   readonly starts: number
   readonly bootId: string
   /** Distinguishes the data files from copies of them. */
   readonly files: string
-  /** Of the last change to the node's shard or slots that it has seen. */
+  /** Written by earlier releases: of the last change to the node's shard or slots that it has seen. */
   readonly revision?: number
   /** The journal's position after an orderly shutdown. */
   readonly stoppedAt?: string
 }
 
-/** Whether two incarnations differ by power losses at most. */
+export interface JournalCheck {
+  hasLostTail(lostPower: boolean): boolean
+  /** The data is not what the node had before. */
+  restart(): void
+}
+
+/** Whether two incarnations differ by lost tails of the journal at most. */
 export function isSameData(a: string, b: string): boolean {
   return a.split('.')[0] === b.split('.')[0]
 }
@@ -64,21 +70,25 @@ export class Identity {
    * Call before the node registers or journals anything. Returns why it is a new incarnation, if it is.
    * @param known what etcd has recorded of this node
    */
-  start(known: NodeRecord | undefined, position: string): string | undefined {
+  start(known: NodeRecord | undefined, position: string, journal?: JournalCheck): string | undefined {
     const saved = this.#saved
     const replaced = this.#whyReplaced(known, position)
     const lostPower = saved?.stoppedAt === undefined && saved?.bootId !== this.#bootId
+    const lostTail = replaced === undefined && journal?.hasLostTail(lostPower) === true
+    if (replaced !== undefined) journal?.restart()
     const [data, losses] = this.incarnation.split('.')
     this.#save({
       version: VERSION,
       id: known?.id ?? this.id,
-      incarnation: replaced === undefined ? `${data}.${Number(losses) + Number(lostPower)}` : `${randomHex(8)}.0`,
+      incarnation:
+        replaced === undefined ? `${data}.${Number(losses) + Number(lostPower || lostTail)}` : `${randomHex(8)}.0`,
       starts: Math.max(this.starts, known?.starts ?? 0) + 1,
       bootId: this.#bootId,
       files: this.#files(),
       revision: saved?.revision,
     })
     this.#started = true
+    if (lostTail) return 'its journal has lost records'
     return replaced ?? (lostPower ? 'the machine went down while the node was running' : undefined)
   }
 
@@ -86,8 +96,8 @@ export class Identity {
     return this.#saved?.revision ?? 0
   }
 
-  set revision(revision: number) {
-    if (revision !== this.revision) this.#save({ ...this.#saved!, revision })
+  dropRevision(): void {
+    if (this.revision !== 0) this.#save({ ...this.#saved!, revision: undefined })
   }
 
   /** After a full sync. */

@@ -15,6 +15,9 @@ export interface PrimaryHost {
   sequence(): number
   reachesEtcd(): boolean
   journalFails(): boolean
+  /** Those of `members` that may be promoted, best first. */
+  successorsAmong(members: readonly string[]): readonly string[]
+  isCorrupt(id: string): boolean
   /** Causes beforeCommit() and afterCommit() to be called soon. */
   scheduleCommit(): void
 }
@@ -29,6 +32,8 @@ const SLOW_REPLICA_GRACE_MS = 30_000
 const BACKPRESSURE_SHARE = 1 / 4
 /** If no other round tells the replicas what is confirmed, one is sent after this long. */
 const ANNOUNCE_MS = 10
+/** In node timeouts. Each handover that fails has held up the clients for one. */
+const HANDOVER_RETRY = 10
 
 export class PrimaryRole implements Role {
   readonly suspectedMs = -1
@@ -47,6 +52,7 @@ export class PrimaryRole implements Role {
   /** Since a round last completed. */
   #stalledMs = 0
   #handoverMs = 0
+  #sinceHandoverMs = Infinity
   #journalFailureMs = 0
 
   constructor(host: PrimaryHost) {
@@ -56,6 +62,11 @@ export class PrimaryRole implements Role {
 
   get hasUnconfirmed(): boolean {
     return this.confirmedSequence < this.#host.sequence()
+  }
+
+  /** The last record that a reply may show once the journal has it; -1 before the first round. */
+  get visibleSequence(): number {
+    return this.set.answeredRound === Infinity ? this.#host.sequence() : this.confirmedSequence
   }
 
   get isHandingOver(): boolean {
@@ -112,6 +123,7 @@ export class PrimaryRole implements Role {
   elapse(ms: number): void {
     this.#stalledMs += ms
     this.#handoverMs = this.set.shard.successor === undefined ? 0 : this.#handoverMs + ms
+    this.#sinceHandoverMs = this.#handoverMs > 0 ? 0 : this.#sinceHandoverMs + ms
     this.#journalFailureMs = this.#host.journalFails() ? this.#journalFailureMs + ms : 0
     this.set.elapse(ms, this.#round)
     if (this.#host.reachesEtcd()) this.set.beginJoins(this.#round + 1)
@@ -126,7 +138,7 @@ export class PrimaryRole implements Role {
     if (this.#journalFailureMs > 0) {
       return this.#journalFailureMs < timeoutMs ? undefined : this.resignation(this.set.connectedMembers)
     }
-    if (successor === undefined) return this.set.propose()
+    if (successor === undefined) return this.set.propose() ?? this.#handoverIfCorrupt(timeoutMs)
     if (this.#handoverMs >= timeoutMs) return { ...shard, successor: undefined }
     // The replicas hold replies too, until they are told what is confirmed.
     const isDrained = this.#announcedSequence === this.#host.sequence() && this.confirmedTicket >= this.#wantedRound
@@ -137,7 +149,17 @@ export class PrimaryRole implements Role {
   /** The record that leaves the shard to `members`, if they are enough to take writes. */
   resignation(members: readonly string[]): ShardRecord | undefined {
     const { shard, minSize } = this.set
-    return members.length < minSize ? undefined : nextEpoch(shard, members, minSize)
+    const [best] = this.#host.successorsAmong(members)
+    if (best === undefined || members.length < minSize) return undefined
+    return nextEpoch(shard, [best, ...members.filter(id => id !== best)], minSize)
+  }
+
+  #handoverIfCorrupt(timeoutMs: number): ShardRecord | undefined {
+    const host = this.#host
+    const { shard, responsiveMembers } = this.set
+    if (!host.isCorrupt(shard.primary) || this.#sinceHandoverMs < HANDOVER_RETRY * timeoutMs) return undefined
+    const [successor] = host.successorsAmong(responsiveMembers)
+    return successor === undefined || host.isCorrupt(successor) ? undefined : { ...shard, successor }
   }
 
   get #copies(): number {

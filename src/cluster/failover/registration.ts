@@ -1,26 +1,21 @@
-// Keeps the node's own records in etcd current: its address and incarnation, and its presence with any election report.
+// Keeps the node's own records in etcd current: its address and incarnation, and its presence.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Log } from '../../base/log.js'
 import type { Server } from '../../commands/table/server.js'
-import { nodeKey, presenceKey, shardKey, SLOTS_KEY } from '../records.js'
-import type { ElectionReport, NodeRecord, ShardRecord } from '../records.js'
+import { nodeKey, presenceKey } from '../records.js'
+import type { NodeRecord, PresenceRecord, ShardRecord } from '../records.js'
 import { announcement } from '../settings.js'
 import type { Announcement } from '../settings.js'
 import type { ClusterStore } from '../store.js'
-import type { Topology } from '../topology.js'
 import type { Identity } from './identity.js'
 
 const LEASE_SECONDS = 5
 const RENEW_US = 1_000_000
-const OUTDATED = 'etcd has older records than this node has seen; to accept them, remove "revision" from cluster.json'
-
-function revisionFor(topology: Topology, shard: ShardRecord): number {
-  return Math.max(topology.revisionOf(shardKey(shard.id)), topology.revisionOf(SLOTS_KEY))
-}
 
 export class Registration {
-  report: ElectionReport | undefined
+  /** What the presence record should say. No field is undefined. */
+  presence: Omit<PresenceRecord, 'id'> = {}
   /** The node's shard as it was before this process registered. */
   inherited: ShardRecord | undefined
   /** Why the last attempt failed. */
@@ -29,42 +24,52 @@ export class Registration {
   readonly #log: Log
   readonly #store: ClusterStore
   readonly #identity: Identity
-  readonly #position: () => string
+  readonly #begin: (known: NodeRecord | undefined) => string | undefined
   #announced: Announcement | undefined
-  #remembered = ''
   #registered = false
   #lease: string | undefined
   #renewedUs = -Infinity
-  #busy = false
+  #attempt: Promise<void> | undefined
   #closed = false
 
-  constructor(server: Server, log: Log, store: ClusterStore, identity: Identity, position: () => string) {
+  /** @param begin calls Identity.start() */
+  constructor(
+    server: Server,
+    log: Log,
+    store: ClusterStore,
+    identity: Identity,
+    begin: (known: NodeRecord | undefined) => string | undefined,
+  ) {
     this.#server = server
     this.#log = log
     this.#store = store
     this.#identity = identity
-    this.#position = position
+    this.#begin = begin
   }
 
   /** False again if another process has registered under this id since. */
   get isValid(): boolean {
     const { id, starts } = this.#identity
-    return this.#registered && (this.#store.topology.nodes.get(id)?.starts ?? starts) === starts
+    return this.#registered && (this.#store.topology.nodes.get(id)?.starts ?? starts) <= starts
   }
 
   /** Writes whatever is out of date, unless an attempt is running. Calls `changed` after a write. */
   maintain(changed: () => void): void {
-    if (this.#busy || this.#closed || this.#store.failure !== undefined) return
-    this.#busy = true
+    if (this.#attempt !== undefined || this.#closed || this.#store.failure !== undefined) return
     const ended = (failure: string | undefined, wrote: boolean): void => {
-      this.#busy = false
+      this.#attempt = undefined
       this.failure = failure
       if (wrote) changed()
     }
-    this.#maintain().then(
+    this.#attempt = this.#maintain().then(
       wrote => ended(undefined, wrote),
       (error: Error) => ended(error.message, false),
     )
+  }
+
+  /** Resolves when the attempts that are running, and those that they cause, have ended. */
+  async idle(): Promise<void> {
+    while (this.#attempt !== undefined) await this.#attempt
   }
 
   async close(): Promise<void> {
@@ -79,15 +84,15 @@ export class Registration {
     if (!this.#registered) return this.#register()
     if (!this.isValid) throw new Error("another process has registered under this node's id")
     const { id } = this.#identity
-    if (!store.topology.nodes.has(id)) return false
+    if (this.#isRemoved) return false
     if (this.#lease !== undefined) await this.#renew(this.#lease)
     const { topology } = store
-    const record = this.#record
-    if (!this.isValid || !topology.nodes.has(id)) return false
+    const { record } = this
+    if (!this.isValid || this.#isRemoved) return false
     if (!isDeepStrictEqual(topology.nodes.get(id), record)) {
       return store.commit(topology, { write: { [nodeKey(id)]: record } })
     }
-    const presence = { id, ...(this.report && { report: this.report }) }
+    const presence = { id, ...this.presence }
     if (this.#lease !== undefined && isDeepStrictEqual(topology.presence.get(id), presence)) return false
     const lease = this.#lease ?? (await store.etcd.grantLease(LEASE_SECONDS))
     // A record left by the previous process must move to this lease, so the lease counts only once it is used.
@@ -101,20 +106,15 @@ export class Registration {
     if (!(await this.#store.etcd.renewLease(lease))) this.#lease = undefined
     this.#renewedUs = nowUs
     this.#announced = announcement(this.#server)
-    this.#rememberRevision()
   }
 
-  /** Lets the next start notice an etcd that was restored from an old snapshot. Other shards' changes cost no sync. */
-  #rememberRevision(): void {
-    const { topology } = this.#store
-    const shard = topology.shardOfNode(this.#identity.id)
-    const state = JSON.stringify([shard, shard && topology.rangesOf(shard.id)])
-    if (state === this.#remembered || this.#closed) return
-    this.#remembered = state
-    this.#identity.revision = shard === undefined ? 0 : revisionFor(topology, shard)
+  /** By an operator, and not because etcd has lost its data. */
+  get #isRemoved(): boolean {
+    const { nodes } = this.#store.topology
+    return !nodes.has(this.#identity.id) && this.presence.conflict === undefined
   }
 
-  get #record(): NodeRecord {
+  get record(): NodeRecord {
     const { id, incarnation, starts } = this.#identity
     return { id, ...this.#announced!, incarnation, starts }
   }
@@ -129,12 +129,11 @@ export class Registration {
       throw new Error(`waiting for node ${known.id} at ${known.host}:${known.port || known.tlsPort} to go offline`)
     }
     this.inherited = known && topology.shardOfNode(known.id)
-    if (this.inherited && revisionFor(topology, this.inherited) < identity.revision) throw new Error(OUTDATED)
-    const reason = identity.start(known, this.#position())
+    const reason = this.#begin(known)
     if (reason !== undefined && this.inherited !== undefined) {
       this.#log.warning(`This node is out of sync until it has caught up: ${reason}`)
     }
-    this.#registered = await this.#store.commit(topology, { write: { [nodeKey(identity.id)]: this.#record } })
+    this.#registered = await this.#store.commit(topology, { write: { [nodeKey(identity.id)]: this.record } })
     return true
   }
 }

@@ -10,6 +10,9 @@ import type { Availability, Role } from './role.js'
 const NOT_CONFIRMED = "CLUSTERDOWN This replica's data is not confirmed by its primary"
 /** A primary that is preparing a full sync sends one keep-alive a second. */
 const RECONNECT_MS_MIN = 2000
+/** After a rebuild that did not help, the replica follows its primary for a time that doubles. */
+const REBUILD_PAUSE_MS_MIN = 10_000
+const REBUILD_PAUSE_MS_MAX = 3_600_000
 
 export class ReplicaRole implements Role {
   readonly writeRefusal = "READONLY You can't write against a read only replica."
@@ -22,6 +25,8 @@ export class ReplicaRole implements Role {
   #silentMs = 0
   #socketAgeMs = 0
   #unconfirmedMs = 0
+  #rebuildWaitMs = 0
+  #rebuildPauseMs = REBUILD_PAUSE_MS_MIN
 
   constructor(values: ConfigValues, replication: ReplicationManager) {
     this.#values = values
@@ -55,8 +60,19 @@ export class ReplicaRole implements Role {
     this.#unconfirmedMs = 0
   }
 
+  /** Asks for a full sync, unless one is running or has just failed. Returns whether it did. */
+  rebuild(): boolean {
+    const { link } = this.#replication
+    if (link?.state !== 'connected' || this.#rebuildWaitMs > 0) return false
+    this.#rebuildWaitMs = this.#rebuildPauseMs
+    this.#rebuildPauseMs = Math.min(2 * this.#rebuildPauseMs, REBUILD_PAUSE_MS_MAX)
+    link.requestFullSync()
+    return true
+  }
+
   elapse(ms: number): void {
     const { socket, state } = this.#replication.link ?? {}
+    if (state === 'connected') this.#rebuildWaitMs -= ms
     const isSameSocket = socket !== undefined && socket === this.#socket
     const hasReceived = socket?.receivedUs !== this.#receivedUs
     // A node that refuses each handshake sends bytes too, but its connections do not last.

@@ -2,20 +2,20 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { nodeKey, shardKey, SLOTS_KEY } from '../records.js'
-import type { ClusterStore } from '../store.js'
+import type { LocalNode } from '../local-node.js'
 import type { Topology } from '../topology.js'
 import { PLAN_KEY, planOf, slotsAfter } from './plan.js'
 
 const RETRY_MS = 100
 
 /**
- * Resolves only when the transaction can no longer commit and `store.topology` shows its outcome, however long that
+ * Resolves only when the transaction can no longer commit and `node.topology` shows its outcome, however long that
  * takes. Until then the caller must not serve the slots.
  * @param start the view in which the copy began. It is void after a change of the plan, an election or a restart.
  * @param closing the process is ending; rejects with the outcome unknown
  */
 export async function switchOwner(
-  store: Pick<ClusterStore, 'topology' | 'commit'>,
+  node: Pick<LocalNode, 'topology'> & { readonly store: Pick<LocalNode['store'], 'commit'> },
   start: Topology,
   closing: AbortSignal,
 ): Promise<void> {
@@ -32,7 +32,9 @@ export async function switchOwner(
     unchanged: [...fixed, ...shards.map(({ id }) => shardKey(id))],
   }
   // Every try compares the plan's revision and changes it, so at most one commits, and it voids those still in flight.
-  while (isCurrent(store.topology)) {
-    await store.commit(store.topology, change).catch(() => sleep(RETRY_MS, undefined, { signal: closing }))
+  // A node that no longer trusts etcd keeps its view, and so its doubt, until the cluster is recovered.
+  while (isCurrent(node.topology)) {
+    await node.store.commit(node.topology, change).catch(() => undefined)
+    if (isCurrent(node.topology)) await sleep(RETRY_MS, undefined, { signal: closing })
   }
 }

@@ -39,9 +39,15 @@ export function planOf(topology: Topology): Plan | undefined {
   throw new UsageError(`the cluster record '${PLAN_KEY}' is malformed`)
 }
 
-function isMove(move: Partial<Move> | null): boolean {
+export function isMove(move: Partial<Move> | null | undefined): boolean {
   if (typeof move?.source !== 'string' || typeof move.target !== 'string' || move.source === move.target) return false
   return Array.isArray(move.slots) && move.slots.length > 0 && move.slots.every(isSpan)
+}
+
+/** The move in progress, if the shard takes part. A malformed plan has none. */
+export function moveOf(topology: Topology, shardId: string): Move | undefined {
+  const move = topology.get<Partial<Plan>>(PLAN_KEY)?.moves?.[0]
+  return isMove(move) && [move!.source, move!.target].includes(shardId) ? move : undefined
 }
 
 export function isSpan(span: unknown): span is Span {
@@ -84,15 +90,18 @@ export function formatSpans(spans: readonly Span[]): string {
 
 /** The slot map once `move` is made. */
 export function slotsAfter(topology: Topology, move: Move): SlotsRecord {
-  const moved = new Set(slotsIn(move.slots))
+  const owners: (string | undefined)[] = Array.from({ length: SLOT_COUNT })
+  for (const { from, to, shard } of topology.ranges) owners.fill(shard, from, to + 1)
+  for (const [from, to] of move.slots) owners.fill(move.target, from, to + 1)
+  return { ranges: rangesOfOwners(owners) }
+}
+
+/** @param owners shard ids by slot */
+export function rangesOfOwners(owners: readonly (string | undefined)[]): SlotRange[] {
   const ranges: SlotRange[] = []
-  for (const range of topology.ranges) {
-    for (let slot = range.from; slot <= range.to; slot++) {
-      const shard = moved.has(slot) ? move.target : range.shard
-      const last = ranges.at(-1)
-      const from = last?.shard === shard && last.to === slot - 1 ? ranges.pop()!.from : slot
-      ranges.push({ from, to: slot, shard })
-    }
+  for (const [slot, shard] of owners.entries()) {
+    if (shard === undefined) continue
+    ranges.push({ from: owners[slot - 1] === shard ? ranges.pop()!.from : slot, to: slot, shard })
   }
-  return { ranges }
+  return ranges
 }

@@ -72,14 +72,17 @@ export class Resharding implements SlotMoves, KeyScope {
   }
 
   refresh(): Promise<unknown> {
-    return this.#parts.node.store.refresh()
+    return this.#parts.node.refresh()
   }
 
   async begin(client: number, revision: number): Promise<void> {
     const { node } = this.#parts
     await this.refresh()
     const plan = this.#currentPlan()
-    const isCurrent = node.topology.revisionOf(PLAN_KEY) === revision && revision > this.#importedRevision
+    const isCurrent =
+      node.topology === node.store.topology &&
+      node.topology.revisionOf(PLAN_KEY) === revision &&
+      revision !== this.#importedRevision
     if (!isCurrent || plan?.phase !== 'copy' || plan.moves[0].target !== node.shard?.id) {
       throw new Error('this node is not the target of such a move')
     }

@@ -185,19 +185,24 @@ export class SlotSender {
       if (!hold.active || backlog.changes !== changes) return false
       hold.keep()
       progress.state = 'switching'
-      await switchOwner(node.store, start, closing)
+      await switchOwner(node, start, closing)
       // Otherwise the target would redirect the waiting clients back here.
       await this.#link.refreshAndClose()
+      // If etcd was restored meanwhile, only the target may know that the switch was made.
+      if (!this.#isSwitched) await node.refresh()
     } finally {
       if (!closing.aborted) hold.release()
     }
-    const [slot] = this.#slots
-    if (node.topology.shardOfSlot(slot)?.id === this.#move.source)
-      throw new Error('the cluster changed during the copy')
+    if (!this.#isSwitched) throw new Error('the cluster changed during the copy')
     const heldMs = Math.round((clock.monotonicUs() - startUs) / 1000)
     const what = `${progress.copiedKeys} keys, ${progress.sentBytes} bytes, held for ${heldMs} ms`
     log.notice(`Moved slots ${formatSpans(this.#move.slots)} to shard ${this.#move.target}: ${what}`)
     return true
+  }
+
+  get #isSwitched(): boolean {
+    const [slot] = this.#slots
+    return this.#parts.node.topology.shardOfSlot(slot)?.id === this.#move.target
   }
 
   /** Clients load functions on the shards that have slots, so a new shard lacks them. */

@@ -66,6 +66,14 @@ function failover({ server, session }: CommandContext, cluster: Cluster, args: A
   server.later(session, cluster.failover(force), reply => reply.ok())
 }
 
+function evidence({ reply }: CommandContext, cluster: Cluster, args: Args): void {
+  const forgets = args.take('FORGET')
+  if (args.remaining > 0) throw new ReplyError(replyErrors.syntax)
+  if (!forgets) return reply.bulk(Buffer.from(JSON.stringify(cluster.account())))
+  cluster.forgetEvidence()
+  reply.ok()
+}
+
 function receive({ server: { pubsub }, reply }: CommandContext, { relay }: Cluster, args: Args): void {
   if (args.take('CLUSTER')) reply.integer(pubsub.publish(args.text(), args.bytes()))
   else if (args.take('SHARD')) reply.integer(pubsub.publishToShard(args.text(), args.bytes()))
@@ -92,6 +100,12 @@ const SUPPORTED = [
     ADMIN_TOPOLOGY,
   ),
   command('cluster|countkeysinslot', 3, 'The number of keys in a slot.', replyKeyCount, { flags: Flag.Stale }),
+  command('cluster|evidence', -2, 'For `millrace cluster`: what this node knows of its shard and data.', evidence, {
+    ...VARYING,
+    flags: ADMIN | Flag.NoScript,
+    since: '8.8.0',
+    syntax: '[FORGET]',
+  }),
   command('cluster|failover', -2, 'Makes this in-sync replica the primary of its shard.', failover, { flags: ADMIN }),
   command('cluster|getkeysinslot', 4, 'Names of keys in a slot.', replyKeys, {
     ...VARYING,

@@ -80,6 +80,10 @@ export interface Cluster {
   shards(): ShardView[]
   /** This node's state, for CLUSTER INFO. */
   info(): Record<string, string | number>
+  /** What `millrace cluster recover` needs to know of this node. @throws ReplyError */
+  account(): object
+  /** @throws ReplyError */
+  forgetEvidence(): void
   /** Asks for this replica's promotion. Resolves once etcd has the request. @throws ReplyError */
   failover(force: boolean): Promise<unknown>
 }

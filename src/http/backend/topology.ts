@@ -48,7 +48,16 @@ function shardedView({ replication }: Server, cluster: Cluster): Topology {
   }))
   const served = shards.flatMap(({ nodes, slots }) => (nodes[0].inSync ? slots : []))
   const ok = served.reduce((sum, [from, to]) => sum + to - from + 1, 0) === SLOT_COUNT
-  return { enabled: true, ok, etcdConnected: cluster.info().cluster_etcd_status === 'up', shards }
+  const info = cluster.info()
+  return {
+    enabled: true,
+    ok,
+    etcdConnected: info.cluster_etcd_status !== 'down',
+    etcdWritable: info.cluster_etcd_status === 'up',
+    ...(info.cluster_conflict === 1 && { conflict: String(info.cluster_last_error) }),
+    keysOutsideSlots: Number(info.cluster_keys_outside_slots),
+    shards,
+  }
 }
 
 function replicationView(server: Server): Topology {

@@ -121,9 +121,17 @@ function addCommands(scrape: Scrape, commands: readonly CommandFigures[]): void 
 }
 
 /** Each node reports its own shard, so that the series grow with the cluster and not with its square. */
-function addCluster(scrape: Scrape, { ok, etcdConnected, shards }: ClusterView): void {
+function addCluster(scrape: Scrape, view: ClusterView): void {
+  const { ok, etcdConnected, etcdWritable, conflict, keysOutsideSlots = 0, shards } = view
   scrape.one('cluster_ok', '1 if every slot has a primary.', ok)
   scrape.one('cluster_etcd_connected', '1 while this node reaches etcd.', etcdConnected === true)
+  scrape.one('cluster_etcd_writable', "1 while etcd takes this node's writes.", etcdWritable === true)
+  scrape.one('cluster_conflict', "1 while a node's evidence contradicts etcd.", conflict !== undefined)
+  scrape.one(
+    'cluster_keys_outside_slots',
+    "Keys that this primary hides: they are not in its shard's slots.",
+    keysOutsideSlots,
+  )
   scrape.one('cluster_shards', 'Shards in the cluster.', shards.length)
   const own = shards.filter(({ nodes }) => nodes.some(node => node.self))
   const perShard = scrape.per(own, ({ id }) => ({ shard: id }))

@@ -3,7 +3,7 @@
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { elect, isUnanimous } from '../../../src/cluster/failover/election.js'
+import { elect, patience } from '../../../src/cluster/failover/election.js'
 import { Identity, isSameData } from '../../../src/cluster/failover/identity.js'
 import { PrimaryRole } from '../../../src/cluster/failover/primary-role.js'
 import type { NodeRecord, ShardRecord } from '../../../src/cluster/records.js'
@@ -34,12 +34,16 @@ class Rig {
   reachesEtcd = true
   journalFails = false
   revision = 0
+  corrupt = ''
+  unpromotable = ''
   readonly links: Record<string, Link> = {}
   readonly role = new PrimaryRole({
     values: new Config().values,
     sequence: () => this.sequence,
     reachesEtcd: () => this.reachesEtcd,
     journalFails: () => this.journalFails,
+    successorsAmong: members => members.filter(id => !this.unpromotable.includes(id)),
+    isCorrupt: id => this.corrupt.includes(id),
     scheduleCommit: () => undefined,
   })
 
@@ -181,6 +185,25 @@ t.test('a primary whose journal fails leaves the shard to its replicas', async t
   rig.pass(3000, '')
   t.has(rig.role.propose(), { epoch: 2, primary: 'a' })
   t.equal(membersOf(rig.role.propose()), 'ab')
+  rig.unpromotable = 'a'
+  t.has(rig.role.propose(), { epoch: 2, primary: 'b' })
+  rig.unpromotable = 'ab'
+  t.equal(rig.role.propose(), undefined)
+})
+
+t.test('a corrupt primary hands over to a sound member, and does not try again at once', async t => {
+  const rig = new Rig('pab')
+  rig.corrupt = 'pab'
+  t.equal(rig.role.propose(), undefined)
+  rig.corrupt = 'p'
+  t.has(rig.role.propose(), { epoch: 1, successor: 'a' })
+  rig.read(rig.role.propose()!)
+  rig.pass(3000, 'ab')
+  rig.read(rig.role.propose()!)
+  rig.pass(3000, 'ab')
+  t.equal(rig.role.propose(), undefined)
+  rig.pass(30_000, 'ab')
+  t.has(rig.role.propose(), { successor: 'a' })
 })
 
 t.test('elections', async t => {
@@ -197,9 +220,28 @@ t.test('elections', async t => {
   t.equal(outcome(report('p', 9, 'p.1'), report('a', 8, 'a.1')), undefined, 'b may be intact')
   t.equal(outcome(report('p', 9, 'x.0'), report('a', 7, 'a.1'), report('b', 8, 'b.2')), 'b of b', 'none is intact')
   t.equal(outcome(report('p', 0, 'x.0'), report('a', 0, 'y.0'), report('b', 0, 'z.0')), undefined, 'all are wiped')
-  t.ok(isUnanimous(shardWith('pab'), [report('a', 1), report('b', 1)]))
-  t.notOk(isUnanimous(shardWith('pab'), [report('a', 1), { ...report('b', 1), suspects: false }]))
-  t.notOk(isUnanimous(shardWith('pab'), [report('a', 1), report('p', 1)]))
+
+  const also = (id: string, sequence: number, more: object) => ({ ...report(id, sequence), ...more })
+  t.equal(outcome(report('a', 5), also('b', 5, { priority: 1 })), 'b of ba', 'the lowest priority')
+  t.equal(outcome(also('a', 6, { priority: 0 }), report('b', 5)), 'b of ba', 'never priority 0')
+  t.equal(outcome(also('a', 6, { priority: 0 })), undefined)
+  t.equal(outcome(also('p', 6, { priority: 0 })), 'p of pab', 'a restarted primary is not promoted')
+  t.equal(outcome(also('a', 6, { corrupt: true, priority: 1 }), report('b', 5)), 'b of ba', 'not the corrupt one')
+  t.equal(outcome(also('a', 5, { diskFull: true, priority: 1 }), report('b', 5)), 'b of ba', 'not the full one')
+  t.equal(outcome(also('a', 6, { corrupt: true })), 'a of pab', 'corrupt keys do not stop the others')
+  t.has(elect(shardWith('pab'), [report('a', 6), also('b', 5, { priority: 1 })], 2), { primary: 'a', successor: 'b' })
+  t.equal(outcome(also('a', 6, { confirmed: 6 }), also('b', 5, { priority: 1 })), 'a of pa', 'b is proven stale')
+  const lost = (id: string, sequence: number, lostUpTo?: number) => ({ ...report(id, sequence, `${id}.1`), lostUpTo })
+  t.equal(outcome(lost('p', 5, 8), lost('a', 7, 8), lost('b', 6, 8)), undefined, 'all have lost record 8')
+  t.equal(outcome(lost('p', 5, 8), lost('a', 8), lost('b', 6, 8)), 'a of a')
+
+  const waits = (...reports: ReturnType<typeof report>[]) => patience(shardWith('pab'), reports)
+  t.equal(waits(report('a', 1), report('b', 1)), 0)
+  t.equal(waits(report('a', 1), also('b', 1, { suspects: false })), 1 / 3)
+  t.equal(waits(report('a', 1), report('p', 1)), 1 / 3)
+  t.equal(waits(also('p', 1, { restarted: true })), 5, 'a restarted node waits for a witness')
+  t.equal(waits(also('p', 1, { restarted: true }), report('a', 0, 'x.0')), 5, 'a wiped node is none')
+  t.equal(waits(also('p', 1, { restarted: true }), also('a', 1, { restarted: true })), 1 / 3)
 })
 
 t.test('an incarnation survives only what loses no data', async t => {

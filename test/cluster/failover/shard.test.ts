@@ -1,7 +1,5 @@
 // One shard of three real nodes. No timeout fires unless a case shortens it on the nodes that are to act.
 
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { NodeClient } from '../client.js'
@@ -245,18 +243,5 @@ t.test('a shard', { ...needsEtcd, timeout: 1_200_000 }, async t => {
     t.equal(await epoch(), before)
     await setTimeouts(replicas, NEVER)
     await primary.start()
-  })
-
-  await t.test('refuses older records than it has seen', async t => {
-    const [node] = await cluster.replicasOf('log')
-    const path = join(node.dir, 'cluster.json')
-    const saved = () => JSON.parse(readFileSync(path, 'utf8'))
-    const revision = cluster.store.topology.revisionOf(`shards/${(await cluster.shardOf('log')).id}`)
-    await until('it has saved the revision', () => saved().revision >= revision)
-    await node.kill()
-    writeFileSync(path, JSON.stringify({ ...saved(), revision: revision + 1000 }))
-    await node.start()
-    await until('it says why', async () => /older records/.test((await node.info()).cluster_last_error))
-    t.equal((await node.info()).cluster_role, 'none')
   })
 })

@@ -87,22 +87,29 @@ t.test('with etcd', needsEtcd, async t => {
     }
   })
 
-  await t.test('an etcd that has lost its data is not believed', async t => {
-    const other = await startEtcd(t)
-    const store = open('lost', { urls: `${etcd.urls},${other.urls}` })
-    const good = await put(store, { x: {} })
-    await etcd.members[0].kill()
-    await t.rejects(store.refresh(), /gone back/)
-    await t.rejects(store.commit(good, { write: { y: {} } }), /gone back/)
-    await etcd.members[0].start()
+  await t.test('a view shows older records although the revision is higher', async t => {
+    const [first, second] = [await startEtcd(t), await startEtcd(t)]
+    const [writer, restored] = [first, second].map(({ urls }) => open('back', { urls }))
+    await put(restored, { x: { n: 0 } })
+    for (let n = 1; n < 20; n++) await put(open('other', { urls: second.urls }), { x: { n } })
+    for (let n = 0; n < 3; n++) await put(writer, { x: { n } })
+    const store = open('back', { urls: `${first.urls},${second.urls}` })
+    store.follow()
+    await until('it has the latest record', () => store.topology.get<{ n: number }>('x')?.n === 2)
+    await first.members[0].kill()
+    await until('it has the old record', () => store.topology.get<{ n: number }>('x')?.n === 0)
+    t.equal(store.topology.revisionOf('x'), restored.topology.revisionOf('x'))
   })
 
-  await t.test('it logs in again when its token is revoked', async t => {
+  await t.test('a login works before authentication is enabled, and again when its token is revoked', async t => {
     const root = { name: 'root', password: 'secret' }
-    await until('etcd is back', () => post('auth/user/add', root))
+    const early = open('auth', { user: 'root', password: 'secret' })
+    await put(early, { early: {} })
+    await post('auth/user/add', root)
     await post('auth/role/add', { name: 'root' })
     await post('auth/user/grant', { user: 'root', role: 'root' })
     await post('auth/enable', {})
+    t.same([...(await put(early, { late: {} })).records.keys()], ['early', 'late'])
     await t.rejects(open('auth').refresh(), /user name is empty/)
     await t.rejects(open('auth', { user: 'root', password: 'wrong' }).refresh(), /authentication failed/)
     const store = open('auth', { user: 'root', password: 'secret' })

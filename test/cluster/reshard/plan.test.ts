@@ -103,7 +103,7 @@ t.test('a switch that timed out cannot commit once its outcome is reported', asy
         throw new Error('timed out')
       },
     }
-    await switchOwner(store, start, new AbortController().signal)
+    await switchOwner(Object.assign(store, { store }), start, new AbortController().signal)
     t.same([store.topology.shardOfSlot(5)?.id, delayed!()], [owner, false], what)
   }
 })

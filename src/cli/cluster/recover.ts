@@ -1,0 +1,112 @@
+// `millrace cluster recover`: writes etcd's records again from what the nodes know, after showing its plan.
+
+import { randomUUID } from 'node:crypto'
+import { UsageError } from '../../base/errors.js'
+import { printable } from '../../base/printable.js'
+import type { NodeRecord } from '../../cluster/records.js'
+import { PLAN_KEY } from '../../cluster/reshard/plan.js'
+import type { Plan } from '../../cluster/reshard/plan.js'
+import type { Topology } from '../../cluster/topology.js'
+import type { ClusterAdmin, Subcommand } from './admin.js'
+import { formatPlan, planRecovery } from './recovery-plan.js'
+import type { RecoveryPlan } from './recovery-plan.js'
+import type { Copy } from './recovery-shards.js'
+import { untilMade } from './slot-moves.js'
+import { formatStatus, readStatus } from './status.js'
+
+/** etcd allows 128 in a transaction. */
+const WRITES_AT_ONCE = 120
+
+export const recoverCommand: Subcommand = {
+  name: 'recover',
+  summary: "Rebuilds etcd's records from the nodes or from restored backups.",
+  configure: command =>
+    command
+      .argument(
+        '[host:port...]',
+        'running nodes; those that etcd or another node lists in a shard are found without this',
+      )
+      .option('--yes', 'carry out the plan; without it, the plan is only shown')
+      .option('--force', 'with --yes: also if the plan says that it MAY LOSE WRITES'),
+  async run(admin, command) {
+    const { yes, force } = command.opts<{ yes?: boolean; force?: boolean }>()
+    const copies = await readCopies(admin, command.args)
+    const topology = await admin.store.refresh()
+    const plan = planRecovery(topology, copies)
+    admin.output.out(formatPlan(plan))
+    if (plan.writes.length === 0) {
+      admin.output.out("etcd's records agree with the nodes; there is nothing to recover.\n")
+      return 0
+    }
+    if (yes !== true) {
+      admin.output.out(`Nothing was changed. To carry this out, add --yes${plan.risks.length > 0 ? ' --force' : ''}\n`)
+      return 0
+    }
+    if (plan.risks.length > 0 && force !== true) {
+      throw new UsageError('nothing was changed. Start the nodes that are missing, or add --force to accept the loss')
+    }
+    await commit(admin, topology, plan)
+    await finish(admin, plan).catch((error: Error) => {
+      throw new UsageError(`${error.message}. The records are written; see: millrace cluster status`)
+    })
+    admin.output.out(formatStatus(await readStatus(admin)))
+    return 0
+  },
+}
+
+/** The named nodes must answer. Of the others, a spare is used only if it is named. */
+async function readCopies(admin: ClusterAdmin, named: readonly string[]): Promise<Copy[]> {
+  const copies = new Map<string, Copy>()
+  const add = async (address: string): Promise<void> => {
+    const account = await admin.account(address)
+    if (!copies.has(account.node.id)) copies.set(account.node.id, { ...account, address })
+  }
+  // A node gives its account once it has loaded its data and registered.
+  for (const address of named) await admin.answered(address, add)
+  const topology = await admin.store.refresh()
+  const isWanted = ({ id }: NodeRecord): boolean =>
+    topology.shardOfNode(id) !== undefined || topology.presence.get(id)?.conflict !== undefined
+  const asked = new Set<string>()
+  for (let known = [...topology.nodes.values()].filter(isWanted); ; known = []) {
+    const peers = [...copies.values()].flatMap(({ evidence }) => evidence?.nodes ?? [])
+    const unread = [...known, ...peers].filter(({ id }) => !copies.has(id))
+    const addresses = new Set(unread.map(node => admin.addressOf(node)).filter(address => !asked.has(address)))
+    if (addresses.size === 0) break
+    for (const address of addresses) asked.add(address)
+    const skip = (error: Error): void => admin.output.err(`No answer: ${printable(error.message)}\n`)
+    await Promise.all(Array.from(addresses, address => admin.answered(address, add).catch(skip)))
+  }
+  if (copies.size === 0) throw new UsageError('no node answered; start the nodes, and give their addresses')
+  // A shard may still be serving, so every journal is read after all the claims that it is compared with.
+  const again = async (copy: Copy): Promise<Copy> => ({ ...copy, journal: (await admin.account(copy.address)).journal })
+  return Promise.all([...copies.values()].map(again))
+}
+
+async function commit(admin: ClusterAdmin, basis: Topology, { writes }: RecoveryPlan): Promise<void> {
+  for (let from = 0, to = writes.length % WRITES_AT_ONCE; from < writes.length; from = to, to += WRITES_AT_ONCE) {
+    if (await admin.store.commit(basis, { write: Object.fromEntries(writes.slice(from, to)) })) continue
+    throw new UsageError('the cluster changed meanwhile; run the command again')
+  }
+}
+
+async function finish(admin: ClusterAdmin, { shards, cleanups }: RecoveryPlan): Promise<void> {
+  await admin.until(async topology => {
+    for (const { record, copies } of shards) {
+      const primary = topology.shards.get(record.id)?.primary
+      for (const { address, node, evidence } of copies) {
+        // An empty node may come from another cluster.
+        if (evidence !== undefined && evidence.shard.id !== record.id) await admin.forgetEvidence(address)
+        const info = await admin.fields(address, ['CLUSTER', 'INFO'])
+        const hasRead = Number(info.cluster_my_epoch) >= record.epoch && info.cluster_conflict === '0'
+        if (hasRead && (node.id !== primary || info.cluster_writable === '1')) continue
+        return `${address} does not serve yet${info.cluster_last_error ? ` (${info.cluster_last_error})` : ''}`
+      }
+    }
+    return undefined
+  })
+  for (const move of cleanups) {
+    const plan: Plan = { id: randomUUID(), phase: 'clean', moves: [move], movedSlots: 0 }
+    await admin.store.update(topology => (topology.get(PLAN_KEY) ? undefined : { write: { [PLAN_KEY]: plan } }))
+    await untilMade(admin, [])
+  }
+}

@@ -1,0 +1,172 @@
+// Which nodes form each shard of a recovered cluster, and whose data it continues from.
+
+import { randomBytes } from 'node:crypto'
+import type { NodeAccount } from '../../cluster/evidence/account.js'
+import { covers, isWaived } from '../../cluster/evidence/claim.js'
+import type { ShardEvidence } from '../../cluster/evidence/shard-evidence.js'
+import { isSameData } from '../../cluster/failover/identity.js'
+import { compareHealth } from '../../cluster/failover/preference.js'
+import type { NodeRecord, ShardRecord } from '../../cluster/records.js'
+import { minInSync } from '../../cluster/settings.js'
+import type { Topology } from '../../cluster/topology.js'
+
+export interface Copy extends NodeAccount {
+  readonly address: string
+}
+
+export interface RecoveredShard {
+  readonly record: ShardRecord
+  /** It works, and its record stays as it is. */
+  readonly isKept: boolean
+  /** The primary. */
+  readonly best: Copy
+  readonly copies: readonly Copy[]
+  /** Nodes that did not answer, and stay in the shard. */
+  readonly absent: readonly NodeRecord[]
+  /** How it may lose acknowledged writes. Each needs --force. */
+  readonly risks: readonly string[]
+}
+
+interface Group {
+  readonly id: string
+  readonly copies: Copy[]
+  /** The latest that any of its nodes has. */
+  newest?: ShardEvidence
+}
+
+const hasKeys = ({ keys }: Copy): boolean => keys.length > 0
+
+/** Empty nodes that no shard needs are left out. */
+export function recoverShards(topology: Topology, copies: readonly Copy[]): RecoveredShard[] {
+  const answered = new Set(copies.map(({ node }) => node.id))
+  return groupCopies(topology, copies).map(group => {
+    const working = workingShard(topology, group, answered)
+    return working ?? rebuiltShard(topology, group, answered)
+  })
+}
+
+function groupCopies(topology: Topology, copies: readonly Copy[]): Group[] {
+  const groups = new Map<string, Group>()
+  const join = (id: string, copy: Copy): Group => {
+    if (!groups.has(id)) groups.set(id, { id, copies: [] })
+    groups.get(id)!.copies.push(copy)
+    return groups.get(id)!
+  }
+  const witnesses = copies.filter(copy => isWitness(copy, copies))
+  for (const copy of witnesses) {
+    const group = join(copy.evidence!.shard.id, copy)
+    if (group.newest === undefined || compareEvidence(copy.evidence!, group.newest) > 0) group.newest = copy.evidence
+  }
+  const others = copies.filter(copy => !witnesses.includes(copy))
+  for (const copy of others.filter(hasKeys)) {
+    const isSibling = ({ journal }: Copy): boolean => journal.history[0].historyId === copy.journal.history[0].historyId
+    join([...groups.values()].find(group => group.copies.some(isSibling))?.id ?? randomBytes(20).toString('hex'), copy)
+  }
+  const sizeOf = ({ id, newest }: Group): number => (newest?.shard ?? topology.shards.get(id))?.nodes.length ?? Infinity
+  for (const copy of others.filter(one => !hasKeys(one))) {
+    const vacant = [...groups.values()].filter(group => group.copies.length < sizeOf(group))
+    const former = vacant.find(({ newest }) => newest?.nodes.some(node => isSamePlace(node, copy.node)))
+    const group = former ?? vacant.sort((a, b) => a.copies.length - b.copies.length)[0]
+    group?.copies.push(copy)
+  }
+  return [...groups.values()]
+}
+
+/** An empty node of another cluster than the one with the data only offers its place. */
+function isWitness(copy: Copy, copies: readonly Copy[]): boolean {
+  const { evidence } = copy
+  if (evidence === undefined || hasKeys(copy)) return evidence !== undefined
+  const knows = (a: ShardEvidence, b: ShardEvidence): boolean =>
+    a.shard.id === b.shard.id || a.map.ranges.some(({ shard }) => shard === b.shard.id)
+  const ofData = copies.filter(hasKeys).flatMap(other => other.evidence ?? [])
+  return ofData.length === 0 || ofData.some(other => knows(other, evidence) || knows(evidence, other))
+}
+
+function compareEvidence(a: ShardEvidence, b: ShardEvidence): number {
+  return a.map.generation - b.map.generation || a.shard.epoch - b.shard.epoch || a.revision - b.revision
+}
+
+function isSamePlace(a: NodeRecord, b: NodeRecord): boolean {
+  return a.id === b.id || (a.host === b.host && a.port === b.port && a.tlsPort === b.tlsPort)
+}
+
+function workingShard(topology: Topology, { id, copies }: Group, answered: Set<string>): RecoveredShard | undefined {
+  const record = topology.shards.get(id)
+  const best = copies.find(({ node, isPrimary }) => isPrimary && node.id === record?.primary)
+  if (record === undefined || best === undefined || copies.some(({ conflict }) => conflict !== undefined)) return
+  const members = copies.filter(({ node }) => record.nodes.includes(node.id))
+  const absent = record.nodes.filter(one => !answered.has(one))
+  if (members.length + absent.length < record.nodes.length) return undefined
+  const records = absent.flatMap(one => topology.nodes.get(one) ?? [])
+  return { record, isKept: true, best, copies: members, absent: records, risks: [] }
+}
+
+function rebuiltShard(topology: Topology, group: Group, answered: Set<string>): RecoveredShard {
+  const { id, copies, newest } = group
+  const known = [topology.shards.get(id) ?? [], ...copies.map(({ evidence }) => evidence?.shard ?? [])]
+    .flat()
+    .filter(shard => shard.id === id)
+  const highest = (field: 'epoch' | 'forcedEpoch'): number =>
+    known.reduce((max, one) => Math.max(max, one[field] ?? 0), 0)
+  const epoch = highest('epoch') + 1
+  const lacked = (copy: Copy): Copy[] =>
+    copies.filter(
+      ({ claim }) => claim && !isWaived(claim, { forcedEpoch: highest('forcedEpoch') }) && !covers(copy.journal, claim),
+    )
+  const [best] = copies.toSorted(
+    (a, b) => Number(lacked(a).length > 0) - Number(lacked(b).length > 0) || compareCopies(group, a, b),
+  )
+  const risks = lacked(best).map(({ address }) => `${address} has writes that ${best.address} lacks, and discards them`)
+  const doubt = newest && doubtAbout(best, group, newest.shard, answered)
+  if (doubt !== undefined) risks.push(doubt)
+  const absent = absentNodes(group, best, answered)
+  const record: ShardRecord = {
+    id,
+    epoch,
+    primary: best.node.id,
+    nodes: [best.node, ...copies.filter(copy => copy !== best).map(({ node }) => node), ...absent].map(node => node.id),
+    inSync: { [best.node.id]: best.node.incarnation },
+    forcedEpoch: risks.length > 0 ? epoch : highest('forcedEpoch') || undefined,
+  }
+  return { record, isKept: false, best, copies, absent, risks }
+}
+
+/** Negative if `a` is the better. Every member of the last in-sync set has all that was acknowledged. */
+function compareCopies({ newest }: Group, a: Copy, b: Copy): number {
+  const merits = ({ node, isPrimary, evidence, health, journal }: Copy): number[] => [
+    // It may still be taking writes.
+    Number(isPrimary && evidence?.shard.epoch === newest?.shard.epoch),
+    Number(newest?.shard.inSync[node.id] === node.incarnation),
+    Number(health.corrupt !== true && evidence?.copy !== 'repair'),
+    journal.sequence,
+  ]
+  const [ofA, ofB] = [merits(a), merits(b)]
+  return ofB.map((merit, i) => merit - ofA[i]).find(difference => difference !== 0) ?? compareHealth(a.health, b.health)
+}
+
+/** Why `best` may lack acknowledged writes that no node can show. A restored backup is expected to. */
+function doubtAbout(best: Copy, { copies }: Group, shard: ShardRecord, answered: Set<string>): string | undefined {
+  const { address, node, journal, evidence } = best
+  const silent = shard.nodes.filter(id => !answered.has(id))
+  const incarnation = shard.inSync[node.id]
+  if (evidence?.copy !== undefined || (evidence?.held === undefined && hasKeys(best))) return undefined
+  if (incarnation === undefined || !isSameData(incarnation, node.incarnation)) {
+    return `${address} was not in sync, and no node that was has its data`
+  }
+  if (silent.length >= minInSync({ clusterMinInSync: best.minInSync }, shard)) {
+    return `${silent.length} of its ${shard.nodes.length} nodes did not answer, and may have gone on without the others`
+  }
+  if (incarnation === node.incarnation) return undefined
+  const isShort = copies.some(({ lostUpTo = 0 }) => lostUpTo > journal.sequence)
+  return isShort || silent.some(id => id in shard.inSync) ? `the journal of ${address} has lost records` : undefined
+}
+
+/** Those whose places no other node has taken, unless waiting for them would stop writes. */
+function absentNodes({ copies, newest }: Group, best: Copy, answered: Set<string>): NodeRecord[] {
+  if (newest === undefined || best.evidence?.copy !== undefined) return []
+  const isGone = (node: NodeRecord): boolean =>
+    !answered.has(node.id) && !copies.some(copy => isSamePlace(copy.node, node))
+  const absent = newest.nodes.filter(isGone).slice(0, Math.max(newest.shard.nodes.length - copies.length, 0))
+  const nodes = [...copies.map(({ node }) => node), ...absent].map(({ id }) => id)
+  return copies.length < minInSync({ clusterMinInSync: best.minInSync }, { nodes }) ? [] : absent
+}

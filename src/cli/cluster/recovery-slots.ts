@@ -1,0 +1,104 @@
+// Which shard of a recovered cluster gets each slot, and what becomes of keys in slots that their shard does not get.
+
+import { compareVersions, mapVersionOf } from '../../cluster/evidence/shard-evidence.js'
+import type { ShardEvidence } from '../../cluster/evidence/shard-evidence.js'
+import { SLOT_COUNT } from '../../cluster/records.js'
+import type { SlotRange } from '../../cluster/records.js'
+import { formatSpans, rangesOfOwners, slotsIn, spansOf } from '../../cluster/reshard/plan.js'
+import type { Move } from '../../cluster/reshard/plan.js'
+import type { Topology } from '../../cluster/topology.js'
+import type { RecoveredShard } from './recovery-shards.js'
+
+export interface RecoveredSlots {
+  readonly ranges: readonly SlotRange[]
+  /** Left by a move: the source is to delete its keys, which the target has too. */
+  readonly cleanups: readonly Move[]
+  readonly notes: readonly string[]
+  /** Each needs --force. */
+  readonly risks: readonly string[]
+}
+
+/** A shard, by what the data of its primary says. */
+class Holder {
+  readonly id: string
+  readonly name: string
+  readonly evidence: ShardEvidence | undefined
+  readonly keys: ReadonlyMap<number, number>
+  readonly held: ReadonlySet<number>
+  readonly moving: ReadonlySet<number>
+
+  constructor({ record, best }: RecoveredShard) {
+    this.id = record.id
+    this.name = best.address
+    this.evidence = best.evidence?.shard.id === record.id ? best.evidence : undefined
+    this.keys = new Map(best.keys)
+    this.held = new Set(slotsIn(this.evidence?.held?.slots ?? []))
+    this.moving = new Set(slotsIn(this.evidence?.move?.slots ?? []))
+  }
+
+  /** It has taken part in every move, whether or not it has seen the end. */
+  get isCurrent(): boolean {
+    return this.evidence?.held !== undefined && this.evidence.copy === undefined
+  }
+}
+
+/** Slots by the sentence or pair of shards that they belong to. */
+class SlotLists extends Map<string, number[]> {
+  add(name: string, slot: number): void {
+    if (!this.has(name)) this.set(name, [])
+    this.get(name)!.push(slot)
+  }
+
+  get lines(): string[] {
+    return Array.from(this, ([text, slots]) => `slots ${formatSpans(spansOf(slots))} ${text}`)
+  }
+}
+
+export function recoverSlots(topology: Topology, shards: readonly RecoveredShard[]): RecoveredSlots {
+  const holders = shards.map(shard => new Holder(shard))
+  const byAge = holders.filter(({ held }) => held.size > 0)
+  byAge.sort((a, b) => compareVersions(b.evidence!.held!, a.evidence!.held!))
+  const mapped = newestOwners(topology, shards)
+  const [cleanups, notes, risks] = [new SlotLists(), new SlotLists(), new SlotLists()]
+  const owners: string[] = []
+  for (let slot = 0, previous = holders[0]; slot < SLOT_COUNT; slot++) {
+    const named = holders.find(({ id }) => id === mapped[slot])
+    const proven = named?.isCurrent === true ? named : byAge.find(({ held }) => held.has(slot))
+    const having = holders.filter(({ keys }) => keys.has(slot)).sort((a, b) => b.keys.get(slot)! - a.keys.get(slot)!)
+    const isLeftover = ({ held, moving }: Holder): boolean =>
+      proven !== undefined && (held.has(slot) || moving.has(slot))
+    const expected = proven ?? named
+    const unexplained = expected?.keys.has(slot) === true ? undefined : having.find(one => !isLeftover(one))
+    const owner = (previous = unexplained ?? expected ?? previous)
+    owners.push(owner.id)
+    if (mapped[slot] !== undefined && named === undefined) {
+      risks.add(`are of shard ${mapped[slot]}, no node of which answered; other shards take them`, slot)
+    } else if (unexplained !== undefined && expected !== undefined) {
+      notes.add(`go to ${owner.name}, which alone has keys in them`, slot)
+    } else if (proven === undefined && owner.evidence?.held !== undefined) {
+      risks.add(`were moved to the shard of ${owner.name} after its copy was made, and no copy has them`, slot)
+    }
+    for (const other of having.filter(one => one !== owner)) {
+      if (isLeftover(other) && owner === proven) cleanups.add(`${other.id} ${owner.id}`, slot)
+      else notes.add(`are served by ${owner.name}; the keys that ${other.name} has in them stay hidden`, slot)
+    }
+  }
+  const moves = Array.from(cleanups, ([pair, slots]): Move => {
+    const [source, target] = pair.split(' ')
+    return { source, target, slots: spansOf(slots) }
+  })
+  return { ranges: rangesOfOwners(owners), cleanups: moves, notes: notes.lines, risks: risks.lines }
+}
+
+/** By slot, from the latest map of this cluster that etcd or any node has. */
+function newestOwners(topology: Topology, shards: readonly RecoveredShard[]): (string | undefined)[] {
+  const maps = shards.flatMap(({ record, copies }) =>
+    copies.flatMap(({ evidence }) => (evidence?.shard.id === record.id ? evidence.map : [])),
+  )
+  if (shards.some(({ record }) => topology.shards.has(record.id))) {
+    maps.push({ ...mapVersionOf(topology), ranges: topology.ranges })
+  }
+  const owners: (string | undefined)[] = Array.from({ length: SLOT_COUNT })
+  for (const { from, to, shard } of maps.sort(compareVersions).at(-1)?.ranges ?? []) owners.fill(shard, from, to + 1)
+  return owners
+}

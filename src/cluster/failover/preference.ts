@@ -1,0 +1,27 @@
+// Which of the nodes that are safe to promote is the best.
+
+import type { NodeHealth } from '../records.js'
+import type { Topology } from '../topology.js'
+
+const DEFAULT_PRIORITY = 100
+
+/** Negative if `a` is the better: intact data first, then free disk space, then the lowest `replica-priority`. */
+export function compareHealth(a: NodeHealth, b: NodeHealth): number {
+  const rank = ({ priority = DEFAULT_PRIORITY }: NodeHealth): number => priority || 2 ** 31
+  const fault = ({ corrupt, diskFull }: NodeHealth): number => (corrupt ? 2 : 0) + (diskFull ? 1 : 0)
+  return fault(a) - fault(b) || rank(a) - rank(b)
+}
+
+/** Without an operator naming it. */
+export function isPromotable({ priority }: NodeHealth): boolean {
+  return priority !== 0
+}
+
+/** The promotable nodes among `ids`, best first. One that does not reach etcd would not learn of its promotion. */
+export function successorsAmong(topology: Topology, ids: readonly string[]): string[] {
+  const online = ids.flatMap(id => topology.presence.get(id) ?? [])
+  return online
+    .filter(isPromotable)
+    .sort(compareHealth)
+    .map(({ id }) => id)
+}
