@@ -3,6 +3,7 @@
 import { assert } from '../base/assert.js'
 import type { Wait } from '../commands/table/context.js'
 import type { Server } from '../commands/table/server.js'
+import { Flag } from '../commands/table/spec.js'
 import type { TableRow } from '../commands/table/table.js'
 import type { ServerStats } from '../metrics/stats.js'
 import type { Request } from '../resp/request.js'
@@ -32,6 +33,8 @@ export interface BlockingHost {
   readonly accounting: Accounting
   readonly failures: Failures
   readonly dead: boolean
+  /** No command that writes may run now. */
+  readonly writesWait: boolean
   running: boolean
   bind(session: ClientSession, database: number): void
   beginTick(): void
@@ -93,6 +96,9 @@ export class BlockedCommands {
   #serve(waiter: Waiter<ClientSession>, key: string): Served {
     const host = this.#host
     if (host.dead) return false
+    // Time alone can wake a reader, for a retry or a claim, and serving it is a write.
+    waiter.postponed = host.writesWait && (waiter.command.row.flags & Flag.Write) !== 0
+    if (waiter.postponed) return false
     if (host.server.cluster?.router.defersWakeup(key)) return 'later'
     if (!host.wakeups.begin(waiter, key)) return 'later'
     const { session } = waiter

@@ -264,6 +264,10 @@ export class CommandRunner implements ContextParts {
     return this.#services.held
   }
 
+  get writesWait(): boolean {
+    return this.held || this.#pause.mode !== undefined || this.server.durability.writeFault !== undefined
+  }
+
   park(wait: Wait): void {
     requireEntries(this.blocked.keyCount, wait.keys.length)
     this.waits.request(wait)

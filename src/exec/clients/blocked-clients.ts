@@ -24,6 +24,8 @@ export class Waiter<S> {
   deadline: Deadline | undefined = undefined
   /** When it is to be served although nothing touched its keys. */
   retry: Deadline | undefined = undefined
+  /** It may not be served at present, and is tried again shortly. */
+  postponed = false
   /** False once it was served, timed out or left. */
   waiting = true
   /** How many queues had been served when it began to wait. */
@@ -39,7 +41,7 @@ export class Waiter<S> {
 /** 'later' stops serving the key's queue; whoever returns it makes the key ready again. */
 export type Served = boolean | 'later'
 
-const POSTPONED_TIMEOUT_MS = 50
+const POSTPONED_MS = 50
 
 interface ReadyKey {
   readonly database: number
@@ -96,7 +98,7 @@ export class BlockedClients<S> {
     waiter.turn = this.#turn
     if (waiter.wait.timeoutMs > 0) {
       const timeOut = (): void => {
-        if (beforeTimeout?.(waiter) === 'later') waiter.deadline = this.#deadlines.add(POSTPONED_TIMEOUT_MS, timeOut)
+        if (beforeTimeout?.(waiter) === 'later') waiter.deadline = this.#deadlines.add(POSTPONED_MS, timeOut)
         else if (waiter.waiting) {
           this.remove(waiter)
           onTimeout(waiter)
@@ -192,7 +194,7 @@ export class BlockedClients<S> {
   #arm(waiter: Waiter<S>): void {
     if (waiter.retry !== undefined) this.#deadlines.cancel(waiter.retry)
     waiter.retry = undefined
-    const { retryMs } = waiter.wait
+    const retryMs = waiter.postponed ? POSTPONED_MS : waiter.wait.retryMs
     if (retryMs === undefined || !waiter.waiting) return
     waiter.retry = this.#deadlines.add(retryMs, () => {
       waiter.retry = undefined
