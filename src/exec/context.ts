@@ -118,16 +118,24 @@ export class ExecContext implements CommandContext {
 
   /** After a command: journals its request if it changed something and said nothing of its own. */
   settle(failed: boolean): void {
-    if (this.#commandDirty > 0 && this.#explicitEffects === 0 && !this.#silent && !failed && !this.replaying) {
-      const request = this.request
-      assert(request.argc > 0, 'a command without a request of its own names its effects')
-      this.#open()
-      if (request.large !== undefined) this.#addArguments(this.db.index, argumentsOf(request))
-      else this.#sink.add(this.db.index, request.buffer, request.from, request.to)
-    }
+    if (!failed) this.#addRequest()
     this.#reservedBytes = 0
     if (this.keyspace.timers.written.length > 0) this.#settlePolicies()
     if (this.#recordOpen && this.#depth === 0) this.closeRecord()
+  }
+
+  journalRequest(): void {
+    this.#addRequest()
+    this.#explicitEffects++
+  }
+
+  #addRequest(): void {
+    if (this.#commandDirty === 0 || this.#explicitEffects > 0 || this.#silent || this.replaying) return
+    const request = this.request
+    assert(request.argc > 0, 'a command without a request of its own names its effects')
+    this.#open()
+    if (request.large !== undefined) this.#addArguments(this.db.index, argumentsOf(request))
+    else this.#sink.add(this.db.index, request.buffer, request.from, request.to)
   }
 
   #settlePolicies(): void {

@@ -1,5 +1,5 @@
 // Which writes run when disk space is short. Those that `maxmemory` would refuse are refused, except what a consumer
-// needs to drain a backlog.
+// needs to drain a backlog. Stream reads limit themselves: see commands/stream/delivery/disk-limits.ts.
 
 import type { Durability } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
@@ -7,14 +7,17 @@ import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import type { TransactionQueue } from './multi.js'
 
-/** These add a little data, and may draw on the reserve until it is exhausted. */
+/** These add a little data, and may draw on the reserve until it is overdrawn. */
 const CONSUMER_COMMANDS: ReadonlySet<string> = new Set(
-  'xreadgroup xgroup|create xgroup|createconsumer lmove blmove rpoplpush brpoplpush'.split(' '),
+  'xgroup|create xgroup|createconsumer lmove blmove rpoplpush brpoplpush'.split(' '),
 )
+/** A worker sends these at every start, so they refuse by themselves, and only what does not exist yet. */
+const SETUP_COMMANDS: ReadonlySet<string> = new Set(['xgroup|create', 'xgroup|createconsumer'])
 
-/** Why this write command is refused; undefined when it may run. */
+/** Why this write command of a client is refused; undefined when it may run. */
 export function diskRefusal(durability: Durability, row: TableRow, request: Request): string | undefined {
-  return refusalOf(durability, row, requestBytes(request))
+  const refusal = refusalOf(durability, row, requestBytes(request))
+  return refusal === undefined || SETUP_COMMANDS.has(row.name) ? undefined : refusal
 }
 
 /** A transaction runs whole or not at all. */
@@ -29,7 +32,7 @@ export function transactionDiskRefusal(durability: Durability, queue: Transactio
 function refusalOf(durability: Durability, row: TableRow, bytes: number): string | undefined {
   const refusal = durability.growthRefusal?.(bytes)
   if (refusal === undefined) return undefined
-  const refused = CONSUMER_COMMANDS.has(row.name) ? durability.reserveExhausted : (row.flags & Flag.DenyOom) !== 0
+  const refused = CONSUMER_COMMANDS.has(row.name) ? durability.headroom?.overdrawn : (row.flags & Flag.DenyOom) !== 0
   return refused ? refusal : undefined
 }
 
@@ -49,11 +52,12 @@ export class ScriptDiskAdmission {
   readonly #growing = new WeakSet<object>()
 
   refusal(durability: Durability, row: TableRow, request: Request, hasWritten: boolean): string | undefined {
-    const refusal = diskRefusal(durability, row, request)
+    const refusal = refusalOf(durability, row, requestBytes(request))
     if (hasWritten) {
       if (refusal !== undefined) this.#growing.add(this.script)
       return undefined
     }
-    return durability.reserveExhausted && this.#growing.has(this.script) ? durability.growthRefusal?.(0) : refusal
+    const isRefused = durability.headroom?.exhausted === true && this.#growing.has(this.script)
+    return isRefused ? durability.growthRefusal?.(0) : refusal
   }
 }

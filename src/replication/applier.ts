@@ -123,8 +123,8 @@ export class Applier {
     if (store.congested || store.writeFault !== undefined) return true
     // A slot move refuses new keys itself, and its deletions are what frees the memory.
     if (!this.strict && this.#lacksKeyRoom()) return true
-    // The disk reserve is used first: the stream may bring the deletions that free space.
-    return store.reserveExhausted || (!store.lastCheckpointOk && store.growthRefusal(0) !== undefined)
+    // It goes further than a primary's consumers can, since the stream may bring the deletions that free space.
+    return store.headroom.spent || (!store.lastCheckpointOk && store.growthRefusal(0) !== undefined)
   }
 
   /** A replica cannot refuse a key, so it stops after the batch that overdrew the directory's memory. */

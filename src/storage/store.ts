@@ -321,8 +321,13 @@ export class Store implements Rows {
     return this.#coordinator.backlog.fault ?? this.disk.refusal(bytes)
   }
 
-  get reserveExhausted(): boolean {
-    return this.disk.exhausted
+  /** As growthRefusal(), for a write that replaces `bytes` of stored data with a copy. */
+  moveRefusal(bytes: number): string | undefined {
+    return this.#coordinator.backlog.fault ?? this.disk.moveRefusal(bytes)
+  }
+
+  get headroom(): DiskSpace['headroom'] {
+    return this.disk.headroom
   }
 
   /** So much waits for the running checkpoint that writes should wait as well, see StoreOptions.onRelieved. */

@@ -32,6 +32,8 @@ export async function groupRig(t: Test, policy: string, values: Iterable<string>
   if (policy !== '') await call.redis.call('XCFGSET', ['s', 'GROUP', 'g', ...policy.split(' ')])
   await call.redis.pipeline(Array.from(values, (value, i) => ['xadd', 's', `${i + 1}-0`, 'k', value])).exec()
   return {
+    server,
+    clock,
     port,
     call,
     connect,

@@ -130,13 +130,13 @@ t.test('nothing is added while writes are paused', async t => {
   t.equal(await f.contents('s'), 'a')
 })
 
-t.test('short of disk space, entries wait and retention goes on', async t => {
+t.test('without room for their copy, entries wait and retention goes on', async t => {
   const f = await TimerFixture.start(t)
   await f.run('XADD s 1 n old; XCFGSET s MAXAGE 5000; XSCHEDULE s IN 1 n a')
-  f.server.durability.growthRefusal = () => 'MISCONF no space'
+  f.server.durability.moveRefusal = () => 'MISCONF no space'
   f.pass(100)
   t.equal(await f.contents('s'), '')
-  delete f.server.durability.growthRefusal
+  delete f.server.durability.moveRefusal
   f.pass(1000)
   t.equal(await f.contents('s'), 'a')
 })

@@ -1,22 +1,22 @@
 // The background work of a group's delivery policy, in bounded batches: timeouts, idle consumers, dead letters that
-// were refused, and the lanes of pending entries after ORDERBY has changed.
+// were refused, held entries that were trimmed, and the lanes of pending entries after ORDERBY has changed.
 
-import { formatId, ID_MAX, ID_MIN, nextId } from '../../base/stream-id.js'
+import { formatId, ID_MAX, nextId } from '../../base/stream-id.js'
 import { Queue } from '../../types/stream/delivery/delivery-index.js'
 import { REINDEX_FROM } from '../../types/stream/delivery/group-delivery.js'
-import { preloadEntries, preloadPending } from '../../types/stream/preload.js'
+import { backoffMs } from '../../types/stream/delivery/group-policy.js'
 import type { ConsumerGroup, Pending, Stream } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { deadLetter } from './delivery/dead-letters.js'
+import { releaseTrimmedBatch } from './delivery/deleted-entries.js'
+import { failuresThatFit, SPACE_POLL_MS } from './delivery/disk-limits.js'
 import { adopt, fail, failureOf } from './delivery/failures.js'
+import { expireConsumers } from './delivery/idle-consumers.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
 import type { KeyedGroup } from './delivery/policy-outcome.js'
+import { BATCH_BYTES, BATCH_ENTRIES, batchOf } from './delivery/timer-batch.js'
 
-const BATCH_ENTRIES = 256
-const BATCH_BYTES = 4 << 20
 const DEAD_LETTER_RETRY_MS = 1000
-/** Limits the share of time that goes into looking at very many consumers. */
-const CONSUMERS_PER_MS = 10
 
 /** Returns when to run again, in Unix ms. */
 export function runGroupTimer(ctx: CommandContext, key: string, stream: Stream, group: ConsumerGroup): number {
@@ -24,26 +24,24 @@ export function runGroupTimer(ctx: CommandContext, key: string, stream: Stream, 
   const { index } = delivery
   const target = { key, stream, group }
   PolicyOutcome.record(ctx, target, reindexLanes)
-  expireDeliveries(ctx, target)
-  if (delivery.consumersDueMs <= ctx.nowMs) delivery.consumersDueMs = expireConsumers(ctx, target)
+  PolicyOutcome.record(ctx, target, outcome => releaseTrimmedBatch(outcome, delivery.trimmedFrom))
+  const timeoutsDueMs = expireDeliveries(ctx, target)
+  if (delivery.consumersDueMs <= ctx.nowMs || delivery.consumerScan !== undefined) {
+    delivery.consumersDueMs = expireConsumers(ctx, target)
+  }
   if (index.length(Queue.Dead) > 0 && delivery.deadLettersDueMs <= ctx.nowMs) {
     delivery.deadLettersDueMs = PolicyOutcome.record(ctx, target, retryDeadLetters)
   }
-  if (delivery.reindexFrom !== undefined) return ctx.nowMs
+  if ((delivery.reindexFrom ?? delivery.trimmedFrom) !== undefined) return ctx.nowMs
   const deadLettersDueMs = index.length(Queue.Dead) > 0 ? delivery.deadLettersDueMs : Infinity
-  return Math.min(delivery.timeoutsDueMs, delivery.consumersDueMs, deadLettersDueMs)
+  return Math.min(timeoutsDueMs, delivery.consumersDueMs, deadLettersDueMs)
 }
 
-/** The first of `rows`, with their pages in memory. */
-function batchOf({ stream, group }: KeyedGroup, rows: Iterable<Pending>): Pending[] {
-  const batch: Pending[] = []
-  for (const row of rows) if (batch.push(row) === BATCH_ENTRIES) break
-  const ids = batch.map(row => row.id)
-  preloadPending(group, ids)
-  preloadEntries(stream, ids)
-  let bytes = 0
-  const last = ids.findIndex(id => (bytes += group.entry(id)?.bytesOf(1) ?? 0) > BATCH_BYTES)
-  return last < 0 ? batch : batch.slice(0, last + 1)
+/** Before a read, which should not wait for the timer to release entries. */
+export function catchUpWithTimer(ctx: CommandContext, target: KeyedGroup): void {
+  const delivery = target.group.delivery!
+  expireDeliveries(ctx, target)
+  if (delivery.consumerScan?.waitsForRoom === true) delivery.record.wakeAt(ctx.nowMs)
 }
 
 export function reindexLanes(outcome: PolicyOutcome): void {
@@ -59,28 +57,41 @@ export function reindexLanes(outcome: PolicyOutcome): void {
   outcome.setValue(REINDEX_FROM, next && formatId(next.id))
 }
 
-/** Fails a batch of the deliveries whose ACKWAIT has passed, and adopts released entries. */
-export function expireDeliveries(ctx: CommandContext, target: KeyedGroup): void {
+/** Fails a batch of the deliveries whose ACKWAIT has passed, and adopts released entries. Returns when to go on. */
+function expireDeliveries(ctx: CommandContext, target: KeyedGroup): number {
   const { group } = target
+  const { nowMs } = ctx
   const delivery = group.delivery!
-  if (delivery.timeoutsDueMs > ctx.nowMs) return
-  if (!delivery.hasPolicy) return void (delivery.timeoutsDueMs = Infinity)
-  const { ackWait = Infinity } = delivery.policy
-  const rows = batchOf(target, group.oldestUnheld(ctx.nowMs - ackWait))
+  if (delivery.timeoutsDueMs > nowMs) return delivery.timeoutsDueMs
+  if (!delivery.hasPolicy) return (delivery.timeoutsDueMs = Infinity)
+  const { policy } = delivery
+  const { ackWait = Infinity } = policy
+  const time = ctx.server.timers!.workerTime
+  const overdueMs = ackWait === Infinity ? -1 : time.overdueUpTo(ackWait, nowMs)
+  // From the deadline, so that a late timer or a restart does not lengthen the backoff.
+  const failedMs = (row: Pending): number => time.deadline(row.deliveredMs, ackWait)
+  const retryAtMs = (row: Pending): number =>
+    row.owner === undefined ? 0 : failedMs(row) + backoffMs(policy, row.id, Number(row.deliveries), failedMs(row))
+  // A read comes here each time, so the first entry is asked before a batch is loaded.
+  const [first] = group.oldestUnheld(overdueMs)
+  if (first !== undefined && failuresThatFit(ctx, delivery, [first], retryAtMs).length === 0) {
+    return nowMs + SPACE_POLL_MS
+  }
+  const rows = failuresThatFit(ctx, delivery, batchOf(target, group.oldestUnheld(overdueMs)), retryAtMs)
   PolicyOutcome.record(ctx, target, outcome => {
     for (const row of rows) {
       if (row.owner === undefined) {
         adopt(outcome, row)
         continue
       }
-      // From the deadline, so that a late timer or a restart does not lengthen the backoff.
-      fail(outcome, failureOf(row, 'timeout'), row.deliveredMs + ackWait)
+      fail(outcome, failureOf(row, 'timeout'), failedMs(row))
       outcome.count('timed-out')
     }
   })
   const [next] = group.oldestUnheld(ackWait === Infinity ? -1 : Infinity)
-  if (next === undefined) delivery.timeoutsDueMs = Infinity
-  else delivery.timeoutsDueMs = next.owner === undefined ? 0 : next.deliveredMs + ackWait
+  if (next === undefined) return (delivery.timeoutsDueMs = Infinity)
+  const isOverdue = next.owner === undefined || next.deliveredMs <= overdueMs
+  return (delivery.timeoutsDueMs = isOverdue ? 0 : Math.max(failedMs(next), nowMs + 1))
 }
 
 function retryDeadLetters(outcome: PolicyOutcome): number {
@@ -96,49 +107,4 @@ function retryDeadLetters(outcome: PolicyOutcome): number {
     else return ctx.nowMs + DEAD_LETTER_RETRY_MS
   }
   return 0
-}
-
-/** Returns when to look again: within half the TTL, so that a blocked reader is never close to expiring. */
-function expireConsumers(ctx: CommandContext, target: KeyedGroup): number {
-  const { key, group } = target
-  const { nowMs } = ctx
-  const { consumerTtl } = group.delivery!.policy
-  if (consumerTtl === undefined || group.consumerCount === 0) return Infinity
-  for (const { reader } of ctx.waitsOn?.(key) ?? []) {
-    if (reader?.group === group.name) group.consumer(reader.consumer)?.setSeen(nowMs)
-  }
-  const idle: string[] = []
-  let nextMs = nowMs + Math.ceil(consumerTtl / 2)
-  // Empty polls are not journaled, and nobody can poll a replica or a server that is down.
-  const acquiredAtMs = ctx.keyspace.scope?.acquiredAtMs ?? 0
-  const servingSinceMs = Math.max(ctx.server.startedAtMs, ctx.server.replication.promotedAtMs, acquiredAtMs)
-  group.inspectConsumers(({ name, seenMs }) => {
-    const expiresMs = Math.max(seenMs, servingSinceMs) + consumerTtl
-    if (expiresMs > nowMs) nextMs = Math.min(nextMs, expiresMs)
-    else if (idle.length < BATCH_ENTRIES) idle.push(name)
-  })
-  let work = 0
-  for (const name of idle) {
-    const consumer = group.consumer(name)!
-    const rows = batchOf(target, group.pendingRange(ID_MIN, ID_MAX, consumer))
-    PolicyOutcome.record(ctx, target, outcome => {
-      for (const row of rows) fail(outcome, failureOf(row, 'consumer-expired'), nowMs, 0)
-    })
-    if (consumer.pendingCount > 0) return nowMs
-    deleteConsumer(ctx, target, name)
-    work += 1 + rows.length
-    if (work >= BATCH_ENTRIES) return nowMs
-  }
-  return Math.max(nextMs, nowMs + Math.floor(group.consumerCount / CONSUMERS_PER_MS))
-}
-
-function deleteConsumer(ctx: CommandContext, target: KeyedGroup, name: string): void {
-  const { key, group } = target
-  PolicyOutcome.record(ctx, target, outcome => {
-    outcome.reserve(key.length + group.name.length + name.length)
-    group.deleteConsumer(name)
-    ctx.effectList(['XGROUP', 'DELCONSUMER', key, group.name, name])
-    ctx.notify('t', 'xgroup-delconsumer', key)
-    outcome.count('consumers-expired')
-  })
 }

@@ -13,6 +13,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { ClaimRules } from './delivery/claim-rules.js'
+import { requireConsumerRoom } from './delivery/disk-limits.js'
 import { attempt, granted, groupAt, idAt, startAt, takeId } from './stream-arguments.js'
 import { ClaimOutcome } from './stream-outcomes.js'
 import { openGroup, preloadEntriesOf } from './stream-preload.js'
@@ -104,6 +105,7 @@ function runClaim(ctx: CommandContext, options: ClaimOptions): void {
   const outcome = new ClaimOutcome(ctx, key, options, claim.ids.length)
   const lastIdMoves = compareIds(claim.lastId, group.lastDeliveredId) > 0
   if (lastIdMoves) group.raiseLastDeliveredId(claim.lastId)
+  requireConsumerRoom(ctx, group, options.consumer)
   const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
   const deliveredMs = deliveryTimeMs(claim, ctx.nowMs)
   const claimed: Claimed[] = []
@@ -257,6 +259,7 @@ function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
   if (!ctx.replaying) requireFits({ stream, group }, options, ctx.nowMs)
   const look = lookFor({ stream, group }, options, ctx.nowMs)
   const outcome = new ClaimOutcome(ctx, options.key, options, look.claims.length + look.deletedIds.length)
+  requireConsumerRoom(ctx, group, options.consumer)
   const { consumer, created } = useConsumer(ctx, options.key, group, options.consumer)
   const rules = ClaimRules.of(ctx, { key: options.key, stream, group }, consumer, options.justId)
   const { claims, deletedIds, next } = rules?.filter(look, options.minIdleMs) ?? look

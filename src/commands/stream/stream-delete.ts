@@ -11,6 +11,7 @@ import { preloadDeletion, preloadPending } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { HeldEntries } from './delivery/deleted-entries.js'
 import { attempt, granted, streamToWrite } from './stream-arguments.js'
 import { openGroup } from './stream-preload.js'
 import type { StreamGroup } from './stream-preload.js'
@@ -110,9 +111,11 @@ export const xdelex = defineCommand<DeleteOptions>({
     const stream = streamToWrite(ctx, key)
     const { policy, count, ids } = granted(deletion)
     if (stream !== undefined) preloadDeletion(stream, granted(ids), policy)
+    const held = HeldEntries.of(ctx, key, stream)
     const changes = new Changes()
     writeAnswers(ctx, stream === undefined ? allAbsent(count) : changes.deleteAll(stream, granted(ids), policy))
     changes.settle(ctx, key, stream)
+    if (changes.deleted > 0) held?.releaseDeleted(granted(ids))
   },
 })
 
@@ -144,6 +147,7 @@ export const xackdel = defineCommand<AckDeleteOptions>({
     const stream = streamToWrite(ctx, key)
     const { policy, count, ids: given } = granted(deletion)
     const group = stream?.group(name)
+    const held = HeldEntries.of(ctx, key, stream)
     const changes = new Changes()
     const answers = allAbsent(count)
     if (stream !== undefined && group !== undefined) {
@@ -164,5 +168,6 @@ export const xackdel = defineCommand<AckDeleteOptions>({
     }
     writeAnswers(ctx, answers)
     changes.settle(ctx, key, stream)
+    if (changes.deleted > 0) held?.releaseDeleted(granted(given))
   },
 })

@@ -10,6 +10,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { helpRow } from '../shared/help.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { requireConsumerRoom, requireGroupRoom } from './delivery/disk-limits.js'
 import { wakeLimitedReaders } from './delivery/failures.js'
 import { attempt, granted, idAt, rangeIdAt, streamToWrite, subcommandSyntax } from './stream-arguments.js'
 
@@ -84,6 +85,7 @@ function runCreate(ctx: CommandContext, options: GroupOptions): void {
   if (options.excess !== undefined) throw options.excess
   const id = options.id === DOLLAR ? (known?.lastId ?? ID_MIN) : granted(options.id)
   if (known?.group(group) !== undefined) throw new ReplyError(streamErrors.groupExists)
+  requireGroupRoom(ctx)
   const stream = known ?? Stream.create(ctx.keyspace.rows)
   if (known === undefined) {
     ctx.db.put(key, stream)
@@ -186,7 +188,9 @@ const createConsumer = defineCommand<ConsumerOptions>({
   complexity: 'O(log C) in the consumers',
   parse: parseConsumer,
   run(ctx, { key, group, consumer }) {
-    const { created } = groupNeeded(ctx, key, group).ensureConsumer(consumer, ctx.nowMs)
+    const found = groupNeeded(ctx, key, group)
+    requireConsumerRoom(ctx, found, consumer)
+    const { created } = found.ensureConsumer(consumer, ctx.nowMs)
     ctx.reply.integer(created ? 1 : 0)
     if (!created) return
     ctx.changed()

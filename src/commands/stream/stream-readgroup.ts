@@ -15,6 +15,7 @@ import type { CommandContext, Wait } from '../table/context.js'
 import { ReadReply } from '../shared/long-reply.js'
 import type { LongReply } from '../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { newEntriesMax, requireConsumerRoom, requireNothingWithheld } from './delivery/disk-limits.js'
 import { failExhausted, wakeLimitedReaders } from './delivery/failures.js'
 import { canProgress, needsPlan, nextLookMs, prepareTargets, readWithPolicy } from './delivery/policy-read.js'
 import { attempt, granted, listIds, streamAt, streamIfAny } from './stream-arguments.js'
@@ -72,6 +73,7 @@ function targetsOf(ctx: CommandContext, options: ReadOptions): Target[] {
     if (id === ID_DOLLAR) throw new ReplyError(streamErrors.meaninglessInGroup('$'))
     if (id === ID_LAST) throw new ReplyError(streamErrors.meaninglessInGroup('+'))
     if (id === ID_MALFORMED) throw new ReplyError(streamErrors.invalidId)
+    requireConsumerRoom(ctx, group, options.consumer)
     targets.push({ key, stream, group, id })
   }
   return targets
@@ -123,9 +125,10 @@ function take(
       reply = deliveries
     }
   } else if (group.hasNew()) {
-    const count = budget === undefined ? options.count : upcoming(group, options.count, budget)
-    const long =
-      budget === undefined ? longRead(ctx, key, target.stream, group.lastDeliveredId, options.count) : undefined
+    const max = Math.min(options.count, newEntriesMax(ctx, group, options))
+    if (max === 0) return undefined
+    const count = budget === undefined ? max : upcoming(group, max, budget)
+    const long = budget === undefined ? longRead(ctx, key, target.stream, group.lastDeliveredId, max) : undefined
     const entries = long === undefined ? deliver(ctx, options, target, consumer, count) : undefined
     if (long !== undefined) deliverInBatches(group, consumer, long.count, ctx.nowMs, options.noAck)
     if (!options.noAck) consumer.setActive(ctx.nowMs)
@@ -165,7 +168,7 @@ function claimAndDeliver(
   const outcome = new ClaimOutcome(ctx, key, options, claimed.length)
   claim(group, consumer, claimed, ctx.nowMs, outcome)
   outcome.journal(ctx.nowMs, true)
-  let rest = options.count - claimed.length
+  let rest = Math.min(options.count - claimed.length, newEntriesMax(ctx, group, options))
   if (budget !== undefined) rest = upcoming(group, rest, budget, DELIVERY_BYTES)
   const fresh = rest > 0 ? group.deliver(consumer, rest, ctx.nowMs, options.noAck) : []
   const deliveries = new DeliveriesReply(key, claimed, fresh, ctx.nowMs)
@@ -316,9 +319,10 @@ class ReadGroupWait implements Wait {
       return true
     }
     const hasWork = needsPlan(group, options, ctx.nowMs)
-      ? canProgress(group, options, ctx.nowMs)
+      ? canProgress(ctx, group, options)
       : (options.claimIdleMs !== undefined && hasClaimable(ctx, group, options.claimIdleMs)) || group.hasNew()
     if (hasWork && serveTargets(ctx, options, [{ key, stream, group, id: ID_NEW }])) return true
+    requireNothingWithheld(ctx, group, options)
     this.#hasPolicy ||= group.delivery !== undefined
     this.#lookAhead(ctx)
     return false
@@ -331,7 +335,7 @@ class ReadGroupWait implements Wait {
     let ms = Infinity
     for (const key of this.keys) {
       const stream = streamIfAny(ctx, key)
-      ms = Math.min(ms, nextLookMs(stream?.group(group), this.options, ctx.nowMs))
+      ms = Math.min(ms, nextLookMs(ctx, stream?.group(group), this.options))
       if (claimIdleMs !== undefined) ms = Math.min(ms, nextClaimMs(stream, group, ctx.nowMs, claimIdleMs))
     }
     this.retryMs = ms === Infinity ? undefined : ms
@@ -369,6 +373,7 @@ export const xreadgroup = defineCommand<ReadOptions>({
   run(ctx, options) {
     const targets = targetsOf(ctx, options)
     if (serveTargets(ctx, options, targets)) return
+    if (ctx.mayBlock) for (const { group } of targets) requireNothingWithheld(ctx, group, options)
     if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()
     else ctx.block(new ReadGroupWait(options, ctx, targets.some(hasPolicyState)))
   },

@@ -21,6 +21,7 @@ import { Stream } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { SPACE_POLL_MS } from './delivery/disk-limits.js'
 import { nodeLimits, streamAt, streamToWrite } from './stream-arguments.js'
 import { addToCounter, backlogRoom, EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from './stream-policy.js'
 
@@ -28,11 +29,13 @@ import { addToCounter, backlogRoom, EFFECT_FRAMING_BYTES, ensureStreamPolicy, ta
 const ENTRY_BYTES_MAX = 64 << 20
 const BATCH_ENTRIES = 256
 const BATCH_BYTES = 1 << 20
+/** Fits in the smallest disk reserve. */
+const FULL_BATCH_BYTES = 16 << 10
 const LIST_COUNT_DEFAULT = 100
 const LIST_COUNT_MAX = 10_000
 const LIST_BYTES = 4 << 20
-/** For work that waits for something that wakes no timer, such as disk space. */
-export const RETRY_MS = 1000
+/** For a stream that has run out of IDs. */
+const RETRY_MS = 1000
 const TOKEN_LENGTH_MAX = 31
 const COMMON = { categories: ['stream'], group: 'stream', since: '8.8.0' } as const
 
@@ -178,14 +181,16 @@ export function nextDueMs(policy: StreamPolicy): number {
 export function addDueEntries(ctx: CommandContext, key: string, stream: Stream, policy: StreamPolicy): number {
   const { nowMs } = ctx
   const effectBytes = 2 * (EFFECT_FRAMING_BYTES + key.length)
-  const countMax = Math.min(BATCH_ENTRIES, Math.ceil(BATCH_BYTES / effectBytes))
-  const due = firstItems(policy.schedule.from(), countMax, BATCH_BYTES, nowMs)
+  const { durability } = ctx.server
+  const bytesMax = durability.headroom?.full === true ? FULL_BATCH_BYTES : BATCH_BYTES
+  const countMax = Math.min(BATCH_ENTRIES, Math.ceil(bytesMax / effectBytes))
+  const due = firstItems(policy.schedule.from(), countMax, bytesMax, nowMs)
   const batch = due.slice(0, backlogRoom(stream, due.length))
   policy.scheduleBlocked = batch.length < due.length
   // A write to the stream sets the timer of a blocked schedule.
   if (batch.length === 0) return policy.scheduleBlocked ? Infinity : nextDueMs(policy)
   const bytes = batch.reduce((sum, { value }) => sum + effectBytes + value.length, effectBytes)
-  if (ctx.server.durability.growthRefusal?.(bytes) !== undefined) return nowMs + RETRY_MS
+  if (durability.moveRefusal?.(bytes) !== undefined) return nowMs + SPACE_POLL_MS
   ctx.reserveEffects(bytes)
   const fields = new Request()
   let added = 0

@@ -5,7 +5,7 @@ import type { Stream } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { runGroupTimer } from './group-timer.js'
 import { runRetention } from './stream-retention.js'
-import { addDueEntries, RETRY_MS } from './stream-schedule.js'
+import { addDueEntries } from './stream-schedule.js'
 
 /** How often a timer checks whether the move of its stream's slot has ended. */
 const MOVING_RETRY_MS = 250
@@ -26,9 +26,7 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): number
   if (timer.groupId !== 0) {
     const group = stream.group(timer.groupName)
     if (group?.object.id !== timer.groupId || group.policy === undefined) return undefined
-    return group.policy.fire(timer.dueMs, ctx.nowMs, () =>
-      ctx.server.durability.reserveExhausted === true ? ctx.nowMs + RETRY_MS : runGroupTimer(ctx, key, stream, group),
-    )
+    return group.policy.fire(timer.dueMs, ctx.nowMs, () => runGroupTimer(ctx, key, stream, group))
   }
   const { policy } = stream
   if (policy === undefined) return undefined

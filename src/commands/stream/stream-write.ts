@@ -21,6 +21,7 @@ import { preloadDeletion } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { HeldEntries } from './delivery/deleted-entries.js'
 import { attempt, granted, idAt, nodeLimits, streamToWrite, takeId, takeIds } from './stream-arguments.js'
 import { digestOfAdd, idempotenceDefaults, takeIdempotence } from './stream-idempotence.js'
 import type { IdempotentAdd } from './stream-idempotence.js'
@@ -171,6 +172,7 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   const id = newId(options, present, ctx.nowMs)
   // Before anything is changed: among very many groups the command comes back for it.
   const trimmable = present && trim && planTrim(ctx, trim, present, 1)
+  const held = trim && HeldEntries.of(ctx, key, present)
   const stream = append(ctx, options, present, id)
   if (digest !== undefined) {
     stream.idempotence.add(idempotence!.producer, digest, id, ctx.nowMs, idempotenceDefaults(ctx))
@@ -181,7 +183,9 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   else journalAdd(ctx, options, id)
   ctx.touched(key)
   ctx.notify('t', 'xadd', key)
-  if (trimmed !== undefined && trimmed.removed > 0) ctx.notify('t', 'xtrim', key)
+  if (trimmed === undefined || trimmed.removed === 0) return
+  ctx.notify('t', 'xtrim', key)
+  held?.releaseTrimmed()
 }
 
 function journalTrimmedAdd(ctx: CommandContext, options: AddOptions, id: StreamId, trimmed: TrimOutcome): void {
@@ -257,6 +261,7 @@ export const xdel = defineCommand<DeleteOptions>({
     const stream = streamToWrite(ctx, options.key)
     if (stream === undefined) return ctx.reply.integer(0)
     preloadDeletion(stream, granted(options.ids), 'keep')
+    const held = HeldEntries.of(ctx, options.key, stream)
     let deleted = 0
     for (const was of eachOnce(granted(options.ids), ids => stream.deleteAll(ids))) if (was) deleted++
     ctx.reply.integer(deleted)
@@ -264,6 +269,7 @@ export const xdel = defineCommand<DeleteOptions>({
     ctx.changed(deleted)
     ctx.touched(options.key)
     ctx.notify('t', 'xdel', options.key)
+    held?.releaseDeleted(granted(options.ids))
   },
 })
 
@@ -293,6 +299,7 @@ export const xtrim = defineCommand<TrimOptions>({
   run(ctx, { key, trim }) {
     const stream = streamToWrite(ctx, key)
     if (stream === undefined) return ctx.reply.integer(0)
+    const held = HeldEntries.of(ctx, key, stream)
     const trimmed = runTrim(ctx, trim, stream, planTrim(ctx, trim, stream, 0))
     ctx.reply.integer(trimmed.removed)
     if (trimmed.removed === 0) return
@@ -301,6 +308,7 @@ export const xtrim = defineCommand<TrimOptions>({
     journalHoles(ctx, key, trimmed)
     ctx.touched(key)
     ctx.notify('t', 'xtrim', key)
+    held?.releaseTrimmed()
   },
 })
 

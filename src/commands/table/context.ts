@@ -55,6 +55,8 @@ export interface CommandContext {
   effectSpliced(argFrom: number, argTo: number, ...args: (string | number | StreamId)[]): void
   /** As effectSpliced() of argument `index` alone, in whose place the ID is written. */
   effectWithId(index: number, id: StreamId): void
+  /** Journals the request now, if changed() called for that, so that further effects can follow it. */
+  journalRequest?(): void
   /** Nothing is journaled although changed() was called: state that may be lost by a crash (statistics). */
   noEffect(): void
 

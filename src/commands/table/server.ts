@@ -122,12 +122,31 @@ export interface MemoryParts {
 
 /** What the store tells INFO, SAVE, WAITAOF and friends. */
 /** The background work of stream policies. */
+/** Measures a worker's time without the stalls and pauses of the server. All times are Unix ms. */
+export interface WorkerTime {
+  /** Whoever began at the returned time or earlier has had `durationMs`, and what it sent in time has been read. */
+  overdueUpTo(durationMs: number, nowMs: number): number
+  /** When `durationMs` from `sinceMs` end, if the server does not stall again. */
+  deadline(sinceMs: number, durationMs: number): number
+}
+
 export interface PolicyTimers {
+  readonly workerTime: WorkerTime
   /** False while timers are suspended. */
   readonly mayRun: boolean
   /** For INFO delivery. */
   readonly counters: Map<string, number>
   count(name: string, delta: number): void
+}
+
+/** The states of docs/disk-space.md. Each includes those before it. */
+export interface DiskHeadroom {
+  readonly full: boolean
+  readonly exhausted: boolean
+  readonly overdrawn: boolean
+  readonly spent: boolean
+  /** What consumers may add until the reserve is exhausted. */
+  readonly roomBytes: number
 }
 
 export interface Durability {
@@ -142,8 +161,9 @@ export interface Durability {
   readonly writeFault: string | undefined
   /** Why a write that adds `bytes` of data is refused although others run ('MISCONF …'), or undefined. */
   growthRefusal?(bytes: number): string | undefined
-  /** Most of the disk reserve is used up: only writes that free space should run. */
-  readonly reserveExhausted?: boolean
+  /** As growthRefusal(), for a write that replaces `bytes` of stored data with a copy. It may use the reserve. */
+  moveRefusal?(bytes: number): string | undefined
+  readonly headroom?: DiskHeadroom
   /** Writes should wait: the running checkpoint must be over first. */
   readonly congested: boolean
   /** Long arguments should wait before they are staged, which would delay a checkpoint further. */

@@ -16,6 +16,8 @@ import type { Executor } from '../executor.js'
 import { fetchMissed, Pins, RUNS_MAX } from '../scheduler/cold-reads.js'
 import { BusyTimers, timerName } from './busy-timers.js'
 import { rebuildTimerIndex } from './index-rebuild.js'
+import { ServiceTime } from './service-time.js'
+import type { Service } from './service-time.js'
 
 /** A slice may last as long as clients took since the one before, within these bounds. */
 const SLICE_US_MIN = 1000
@@ -54,6 +56,7 @@ export class TimerDriver implements PolicyTimers {
   /** While true, timers run only through runDue(). */
   manual = false
   readonly counters: Map<string, number>
+  readonly workerTime = new ServiceTime()
   readonly #host: TimerHost
   /** Stands for no client, so that CLIENT TRACKING NOLOOP hides a timer's changes from nobody. */
   readonly #session: ClientSession
@@ -71,6 +74,8 @@ export class TimerDriver implements PolicyTimers {
   /** Unix ms of the next slice. */
   #wakeMs = Infinity
   #sliceEndUs = 0
+  /** The longest sleep that was begun since the last observation. */
+  #sleepMs = 0
 
   constructor(host: TimerHost) {
     this.#host = host
@@ -95,12 +100,20 @@ export class TimerDriver implements PolicyTimers {
 
   /** Runs everything that is due, with blocking reads. For a controlled clock. */
   runDue(): void {
+    const { clock } = this.#host
     this.#forgetRuns()
+    const [nowMs, service] = [clock.nowMs(), this.mayRun ? 'serving' : 'suspended'] as const
+    this.workerTime.jumpTo(nowMs, clock.monotonicUs() / 1000, service, this.manual ? Infinity : nowMs)
     if (this.mayRun) this.#run(Infinity, false)
   }
 
   get mayRun(): boolean {
     return !this.#host.executor.runner.dead && this.#host.mayRun()
+  }
+
+  get #service(): Service {
+    if (!this.mayRun) return 'suspended'
+    return this.#host.congested() ? 'congested' : 'serving'
   }
 
   /** The current keyspace; a reload or a full synchronization replaces it. */
@@ -127,11 +140,26 @@ export class TimerDriver implements PolicyTimers {
     const delayMs = Math.min(unixMs - nowMs, POLL_MS)
     this.#cancel()
     this.#wakeMs = nowMs + delayMs
+    this.#sleepMs = Math.max(this.#sleepMs, delayMs)
     if (delayMs <= 0) this.#immediate = setImmediate(this.#slice)
-    else this.#timeout = setTimeout(this.#slice, delayMs).unref()
+    else this.#timeout = setTimeout(this.#wake, delayMs).unref()
+  }
+
+  /** The sockets are polled before the slice, so that an acknowledgement which has arrived beats its timeout. */
+  readonly #wake = (): void => {
+    this.#observe()
+    this.#timeout = undefined
+    this.#immediate = setImmediate(this.#slice)
+  }
+
+  #observe(): void {
+    const { clock } = this.#host
+    if (!this.manual) this.workerTime.observe(clock.nowMs(), clock.monotonicUs() / 1000, this.#service, this.#sleepMs)
+    this.#sleepMs = 0
   }
 
   readonly #slice = (): void => {
+    this.#observe()
     const { clock } = this.#host
     const { timers } = this.#follow()
     this.#timeout = this.#immediate = undefined

@@ -8,8 +8,8 @@ import { DATA_FILE } from '../lmdb/store-files.js'
 import { LMDB_PAGE_BYTES, Table } from '../row.js'
 import { isSpaceFailure, MAP_FULL } from '../system-error.js'
 import { DiskReserve } from './disk-reserve.js'
-import { clamp, defaultReserve, judge } from './space-policy.js'
-import type { Limit, StoreUsage, Verdict } from './space-policy.js'
+import { clamp, defaultReserve, hardAllowance, headroomOf, judge, softAllowance } from './space-policy.js'
+import type { Allowance, Headroom, Limit, StoreUsage, Verdict } from './space-policy.js'
 import { fileBytes, volumeOf } from './volume.js'
 
 const MIB = 1 << 20
@@ -17,8 +17,8 @@ const MIB = 1 << 20
 const LOW_RESERVES = 16
 /** Otherwise the file holds this share of the data's size. */
 const HELD_SHARE = 1 / 32
-/** Of the reserve: the rest is kept for acknowledging and deleting. */
-const EXHAUSTED_SHARE = 3 / 8
+/** By so many reserves consumers can have exceeded the quota. */
+const OVERRUN_RESERVES = 2
 /** What the deletion markers of one key take in LMDB, about. */
 const MARKER_BYTES = 48
 /** Branch pages and free lists that any transaction may write. */
@@ -27,6 +27,8 @@ const TRANSACTION_BYTES = 128 * 1024
 const QUICK_RETRIES = 2
 
 const DISK_FULL = 'The disk is full: no space left on device (ENOSPC) beyond the reserve'
+const DOES_NOT_FIT =
+  "MISCONF This write does not fit in the disk space that is left (see INFO storage and 'max-disk-bytes')."
 const QUOTA_REACHED = "The disk quota 'max-disk-bytes' is reached"
 
 export interface DiskSpaceParts {
@@ -44,8 +46,7 @@ export class DiskSpace {
   readonly reserve: DiskReserve
   /** Why writes that add data are refused, as an error reply. */
   fault: string | undefined = undefined
-  /** Most of the reserve is used up as well: only what frees space should run. */
-  exhausted = false
+  headroom: Headroom = headroomOf(false, [])
   /** Changes that should start a checkpoint, as counted by checkpointCost(). */
   checkpointBytes = Infinity
   /** The checkpoint thread has a transaction open. */
@@ -67,12 +68,14 @@ export class DiskSpace {
   /** Transactions that failed in a row. */
   #failures = 0
   #usedBytesWhenFull = 0
+  #isMeasured = false
   #refusedForSize = false
   /** Sizes the loan to the next transaction. */
   #latestCost = Infinity
   #hasDroppedRows = false
   #journalBytes = 0
   #journalBytesMax = Infinity
+  #moveBytesMax = Infinity
   #figures = { diskFreeBytes: 0, diskAvailableBytes: 0, diskReserveBytes: 0 }
 
   constructor(parts: DiskSpaceParts) {
@@ -93,13 +96,21 @@ export class DiskSpace {
 
   /** Why a write that adds `bytes` is refused; undefined when it fits. Makes no system call. */
   refusal(bytes: number): string | undefined {
-    if (this.fault !== undefined) return this.fault
+    return this.fault ?? this.#sizeRefusal(bytes, this.#journalBytesMax)
+  }
+
+  /** As refusal(), for a write that replaces `bytes` of stored data with a copy. */
+  moveRefusal(bytes: number): string | undefined {
+    return this.#sizeRefusal(bytes, this.#moveBytesMax)
+  }
+
+  #sizeRefusal(bytes: number, journalBytesMax: number): string | undefined {
     const journal = this.#parts.sink.opened
     if (journal === undefined) return undefined
-    const room = this.#journalBytesMax - journal.bufferedBytes - bytes
+    const room = journalBytesMax - journal.bufferedBytes - bytes
     if (this.#journalBytes <= room || journal.bytes <= room) return undefined
     this.#refusedForSize = true
-    return "MISCONF This write does not fit in the disk space that is left (see INFO storage and 'max-disk-bytes')."
+    return DOES_NOT_FIT
   }
 
   /** Whether writes are being refused that a checkpoint may make room for. */
@@ -149,7 +160,7 @@ export class DiskSpace {
   figures(): Record<string, number> {
     return {
       diskFull: this.fault === undefined ? 0 : 1,
-      diskReserveExhausted: this.exhausted ? 1 : 0,
+      diskReserveExhausted: this.headroom.exhausted ? 1 : 0,
       diskUsedBytes: this.#usedBytes + (this.#parts.sink.opened?.bytes ?? 0),
       ...this.#figures,
       diskReserveFileBytes: this.reserve.bytes,
@@ -186,12 +197,15 @@ export class DiskSpace {
     // Should another program fill the disk, the reserve file must cover the next checkpoint.
     this.checkpointBytes = Math.min(isLow ? held / 4 : Infinity, ...verdicts.map(one => one.checkpointBytes))
     this.#journalBytesMax = Math.min(...verdicts.map(one => one.journalBytesMax))
+    this.#moveBytesMax = Math.min(...verdicts.map(one => one.moveBytesMax))
     this.reserve.frugal = tightest.roomBytes < Math.max(2 * tightest.reserveBytes, 128 * MIB)
     this.reserve.hold(held)
     if (tightest.availableBytes === 0) this.#setFull(tightest.reason)
     else if (this.#writeFailure === undefined) this.#setFull(undefined)
     else this.#setFull(`The last checkpoint failed (${this.#writeFailure})`)
-    this.exhausted = this.fault !== undefined && this.#isExhausted(disk)
+    if (!this.#isMeasured) this.#forgetOverrun()
+    this.#isMeasured = true
+    this.headroom = headroomOf(this.fault !== undefined, this.#allowances(disk))
     this.#figures = {
       diskFreeBytes: freeBytes,
       diskAvailableBytes: this.fault === undefined ? tightest.availableBytes : 0,
@@ -234,12 +248,22 @@ export class DiskSpace {
     return this.#configuredReserve || defaultReserve(Math.max(this.#quotaBytes, this.#usedBytes))
   }
 
-  #isExhausted(disk: Limit): boolean {
+  /** A restart must not grant consumers another reserve on top of the one that they have used. */
+  #forgetOverrun(): void {
+    if (this.#usedBytes <= this.#quotaBytes + OVERRUN_RESERVES * this.#quotaReserve) this.#usedBytesWhenFull = 0
+  }
+
+  #allowances(disk: Limit): Allowance[] {
     const owned = Math.min(disk.reserveBytes, this.reserve.peakBytes)
-    if (disk.roomBytes + this.#store.freeBytes < owned * EXHAUSTED_SHARE) return true
+    const limits = [{ roomBytes: disk.roomBytes, reserveBytes: owned }]
+    const { fileBytesMax } = this.#parts.environment
+    if (fileBytesMax < Infinity)
+      limits.push({ roomBytes: fileBytesMax - this.#store.fileBytes, reserveBytes: fileBytesMax / 8 })
+    const allowances = limits.map(limit => hardAllowance(limit, this.#store, this.fault !== undefined))
+    if (this.#quotaBytes === 0) return allowances
     // A quota set below the present use still leaves consumers a reserve.
     const usedMax = Math.max(this.#quotaBytes, this.#usedBytesWhenFull + this.#quotaReserve)
-    return this.#quotaBytes > 0 && this.#usedBytes > usedMax
+    return [...allowances, softAllowance(usedMax - this.#usedBytes, this.#quotaReserve)]
   }
 
   #setFull(reason: string | undefined): void {

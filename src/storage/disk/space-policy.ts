@@ -35,6 +35,8 @@ export interface Verdict {
   readonly checkpointBytes: number
   /** The largest journal that a growing write may leave. */
   readonly journalBytesMax: number
+  /** The same for a write that moves stored data, which may use the reserve. */
+  readonly moveBytesMax: number
 }
 
 export function defaultReserve(capacityBytes: number): number {
@@ -54,15 +56,61 @@ export function judge(limit: Limit, store: StoreUsage, wasFull: boolean): Verdic
     unused < kept * (wasFull ? RESUME_ABOVE : STOP_BELOW) ||
     store.freeBytes < store.fileBytes * freeShareMin
   const availableBytes = isFull ? 0 : Math.floor(unused - kept * STOP_BELOW)
+  // Checkpoints get smaller towards the limit, so the last one overshoots it by little. Beyond a quota only consumers
+  // write, who change the same pages again and again.
+  const checkpointBytes =
+    isFull && isSoft ? reserveBytes / 4 : Math.min(Math.max(availableBytes / 4, reserveBytes / 16), journalRoom / 6)
   return {
     availableBytes,
-    // Checkpoints get smaller towards the limit, so the last one overshoots it by little.
-    checkpointBytes: Math.max(
-      Math.min(Math.max(availableBytes / 4, reserveBytes / 16), journalRoom / 6),
-      CHECKPOINT_BYTES_MIN,
-    ),
+    checkpointBytes: Math.max(checkpointBytes, CHECKPOINT_BYTES_MIN),
     // Until its checkpoint is committed, a write is on the disk twice.
     journalBytesMax: Math.min((unused - reserveBytes / 2) / 2, journalRoom * 0.75),
+    moveBytesMax: isSoft ? Infinity : Math.min((unused - reserveBytes / 8) / 2, journalRoom * 0.75),
+  }
+}
+
+/** What is left for consumers once producers are refused. Each state includes those before it. */
+export interface Headroom {
+  readonly full: boolean
+  readonly exhausted: boolean
+  readonly overdrawn: boolean
+  readonly spent: boolean
+  /** Until it is exhausted. */
+  readonly roomBytes: number
+}
+
+/** Consumers have `roomBytes` until the reserve is exhausted, and then two margins. */
+export interface Allowance {
+  readonly roomBytes: number
+  readonly overdraftBytes: number
+  readonly lastBytes: number
+}
+
+/**
+ * The end of a file system is kept for acknowledging and deleting. Free pages can be too scattered for new data, so the
+ * reserve is also exhausted when the file has grown into half of it.
+ */
+export function hardAllowance({ roomBytes, reserveBytes }: Limit, store: StoreUsage, full: boolean): Allowance {
+  const eighth = reserveBytes / 8
+  const unused = roomBytes + store.freeBytes
+  const room = Math.min(unused - 5 * eighth, full ? roomBytes - 4 * eighth : Infinity)
+  return { roomBytes: room, overdraftBytes: unused - 3 * eighth - room, lastBytes: eighth }
+}
+
+/** A quota can be exceeded, so its margins lie beyond it. */
+export function softAllowance(unusedBytes: number, reserveBytes: number): Allowance {
+  return { roomBytes: unusedBytes, overdraftBytes: reserveBytes / 2, lastBytes: reserveBytes }
+}
+
+export function headroomOf(full: boolean, allowances: readonly Allowance[]): Headroom {
+  const isBeyond = (margin: (one: Allowance) => number): boolean =>
+    full && allowances.some(one => one.roomBytes + margin(one) < 0)
+  return {
+    full,
+    exhausted: isBeyond(() => 0),
+    overdrawn: isBeyond(one => one.overdraftBytes),
+    spent: isBeyond(one => one.overdraftBytes + one.lastBytes),
+    roomBytes: Math.max(Math.min(...allowances.map(one => one.roomBytes)), 0),
   }
 }
 

@@ -87,14 +87,24 @@ export abstract class PartTable<T extends Part, O extends PartOwner = PartOwner>
     return this.#loaded.withId(id) ?? this.#load(id)
   }
 
-  /** For read-only rows: as withId(), but an unloaded part stays so, and only its record's fields may be used. */
-  protected peek(id: number): T | undefined {
+  /** As withId(), but an unloaded part stays so, and only its record's fields may be used. It may be a deleted one. */
+  peek(id: number): T | undefined {
     this.open()
     const loaded = this.#loaded.withId(id)
     if (loaded !== undefined) return loaded
     const part = this.#read(id)
     part?.unload()
     return part
+  }
+
+  /** Of all parts, ascending. */
+  numbers(): Float64Array {
+    this.open()
+    const numbers = new Float64Array(this.#size)
+    let count = 0
+    for (const part of this.#loaded.values()) numbers[count++] = part.number
+    numbers.set(this.#unloaded?.ids() ?? [], count)
+    return numbers.sort()
   }
 
   /** Loads all of them. Ascending by the bytes of the name. */

@@ -13,6 +13,7 @@ import { Stream } from '../../../types/stream/stream-api.js'
 import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
 import { nodeLimits, streamToWrite } from '../stream-arguments.js'
 import { backlogRefusal } from '../stream-policy.js'
+import { letterRefusal } from './disk-limits.js'
 import type { PolicyOutcome } from './policy-outcome.js'
 import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
 
@@ -71,7 +72,7 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   if (key === target.key) throw new ReplyError('ERR the stream is its own DEADLETTER target')
   checkDeadLetterSlot(ctx, target.key, key)
   const existing = streamToWrite(ctx, key)
-  const refusal = (existing && backlogRefusal(existing)) ?? ctx.server.durability.growthRefusal?.(entry.bytesOf(1))
+  const refusal = (existing && backlogRefusal(existing)) ?? letterRefusal(ctx, existing, entry.bytesOf(1))
   if (refusal !== undefined) throw new ReplyError(refusal)
   const id = existing === undefined ? idOf(Math.max(ctx.nowMs, 1)) : existing.idAt(ctx.nowMs)
   if (id === undefined) throw new ReplyError(streamErrors.exhausted)

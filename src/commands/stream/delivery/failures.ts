@@ -8,6 +8,7 @@ import type { ConsumerGroup, Count, Pending } from '../../../types/stream/stream
 import type { CommandContext } from '../../table/context.js'
 import { deadLetter } from './dead-letters.js'
 import type { Failure } from './dead-letters.js'
+import { requireNackRoom } from './disk-limits.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import type { KeyedGroup } from './policy-outcome.js'
 
@@ -55,6 +56,9 @@ export interface PolicyNack {
 /** XNACK under a policy or with DELAY. Returns how many entries it released. */
 export function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: PolicyNack): number {
   const { stream, group } = target
+  requireNackRoom(ctx, () =>
+    nack.ids.map(id => group.pending(id)).filter(row => nack.force || row?.owner !== undefined),
+  )
   return PolicyOutcome.record(ctx, target, outcome => {
     let released = 0
     for (const id of nack.ids) {

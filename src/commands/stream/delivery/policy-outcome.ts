@@ -9,6 +9,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Request } from '../../../resp/request.js'
 import { decodeHold, encodeHold, Queue } from '../../../types/stream/delivery/delivery-index.js'
 import type { Hold } from '../../../types/stream/delivery/delivery-index.js'
+import { TRIMMED_FROM } from '../../../types/stream/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
 import type { ConsumerGroup, Count, Stream } from '../../../types/stream/stream-api.js'
@@ -78,6 +79,7 @@ function apply(ctx: CommandContext, { key, stream, group }: KeyedGroup, change: 
     case 'count':
       return record.count(change[1], change[2])
     case 'value':
+      if (change[1] === TRIMMED_FROM) record.wakeAt(ctx.nowMs)
       return record.setValue(change[1], change[2] ?? undefined)
     default:
       throw new ReplyError(replyErrors.syntax)

@@ -6,25 +6,25 @@ import { preloadEntries, preloadPending } from '../../../types/stream/preload.js
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Consumer, ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import { expireDeliveries } from '../group-timer.js'
+import { catchUpWithTimer } from '../group-timer.js'
 import { DeliveriesReply } from '../stream-claim-read.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery } from '../stream-outcomes.js'
 import type { ReadBudget } from '../stream-read-budget.js'
-import { ID_NEW } from '../stream-read-options.js'
 import type { ReadOptions } from '../stream-read-options.js'
 import { EntriesReply } from '../stream-read.js'
 import type { StreamReply } from '../stream-read.js'
+import { nextRoomMs } from './disk-limits.js'
 import { failExhausted } from './failures.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import type { KeyedGroup } from './policy-outcome.js'
 import { hasPendingAhead, pendingRoom, ReadPlan } from './read-plan.js'
+import { takeTurns } from './read-turns.js'
+import type { ReadTarget } from './read-turns.js'
 
 /** An upper bound for what one entry adds to the journal. */
 const ENTRY_JOURNAL_BYTES = 320
 const PRELOAD_MAX = 1000
 const CLEANUPS_MAX = 1000
-
-type ReadTarget = KeyedGroup & { readonly id: StreamId }
 
 /** False when the policy has no say in this read, which then takes the ordinary path. */
 export function needsPlan(group: ConsumerGroup, options: ReadOptions, nowMs: number): boolean {
@@ -52,58 +52,28 @@ export function preloadHeld(stream: Stream, group: ConsumerGroup, options: ReadO
 
 /**
  * Before a read in which some group has a policy: applies the timeouts that the timer has not reached yet.
- * @returns the streams to serve. A last attempt is alone in the whole reply, and takes turns with the other streams.
+ * @returns the streams to serve
  */
 export function prepareTargets<T extends ReadTarget>(
   ctx: CommandContext,
   options: ReadOptions,
   targets: readonly T[],
 ): readonly T[] {
-  for (const target of targets) {
-    if ((target.group.delivery?.timeoutsDueMs ?? Infinity) <= ctx.nowMs) expireDeliveries(ctx, target)
-  }
-  return targets.length === 1 || options.noAck ? targets : isolateLastAttempts(ctx, options, targets)
-}
-
-function isolateLastAttempts<T extends ReadTarget>(
-  ctx: CommandContext,
-  options: ReadOptions,
-  targets: readonly T[],
-): readonly T[] {
-  const groups = new Set<ConsumerGroup>()
-  const last = new Set<T>()
-  let oldest: T | undefined
-  const servedMs = ({ group }: T): number => group.consumer(options.consumer)?.activeMs ?? 0
-  const distinct = targets.filter(target => {
-    const { group, id } = target
-    if (id !== ID_NEW) return true
-    const plan = group.delivery && probe(group, options, ctx.nowMs)
-    if (plan !== undefined && groups.has(group)) return false
-    groups.add(group)
-    if (plan?.isLastAttempt === true) last.add(target)
-    const hasWork = plan === undefined ? group.hasNew() : plan.count > 0
-    if (hasWork && (oldest === undefined || servedMs(target) < servedMs(oldest))) oldest = target
-    return true
-  })
-  if (oldest !== undefined && last.has(oldest)) return distinct.filter(one => one === oldest || one.id !== ID_NEW)
-  return distinct.filter(target => !last.has(target))
-}
-
-function probe(group: ConsumerGroup, options: ReadOptions, nowMs: number): ReadPlan {
-  return new ReadPlan(group, { ...options, count: 1 }, nowMs)
+  for (const target of targets) if (target.group.delivery !== undefined) catchUpWithTimer(ctx, target)
+  return targets.length === 1 || options.noAck ? targets : takeTurns(ctx, options, targets)
 }
 
 /** Whether a read would deliver something, or get closer to it. */
-export function canProgress(group: ConsumerGroup, options: ReadOptions, nowMs: number): boolean {
-  return !probe(group, options, nowMs).isEmpty
+export function canProgress(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions): boolean {
+  return !ReadPlan.probe(ctx, group, options).isEmpty
 }
 
 /** Milliseconds until a blocked reader should look again without being woken; Infinity for never. */
-export function nextLookMs(group: ConsumerGroup | undefined, options: ReadOptions, nowMs: number): number {
+export function nextLookMs(ctx: CommandContext, group: ConsumerGroup | undefined, options: ReadOptions): number {
   const delivery = group?.delivery
   if (group === undefined || delivery === undefined || delivery.reindexFrom !== undefined) return Infinity
-  if (needsPlan(group, options, nowMs) && canProgress(group, options, nowMs)) return 1
-  return Math.max(delivery.index.firstDueMs(Queue.Retry) - nowMs, 1)
+  if (needsPlan(group, options, ctx.nowMs) && canProgress(ctx, group, options)) return 1
+  return Math.min(Math.max(delivery.index.firstDueMs(Queue.Retry) - ctx.nowMs, 1), nextRoomMs(ctx, group))
 }
 
 /** Undefined when there is nothing to deliver. */
@@ -116,7 +86,7 @@ export function readWithPolicy(
 ): StreamReply | undefined {
   // Removing an entry may unblock the next one in its lane.
   for (let cleanups = 0; cleanups < CLEANUPS_MAX;) {
-    const plan = new ReadPlan(target.group, options, ctx.nowMs, budget)
+    const plan = new ReadPlan(ctx, target.group, options, budget)
     if (plan.isEmpty) break
     carryOut(ctx, options, target, consumer, plan)
     if (plan.count > 0) return replyOf(target.key, plan, options, ctx.nowMs)

@@ -8,9 +8,11 @@ import type { GroupDelivery } from '../../../types/stream/delivery/group-deliver
 import { LOOK_AHEAD_DEFAULT } from '../../../types/stream/delivery/group-policy.js'
 import type { EntryRun } from '../../../types/stream/entries/entry-run.js'
 import type { Claimable, ConsumerGroup, Count, Pending, WireSlice } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
 import { DELIVERY_BYTES } from '../stream-claim-read.js'
 import type { ReadBudget } from '../stream-read-budget.js'
 import type { ReadOptions } from '../stream-read-options.js'
+import { lookAheadMax, newEntriesMax } from './disk-limits.js'
 
 /** One read looks at no more than this, since its reply is not streamed and others wait for it. */
 const ENTRIES_MAX = 10_000
@@ -55,7 +57,8 @@ export class ReadPlan {
   #entries = 0
   #bytes = 0
 
-  constructor(group: ConsumerGroup, options: ReadOptions, nowMs: number, budget?: ReadBudget) {
+  constructor(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions, budget?: ReadBudget) {
+    const { nowMs } = ctx
     this.#group = group
     this.#delivery = group.delivery!
     this.#options = options
@@ -66,7 +69,13 @@ export class ReadPlan {
     if (options.claimIdleMs !== undefined) this.#addIdle(nowMs, options.claimIdleMs)
     this.retries = this.pending.length
     this.#addQueue(Queue.New, nowMs)
-    this.#addNew()
+    this.#room = Math.min(this.#room, newEntriesMax(ctx, group, options))
+    this.#addNew(lookAheadMax(ctx))
+  }
+
+  /** What a read would deliver first. */
+  static probe(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions): ReadPlan {
+    return new ReadPlan(ctx, group, { ...options, count: 1 })
   }
 
   get count(): number {
@@ -110,9 +119,9 @@ export class ReadPlan {
     return true
   }
 
-  #addNew(): void {
+  #addNew(blockedMax: number): void {
     const { index, policy } = this.#delivery
-    const lookAhead = (policy.lookAhead ?? LOOK_AHEAD_DEFAULT) - index.blockedCount
+    const lookAhead = Math.min(policy.lookAhead ?? LOOK_AHEAD_DEFAULT, blockedMax) - index.blockedCount
     const taken = new Set<string>()
     const isRewound = hasPendingAhead(this.#group)
     if (this.#closed || this.#room === 0) return

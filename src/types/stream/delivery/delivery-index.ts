@@ -85,6 +85,11 @@ export class DeliveryIndex {
     }
   }
 
+  /** Ascending. Nothing may change during the iteration. */
+  *heldFrom(id: StreamId): Generator<StreamId, undefined> {
+    for (const { key } of this.#trees[TREE.HOLDS].from(keyOf(id))) yield idAtEnd(key)
+  }
+
   holdOf(id: StreamId): Hold | undefined {
     const value = this.#trees[TREE.HOLDS].get(keyOf(id))
     return value && decodeHold(value)

@@ -17,6 +17,17 @@ import type { GroupPolicy } from './group-policy.js'
 /** Shorter ORDERBY values are their own lane key; others are hashed to this length. */
 const LANE_HASH_BYTES = 40
 export const REINDEX_FROM = 'reindex-from'
+export const TRIMMED_FROM = 'trimmed-from'
+
+/** A search for idle consumers that takes several steps. Unloading the group starts it over. */
+interface ConsumerScan {
+  readonly numbers: Float64Array
+  at: number
+  /** Of the consumers that stay, in Unix ms. */
+  oldestSeenMs: number
+  /** The disk has no room for the entries of the next one. */
+  waitsForRoom?: boolean
+}
 
 export class GroupDelivery implements PelObserver {
   readonly index: DeliveryIndex
@@ -24,6 +35,7 @@ export class GroupDelivery implements PelObserver {
   timeoutsDueMs = 0
   consumersDueMs = 0
   deadLettersDueMs = 0
+  consumerScan: ConsumerScan | undefined
 
   constructor(readonly record: PolicyRecord) {
     this.index = new DeliveryIndex(record)
@@ -42,6 +54,7 @@ export class GroupDelivery implements PelObserver {
     if (policy.orderBy !== this.policy.orderBy && hasPending) this.record.setValue(REINDEX_FROM, formatId(ID_MIN))
     this.record.configure(policy)
     this.timeoutsDueMs = this.consumersDueMs = this.deadLettersDueMs = 0
+    this.consumerScan = undefined
     this.record.wakeAt(nowMs)
   }
 
@@ -53,7 +66,16 @@ export class GroupDelivery implements PelObserver {
 
   /** The first pending entry whose lane may be outdated. Deliveries pause while there is one. */
   get reindexFrom(): StreamId | undefined {
-    const text = this.record.value(REINDEX_FROM)
+    return this.#storedId(REINDEX_FROM)
+  }
+
+  /** The first held entry that a trim may have removed, while the timer is releasing them. */
+  get trimmedFrom(): StreamId | undefined {
+    return this.#storedId(TRIMMED_FROM)
+  }
+
+  #storedId(name: string): StreamId | undefined {
+    const text = this.record.value(name)
     return text === undefined ? undefined : parseId(Buffer.from(text), 0, text.length)
   }
 

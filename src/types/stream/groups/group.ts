@@ -37,6 +37,8 @@ const NOTHING_FOUND: Look = { claims: [], deletedIds: [], next: undefined }
 
 export class ConsumerGroup extends Row {
   policy: PolicyRecord | undefined = undefined
+  /** Unix ms of its newest consumer, if that was created since the group was loaded. */
+  consumerCreatedMs = 0
   #lastDeliveredId: StreamId
   #entriesRead: Count | undefined
   #position: Count | undefined
@@ -143,7 +145,7 @@ export class ConsumerGroup extends Row {
 
   touch(): void {
     this.stream.rows.touch(this)
-    this.stream.policy?.noteWrite()
+    this.stream.policy?.noteWrite(this.policy && this.name)
   }
 
   /** The stream must have a policy record too. */
@@ -278,11 +280,22 @@ export class ConsumerGroup extends Row {
     this.#held.consumers().inspect(visit)
   }
 
+  /** For a scan that spans commands: see peekConsumer(). */
+  consumerNumbers(): Float64Array {
+    return this.#held.consumers().numbers()
+  }
+
+  /** Loads nothing, so the consumer may have been deleted since the last checkpoint. */
+  peekConsumer(number: number): Pick<Consumer, 'name' | 'seenMs'> | undefined {
+    return this.#held.consumers().peek(number)
+  }
+
   /** The consumer, and whether it is new (then seenMs = nowMs and activeMs = undefined). */
   ensureConsumer(name: string, nowMs: number): { consumer: Consumer; created: boolean } {
     const known = this.#held.consumers().get(name)
     if (known !== undefined) return { consumer: known, created: false }
     this.touch()
+    this.consumerCreatedMs = nowMs
     this.#delivery?.onConsumerCreated(nowMs)
     return { consumer: this.#held.consumers().create(this.#held.takeNumber(), name, nowMs), created: true }
   }

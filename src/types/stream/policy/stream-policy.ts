@@ -45,6 +45,8 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   writes = 0
   retentionPass: RetentionPass | undefined
   retentionPausedUntilMs = 0
+  /** The groups that may hold entries, so that a deletion need not ask all; undefined when unknown. */
+  holdingGroups: Set<string> | undefined
   readonly #stream: PolicyStream
   #written = false
 
@@ -69,8 +71,9 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
     return this.tree(0)
   }
 
-  /** The stream or one of its groups is about to change. */
-  noteWrite(): void {
+  /** The stream is about to change, or one of its groups. @param group its name, if it has a policy */
+  noteWrite(group?: string): void {
+    if (group !== undefined) this.holdingGroups?.add(group)
     if (this.#written) return
     this.#written = true
     this.index?.written.push(this)

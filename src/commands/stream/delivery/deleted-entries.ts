@@ -1,0 +1,93 @@
+// A held entry that is deleted will never be delivered, so it leaves its groups at once. That frees its ORDERBY value
+// and its place under MAXPENDING and MAXBACKLOG.
+
+import { ReplyError, unlessDamaged } from '../../../base/errors.js'
+import { compareIds, formatId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { TRIMMED_FROM } from '../../../types/stream/delivery/group-delivery.js'
+import type { ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { PolicyOutcome } from './policy-outcome.js'
+import { BATCH_ENTRIES } from './timer-batch.js'
+
+export class HeldEntries {
+  /** Of the stream before the deletion. */
+  readonly #firstId: StreamId
+
+  private constructor(
+    private readonly ctx: CommandContext,
+    private readonly key: string,
+    private readonly stream: Stream,
+    private readonly groups: readonly ConsumerGroup[],
+  ) {
+    this.#firstId = stream.firstId
+  }
+
+  /** Before a command deletes entries. Undefined when no group holds any. @throws PageMiss */
+  static of(ctx: CommandContext, key: string, stream: Stream | undefined): HeldEntries | undefined {
+    if (stream?.policy === undefined || ctx.replaying) return undefined
+    // A corrupt group must not keep anybody from deleting.
+    return unlessDamaged(() => {
+      const groups = holdingGroups(stream)
+      return groups.length === 0 ? undefined : new HeldEntries(ctx, key, stream, groups)
+    }, undefined)
+  }
+
+  /** As the command's last change, after it deleted some of `ids`. */
+  releaseDeleted(ids: readonly StreamId[]): void {
+    this.#eachGroup(outcome => {
+      const { delivery, target } = outcome
+      for (const id of ids) {
+        if (delivery.index.holdOf(id) !== undefined && target.group.entry(id) === undefined) outcome.ack(id, 'deleted')
+      }
+    })
+  }
+
+  /** As the command's last change, after a trim. The timer continues if there are many. */
+  releaseTrimmed(): void {
+    this.#eachGroup(outcome => {
+      const earlier = outcome.delivery.trimmedFrom
+      releaseTrimmedBatch(outcome, earlier && compareIds(earlier, this.#firstId) < 0 ? earlier : this.#firstId)
+    })
+  }
+
+  #eachGroup(work: (outcome: PolicyOutcome) => void): void {
+    const { ctx, key, stream } = this
+    ctx.journalRequest?.()
+    for (const group of this.groups) {
+      try {
+        unlessDamaged(() => PolicyOutcome.record(ctx, { key, stream, group }, work), undefined)
+      } catch (error) {
+        // The deletion stands without room in the journal. A read then drops each entry when it is due.
+        if (!(error instanceof ReplyError)) throw error
+      }
+    }
+  }
+}
+
+function holdingGroups(stream: Stream): ConsumerGroup[] {
+  const policy = stream.policy!
+  policy.holdingGroups ??= new Set(stream.groups().flatMap(group => (group.policy === undefined ? [] : group.name)))
+  const groups: ConsumerGroup[] = []
+  for (const name of policy.holdingGroups) {
+    const group = stream.group(name)
+    if (group?.delivery !== undefined && group.delivery.index.heldCount > 0) groups.push(group)
+    else policy.holdingGroups.delete(name)
+  }
+  return groups
+}
+
+/** Releases held entries from `from` on that precede the stream's first entry, and stores where to go on. */
+export function releaseTrimmedBatch(outcome: PolicyOutcome, from: StreamId | undefined): void {
+  if (from === undefined) return
+  const { delivery, target } = outcome
+  const { length, firstId } = target.stream
+  const ids: StreamId[] = []
+  for (const id of delivery.index.heldFrom(from)) {
+    if ((length > 0 && compareIds(id, firstId) >= 0) || ids.push(id) > BATCH_ENTRIES) break
+  }
+  const next = ids.length > BATCH_ENTRIES ? ids.pop() : undefined
+  // A redriven entry has its own copy.
+  for (const id of ids) if (delivery.payloadOf(id) === undefined) outcome.ack(id, 'deleted')
+  if ((next ?? delivery.trimmedFrom) !== undefined) outcome.setValue(TRIMMED_FROM, next && formatId(next))
+}

@@ -1,0 +1,112 @@
+// How much delivery state consumers may store when disk space is short. Work that frees space, or that needs none,
+// always runs. Work that needs some shrinks to a window, so every queue drains. See docs/disk-space.md.
+
+import { ReplyError } from '../../../base/errors.js'
+import { Queue } from '../../../types/stream/delivery/delivery-index.js'
+import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
+import type { ConsumerGroup, Pending, Stream } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import type { DiskHeadroom } from '../../table/server.js'
+import type { ReadOptions } from '../stream-read-options.js'
+
+/** The entries that may be under way however little space is left. */
+const WINDOW = 256
+const WINDOW_BYTES = 256 << 10
+/** What an entry takes before compression: when it is pending, and when a policy holds it as well. */
+const PENDING_BYTES = 64
+const HELD_BYTES = 160
+const NEW_CONSUMER_INTERVAL_MS = 1000
+/** Nothing announces free space, so work that waits for it polls. */
+export const SPACE_POLL_MS = 100
+
+const AMPLE: DiskHeadroom = { full: false, exhausted: false, overdrawn: false, spent: false, roomBytes: Infinity }
+
+function headroomOf(ctx: CommandContext): DiskHeadroom {
+  return ctx.replaying ? AMPLE : (ctx.server.durability?.headroom ?? AMPLE)
+}
+
+function refusal(advice: string): ReplyError {
+  return new ReplyError(`MISCONF The disk reserve is used up: ${advice}.`)
+}
+
+/** How many entries a read may make pending. */
+export function newEntriesMax(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions): number {
+  const { full, overdrawn, roomBytes } = headroomOf(ctx)
+  if (options.noAck) return Infinity
+  if (overdrawn) return Math.max(WINDOW - group.pendingCount, 0)
+  if (!full) return Math.max(Math.floor(roomBytes / PENDING_BYTES), WINDOW)
+  // Under a policy, each delivery in flight needs room to fail.
+  const inFlight = group.pendingCount - group.releasedCount
+  const fitting = group.delivery === undefined ? roomBytes / PENDING_BYTES : roomBytes / HELD_BYTES - inFlight
+  return Math.max(Math.floor(fitting), WINDOW - (group.consumer(options.consumer)?.pendingCount ?? 0), 0)
+}
+
+/** How many entries may wait behind busy ORDERBY values. */
+export function lookAheadMax(ctx: CommandContext): number {
+  const { full, roomBytes } = headroomOf(ctx)
+  return full ? Math.max(Math.floor(roomBytes / HELD_BYTES), WINDOW) : Infinity
+}
+
+/** Milliseconds until a blocked reader under a policy should see whether there is more room; Infinity for never. */
+export function nextRoomMs(ctx: CommandContext, group: ConsumerGroup): number {
+  return headroomOf(ctx).full && group.hasNew() ? SPACE_POLL_MS : Infinity
+}
+
+/**
+ * After a read that returned nothing. Without a policy, that would claim that the queue is empty.
+ * @throws ReplyError
+ */
+export function requireNothingWithheld(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions): void {
+  if (group.delivery === undefined && newEntriesMax(ctx, group, options) === 0 && group.hasNew()) {
+    throw refusal('acknowledge pending entries to read new ones')
+  }
+}
+
+/** Before a command changes anything that may create the consumer. @throws ReplyError */
+export function requireConsumerRoom(ctx: CommandContext, group: ConsumerGroup, name: string): void {
+  if (!headroomOf(ctx).overdrawn || group.consumerCount < WINDOW || group.consumer(name) !== undefined) return
+  if (Math.abs(ctx.nowMs - group.consumerCreatedMs) < NEW_CONSUMER_INTERVAL_MS) {
+    throw refusal('the group takes one new consumer a second')
+  }
+}
+
+/** Transactions and scripts are judged before they begin. @throws ReplyError */
+export function requireGroupRoom(ctx: CommandContext): void {
+  if (ctx.mayBlock && headroomOf(ctx).overdrawn) throw refusal('acknowledge, trim or delete before creating a group')
+}
+
+/** Before XNACK makes a policy hold `rows`. @throws ReplyError */
+export function requireNackRoom(ctx: CommandContext, rows: () => (Pending | undefined)[]): void {
+  if (headroomOf(ctx).spent && rows().some(row => (row?.owner?.pendingCount ?? Infinity) > WINDOW)) {
+    throw refusal(`a consumer with more than ${WINDOW} pending entries can only acknowledge them`)
+  }
+}
+
+/**
+ * The first of `rows`, which the server is about to fail, that there is room to hold. The others stay with their
+ * owners, which takes no space: an exhausted disk stores a retry only when readers are ready for it.
+ * @param retryAtMs when the retry of an entry would be due
+ */
+export function failuresThatFit(
+  ctx: CommandContext,
+  delivery: GroupDelivery,
+  rows: Pending[],
+  retryAtMs: (row: Pending) => number,
+): Pending[] {
+  const { exhausted, overdrawn } = headroomOf(ctx)
+  if (!exhausted) return rows
+  const { index } = delivery
+  const isWanted = index.firstDueMs(Queue.Retry) > ctx.nowMs
+  const end = rows.findIndex(row => {
+    if (delivery.isExhausted(row.deliveries)) return overdrawn && index.length(Queue.Dead) >= WINDOW
+    return index.length(Queue.Retry) >= WINDOW && !(isWanted && retryAtMs(row) <= ctx.nowMs)
+  })
+  return end < 0 ? rows : rows.slice(0, end)
+}
+
+/** Why a dead letter of `bytes` must wait. Letters use the reserve; beyond it, they follow the target's consumers. */
+export function letterRefusal(ctx: CommandContext, target: Stream | undefined, bytes: number): string | undefined {
+  const { durability } = ctx.server
+  const isShort = target === undefined || (target.length < WINDOW && target.entryBytes < WINDOW_BYTES)
+  return headroomOf(ctx).exhausted && !isShort ? durability.growthRefusal?.(bytes) : durability.moveRefusal?.(bytes)
+}

@@ -1,0 +1,82 @@
+// The time during which the server could hear its workers. ACKWAIT and CONSUMERTTL count only this, so that a stall or
+// a pause is not charged to them. See docs/design/timers.md.
+
+import type { WorkerTime } from '../../commands/table/server.js'
+
+/** An event loop that is later than this has stalled. */
+const LATE_MS = 100
+/** What a stall counts for, so that timeouts still pass on a server that stalls all the time. */
+const STALL_CHARGE_MS = 50
+const GAPS_MAX = 256
+
+/** 'congested': writes wait for a checkpoint. 'suspended': they cannot run at all. */
+export type Service = 'serving' | 'congested' | 'suspended'
+
+/** Unix ms during which workers were not served. */
+interface Gap {
+  fromMs: number
+  toMs: number
+}
+
+export class ServiceTime implements WorkerTime {
+  /** Ascending and disjoint. */
+  readonly #gaps: Gap[] = []
+  #last: { nowMs: number; monotonicMs: number; service: Service } | undefined
+  /** Requests that arrived before this have been read. */
+  #heardMs = Infinity
+
+  /**
+   * Call regularly, with a poll of the sockets between two calls.
+   * @param sleptMs how long after the last call this one was meant to come
+   */
+  observe(nowMs: number, monotonicMs: number, service: Service, sleptMs: number): void {
+    const last = this.#last
+    this.#last = { nowMs, monotonicMs, service }
+    this.#heardMs = Math.min(last?.nowMs ?? nowMs, nowMs)
+    // The wall clock may have stepped back.
+    while ((this.#gaps.at(-1)?.toMs ?? 0) > nowMs) this.#gaps.pop()
+    if (last === undefined) return
+    const passedMs = Math.ceil(monotonicMs - last.monotonicMs)
+    const isSuspended = service === 'suspended' || last.service === 'suspended'
+    if (isSuspended || (service === 'congested' && last.service === 'congested')) this.#add(nowMs - passedMs, nowMs)
+    else if (passedMs > sleptMs + LATE_MS) this.#add(nowMs - passedMs + STALL_CHARGE_MS, nowMs)
+  }
+
+  /** For a controlled clock, whose jumps are no stalls. @param heardMs Infinity if observe() is not being called */
+  jumpTo(nowMs: number, monotonicMs: number, service: Service, heardMs: number): void {
+    if (this.#last !== undefined) this.#last.service = service
+    this.observe(nowMs, monotonicMs, service, Infinity)
+    this.#heardMs = heardMs
+  }
+
+  overdueUpTo(durationMs: number, nowMs: number): number {
+    let sinceMs = Math.min(this.#heardMs, nowMs)
+    let leftMs = durationMs
+    for (let i = this.#gaps.length - 1; i >= 0 && sinceMs - leftMs < this.#gaps[i].toMs; i--) {
+      const { fromMs, toMs } = this.#gaps[i]
+      leftMs -= Math.max(sinceMs - toMs, 0)
+      sinceMs = Math.min(sinceMs, fromMs)
+    }
+    return sinceMs - leftMs
+  }
+
+  deadline(sinceMs: number, durationMs: number): number {
+    let deadlineMs = sinceMs + durationMs
+    for (const { fromMs, toMs } of this.#gaps) {
+      if (fromMs >= deadlineMs) break
+      deadlineMs += Math.max(toMs - Math.max(fromMs, sinceMs), 0)
+    }
+    return deadlineMs
+  }
+
+  #add(fromMs: number, toMs: number): void {
+    const gaps = this.#gaps
+    const last = gaps.at(-1)
+    if (last !== undefined && fromMs <= last.toMs + 1) last.toMs = toMs
+    else if (fromMs < toMs && gaps.push({ fromMs, toMs }) > GAPS_MAX) {
+      // The oldest two become one of their total length.
+      const oldest = gaps.shift()!
+      gaps[0].fromMs -= oldest.toMs - oldest.fromMs
+    }
+  }
+}
