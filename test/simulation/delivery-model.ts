@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import RedisParser from 'redis-parser'
 import type { Seeded } from '../support/seeded.js'
 import { GroupModel } from './group-model.js'
-import type { Entry } from './group-model.js'
+import type { Entry, Pending } from './group-model.js'
 import { SCRIPTS } from './templates.js'
 import type { Command } from './workload.js'
 
@@ -16,8 +16,11 @@ export interface ModelHost {
   /** Advances the clock and runs the timers. */
   pass(ms: number): Promise<void>
   note(event: string): void
+  /** Lowers the quota below what is in use. */
+  fillDisk(): Promise<void>
 }
 
+const DRAIN_SECONDS_MAX = 60
 const setting = (value: number): string => (value === Infinity ? 'NONE' : String(value))
 const replyOf = (entries: readonly Entry[]): unknown[] => entries.map(({ id, words }) => [id, words])
 
@@ -64,6 +67,7 @@ export class DeliveryModel {
       [1, () => this.#configure(group)],
       [1, () => this.#configureStream()],
       [1, () => this.#move()],
+      [2, () => this.#delete()],
     ]
     await rng.pick(actions.flatMap(([weight, action]) => Array<typeof action>(weight).fill(action)))()
   }
@@ -85,12 +89,42 @@ export class DeliveryModel {
     }
   }
 
+  /** On a full disk, workers that succeed get every entry, scheduled ones included, and retention frees them all. */
+  async drain(): Promise<void> {
+    await this.#host.fillDisk()
+    assert.equal(await this.#call('XADD jobs * k a', true), 'MISCONF')
+    this.#limits = { length: 0, ageMs: Infinity, bytes: Infinity, any: false }
+    await this.#expect('XCFGSET jobs MAXLEN 0 MAXAGE NONE MAXBYTES NONE DROP ACKED', 'OK')
+    const left = (): number =>
+      this.#groups.reduce((sum, { pending }) => sum + pending.length, this.#entries.length + this.#scheduled.length)
+    for (let seconds = 0; left() > 0; seconds++) {
+      assert.ok(seconds < DRAIN_SECONDS_MAX, `${left()} entries do not drain`)
+      await this.#passSecond()
+      for (const group of this.#groups) await this.#work(group)
+    }
+    await this.verify()
+    this.#host.note('drained on a full disk')
+  }
+
+  /** Acknowledges what is in flight and reads more, until nothing comes. */
+  async #work(group: GroupModel): Promise<void> {
+    const inFlight = (): Pending[] => group.pending.filter(({ state }) => state === 'flight')
+    do {
+      for (const one of inFlight()) {
+        group.remove(one)
+        await this.#expect(`XACK jobs ${group.name} ${one.entry.id}`, 1)
+      }
+      await this.#read(group)
+    } while (inFlight().length > 0)
+  }
+
   /** Directly, in a transaction or in a script. An error becomes its code. */
-  async #call(line: string): Promise<unknown> {
+  async #call(line: string, isDirect = false): Promise<unknown> {
     const command = line.split(' ')
-    const commands = this.#rng.chance(0.8)
-      ? [command]
-      : this.#rng.pick([[['MULTI'], command, ['EXEC']], [['EVAL', SCRIPTS.call, '0', ...command]]])
+    const commands =
+      isDirect || this.#rng.chance(0.8)
+        ? [command]
+        : this.#rng.pick([[['MULTI'], command, ['EXEC']], [['EVAL', SCRIPTS.call, '0', ...command]]])
     const raw = await this.#host.send(commands)
     let reply: unknown
     const parser = new RedisParser({
@@ -138,6 +172,21 @@ export class DeliveryModel {
     if (this.#rng.chance(0.5)) await this.#expect('COPY jobs other', 1)
     else await this.#expect('RENAME jobs other', 'OK')
     await this.#expect('RENAME other jobs', 'OK')
+  }
+
+  /** Prefers an entry that some group has pending. */
+  async #delete(): Promise<void> {
+    const rng = this.#rng
+    const pending = this.#entries.filter(entry =>
+      this.#groups.some(group => group.pending.some(one => one.entry === entry)),
+    )
+    const entry = rng.pick(pending)
+    if (entry === undefined) return
+    const trims = rng.chance(0.3)
+    const deleted = this.#entries.filter(other => (trims ? other.rank <= entry.rank : other === entry))
+    this.#entries = this.#entries.filter(other => !deleted.includes(other))
+    for (const group of this.#groups) for (const one of deleted) group.release(one)
+    await this.#expect(trims ? `XTRIM jobs MAXLEN ${this.#entries.length}` : `XDEL jobs ${entry.id}`, deleted.length)
   }
 
   #words(): string[] {

@@ -69,6 +69,15 @@ export class GroupModel {
     this.pending = this.pending.filter(one => one.entry !== entry || stays(one))
   }
 
+  /** A command has deleted the entry. */
+  release(entry: Entry): void {
+    const one = this.pending.find(other => other.entry === entry)
+    if (one === undefined || one.state === 'flight' || one.redriven) return
+    this.remove(one)
+    this.count('deleted')
+    this.note('deleted while held')
+  }
+
   count(counter: keyof GroupModel['counters']): void {
     this.counters[counter]++
     this.note(counter)

@@ -73,6 +73,7 @@ t.test('delivery policies follow their model through crashes', async t => {
   for (const event of [...groups, 'scheduled-added', 'trimmed']) {
     t.ok(counts[event] > 0, event)
   }
+  t.equal(counts['drained on a full disk'], counts.crashes / 10, 'every seed drains its queues under a quota')
 })
 
 for (const { fix, seed, row, finding } of [

@@ -37,6 +37,8 @@ interface Exchange {
   readonly reference: Client
 }
 
+const RESERVE_BYTES = 64 << 10
+const FILL_SCRIPT = "#!lua flags=allow-oom\nreturn redis.call('RPUSH', KEYS[1], ARGV[1])"
 const SILENT = { out: (): void => undefined, err: (): void => undefined }
 
 export class Simulation {
@@ -88,6 +90,7 @@ export class Simulation {
       // Not always: comparing loads every value, and commands must meet unloaded ones too.
       if (rng.chance(0.15) || this.#crashes === this.#options.crashes) await this.#compare()
     }
+    await model?.drain()
     await loop.settle(Promise.all([this.#subject.close(), this.#reference.close()]))
   }
 
@@ -104,9 +107,23 @@ export class Simulation {
         await this.#disturb()
         await this.#runTimers(ms)
       },
+      fillDisk: () => this.#fillDisk(),
     })
     await model.start()
     return model
+  }
+
+  /** Both servers get a quota of one byte, and then a key that overdraws their reserves. */
+  async #fillDisk(): Promise<void> {
+    const servers = [this.#subject, this.#reference]
+    await this.#exchange([['CONFIG', 'SET', 'max-disk-bytes', '1', 'disk-reserve-bytes', String(RESERVE_BYTES)]], false)
+    while (servers.some(({ server }) => server.durability.headroom?.overdrawn !== true)) {
+      const noise = Array.from({ length: RESERVE_BYTES / 8 }, () => this.#rng.below(2 ** 30).toString(36)).join('')
+      await this.#exchange([['EVAL', FILL_SCRIPT, '1', 'filler', noise]], false)
+      let running = servers.length
+      for (const { server } of servers) void server.durability.checkpoint().finally(() => running--)
+      await this.#until(() => running === 0)
+    }
   }
 
   get #dir(): string {
