@@ -49,6 +49,7 @@ const ITEMS = [
   '(nil)',
   'x <= 1',
   'nil or 2',
+  'x and false or 2',
   '{1,id(2)}',
   '...',
   'id()',
@@ -64,7 +65,10 @@ const ITEMS = [
 
 function constructorScript(rng: Seeded): string {
   const items = Array.from({ length: rng.between(1, rng.pick([4, 9, 40])) }, () => rng.pick(ITEMS))
-  const body = items.join(rng.pick([',', ' ; ', ', -- {\n'])) + rng.pick(['', '', ','])
+  return scriptAround(items.join(rng.pick([',', ' ; ', ', -- {\n'])) + rng.pick(['', '', ',']))
+}
+
+function scriptAround(body: string): string {
   return `local x, none = 1 local function id(...) return ... end
     local function f(...) return {${body}} end
     local t, types = f(1, nil, nil, 4), {}
@@ -73,6 +77,19 @@ function constructorScript(rng: Seeded): string {
     if t[2] then t[2] = nil end
     return {count, #t, table.concat(types), type(t.k), type(t.j)}`
 }
+
+t.test('only the last item of a constructor gives several values', t =>
+  compare(
+    t,
+    ['k = 1, id(1, 2, 3), id()', 'k = 1, ..., id(5)', `${'x, '.repeat(16)}id(1, 2), id()`, 'k = 1, id{...}, ...'].map(
+      scriptAround,
+    ),
+  ),
+)
+
+t.test('items that LuaJIT folds to constants', t =>
+  compare(t, ['nil or 2, none, nil or 2', 'x and nil or 2, none, x and false or 2'].map(scriptAround)),
+)
 
 t.test('lengths of constructed tables with holes', t => {
   const rng = seeded()

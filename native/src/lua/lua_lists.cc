@@ -13,8 +13,9 @@ constexpr size_t kSourceBytesMax = 4 << 20;
 constexpr int kItemsMax = 1024;
 // So many items can be passed as arguments, each of which takes a register.
 constexpr int kArgumentsMax = 16;
-// Keeps an item out of LuaJIT's template tables, whose array parts grow in powers of two.
-constexpr char kNotConstant[] = " 0==0 and ";
+// Keeps an item out of LuaJIT's template tables, whose array parts grow in powers of two. No operator binds less
+// tightly than `or`, so nothing in the item can fold the test away.
+constexpr char kNotConstant[] = " 0~=0 or ";
 
 // Lua 5.1 rounds a constructor's number of items up to four significant bits.
 int ArraySize(int items) {
@@ -119,6 +120,8 @@ class Rewriter {
     std::string_view first;
     bool keyed = false;
     bool key_may_be_number = false;
+    // LuaJIT takes `x and nil or 2` for a constant.
+    bool has_or = false;
     bool expands = false;
   };
 
@@ -180,6 +183,7 @@ class Rewriter {
       const char before = previous_.back();
       if (token_ == "=" && before != '<' && before != '>' && before != '~') item.keyed = true;
       has_operator = has_operator || IsOperator(token_);
+      item.has_or = item.has_or || token_ == "or";
       const bool is_call = token_.data() != item.first.data() && (token_ == "(" || token_ == "{" || IsString(token_));
       item.expands = !has_operator && (is_call || token_ == "...");
       Element();
@@ -215,7 +219,8 @@ class Rewriter {
     for (const Item& item : items) {
       // Padding could overwrite this key.
       if (item.key_may_be_number) size = count;
-      if (!item.keyed && MayBeginConstant(item.first)) Replace(item.lead, std::string(item.lead) + kNotConstant);
+      const bool may_be_constant = item.has_or || MayBeginConstant(item.first);
+      if (!item.keyed && may_be_constant) Replace(item.lead, std::string(item.lead) + kNotConstant);
     }
     std::string padding;
     for (int i = count; i < size; i++) padding.append(",").append(kNotConstant).append("nil");
@@ -224,7 +229,10 @@ class Rewriter {
 
   void PassAsArguments(const std::vector<Item>& items, int count) {
     if (count > kArgumentsMax || static_cast<size_t>(count) < items.size()) {
-      return Replace(items.back().lead, "}," + std::to_string(count - 1) + ",");
+      // This item becomes the last of a table, and must still give one value.
+      const Item& before_last = items[items.size() - 2];
+      if (before_last.expands) Replace(before_last.lead, std::string(before_last.lead) + "(");
+      return Replace(items.back().lead, (before_last.expands ? ")}," : "},") + std::to_string(count - 1) + ",");
     }
     for (const Item& item : items) Replace(item.lead, item.lead == "{" ? "nil,0," : ",");
   }
