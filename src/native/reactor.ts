@@ -5,7 +5,8 @@
 // Invariants: (1) users hear of their sockets in the order in which things happened; (2) after close() a user hears
 // nothing more; (3) the bytes handed over are valid until the call returns.
 
-import { assert } from '../base/assert.js'
+import { getSystemErrorName } from 'node:util'
+import { UsageError } from '../base/errors.js'
 import { addon } from './addon.js'
 
 /** The addon's part. Handles are opaque; numbers below zero are -errno. */
@@ -17,6 +18,7 @@ export interface ReactorAddon {
   reactorReceiveMore(handle: unknown): number
   reactorClose(handle: unknown, slot: number): void
   reactorStop(handle: unknown): void
+  reserveWatch(fd: number): number
 }
 
 /** Who owns a socket. What these methods throw ends the process. */
@@ -28,8 +30,8 @@ export interface SocketUser {
   received(bytes: Buffer, from: number, to: number, othersTo: number): void
   /** The peer sends nothing more. */
   ended(): void
-  /** The connection broke. Only close() is left to be called. */
-  broke(): void
+  /** The connection broke, or the kernel refused to watch it. Only close() is left to be called. */
+  broke(errno: number): void
   /** More can be sent. Comes in each turn while it is watched for. */
   writable(): void
 }
@@ -53,6 +55,14 @@ const EVENTS_MAX = 4096
 const EVENT = { SLOT: 0, RESULT: 1, OFFSET: 2, WORDS: 3 } as const
 const WRITABLE = -(2 ** 31)
 
+/**
+ * Call right before a socket of Node's takes over `fd` on this thread. False if the kernel refuses to watch it, which
+ * Node would answer by aborting the process.
+ */
+export function reserveWatch(fd: number): boolean {
+  return addon.reserveWatch(fd) === 0
+}
+
 export class Reactor {
   readonly #handle: unknown
   readonly #turn: TurnListener
@@ -68,7 +78,9 @@ export class Reactor {
     const events = Buffer.alloc(EVENTS_MAX * EVENT.WORDS * 4)
     this.#events = new Int32Array(events.buffer, events.byteOffset, EVENTS_MAX * EVENT.WORDS)
     this.#handle = addon.reactorOpen(count => this.#onTurn(count), this.#input, events)
-    assert(typeof this.#handle !== 'number', 'the event loop takes a reactor')
+    if (typeof this.#handle === 'number') {
+      throw new UsageError(`The system refuses an epoll set for the connections (${getSystemErrorName(this.#handle)}).`)
+    }
   }
 
   /** A descriptor of the same socket, so that whoever has `fd` may close it. Negative: -errno. */
@@ -115,7 +127,7 @@ export class Reactor {
       if (result > 0) user.received(this.#input, offset, offset + result, othersTo)
       else if (result === 0) user.ended()
       else if (result === WRITABLE) user.writable()
-      else user.broke()
+      else user.broke(-result)
     }
   }
 

@@ -5,6 +5,7 @@
 // Invariants: (1) the handler's onClose is the last call it gets, and never comes from inside a call of its own; (2) no
 // error of the socket leaves this file; (3) the parser is fed before, never during, the handling of a request.
 
+import { constants } from 'node:os'
 import { isAllocationFailure } from '../base/allocation.js'
 import type { ClientHandler, ParserLimits, Transport } from '../exec/clients/transport.js'
 import { Watch, type Reactor, type SocketUser } from '../native/reactor.js'
@@ -269,7 +270,9 @@ export class Connection implements Transport, SocketUser, Sender {
     else setImmediate(() => this.endAfterSend())
   }
 
-  broke(): void {
+  broke(errno?: number): void {
+    // The kernel has no room to watch another socket.
+    if (errno === constants.errno.ENOSPC || errno === constants.errno.ENOMEM) this.#host.counters.rejectedConnections++
     this.destroy()
   }
 

@@ -7,8 +7,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
-#include <cstdlib>
 
 namespace millrace {
 namespace {
@@ -33,6 +31,12 @@ int OptionOf(int fd, int name) {
 }
 
 }  // namespace
+
+int ReserveWatch(uv_loop_t* loop, int fd) {
+  epoll_event event = {};
+  event.data.fd = fd;
+  return epoll_ctl(uv_backend_fd(loop), EPOLL_CTL_ADD, fd, &event) == 0 ? 0 : -errno;
+}
 
 Reactor::Reactor(uint8_t* input, size_t input_bytes, ReactorEvent* events, size_t events_max, Turn turn, void* context)
     : input_(input),
@@ -78,12 +82,17 @@ int Reactor::Add(int fd) {
 void Reactor::Watch(size_t slot, int watched) {
   if (slot >= sockets_.size() || sockets_[slot].fd < 0 || sockets_[slot].watched == watched) return;
   Socket& socket = sockets_[slot];
+  if (socket.refusal != 0) return;
   // One that stayed in the set would be named for ever once its peer has gone.
   const int operation = watched == 0 ? EPOLL_CTL_DEL : socket.watched == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD;
-  socket.watched = watched;
+  SetWatched(socket, watched);
   Register(slot, operation);
-  if (operation == EPOLL_CTL_ADD && watched_count_++ == 0) uv_ref(reinterpret_cast<uv_handle_t*>(&poll_));
-  if (operation == EPOLL_CTL_DEL && --watched_count_ == 0) uv_unref(reinterpret_cast<uv_handle_t*>(&poll_));
+}
+
+void Reactor::SetWatched(Socket& socket, int watched) {
+  if (socket.watched == 0 && watched != 0 && watched_count_++ == 0) uv_ref(reinterpret_cast<uv_handle_t*>(&poll_));
+  if (socket.watched != 0 && watched == 0 && --watched_count_ == 0) uv_unref(reinterpret_cast<uv_handle_t*>(&poll_));
+  socket.watched = watched;
 }
 
 void Reactor::Register(size_t slot, int operation) {
@@ -93,10 +102,24 @@ void Reactor::Register(size_t slot, int operation) {
   // Named once for each arrival: else the kernel would look at all that wait in queue_ again in each turn.
   event.events |= (socket.watched & kWatchWrite) != 0 ? uint32_t{EPOLLOUT} : uint32_t{EPOLLET | EPOLLPRI};
   event.data.u64 = slot;
-  if (epoll_ctl(epoll_fd_, operation, socket.fd, &event) != 0) {
-    perror("millrace: the kernel refuses to watch a socket");
-    abort();
-  }
+  if (epoll_ctl(epoll_fd_, operation, socket.fd, &event) != 0) Refuse(slot, errno);
+}
+
+void Reactor::Refuse(size_t slot, int error) {
+  Socket& socket = sockets_[slot];
+  socket.refusal = error;
+  SetWatched(socket, 0);
+  // Should this fail as well, closing the descriptor takes it out of the set.
+  epoll_ctl(epoll_fd_, EPOLL_CTL_DEL, socket.fd, nullptr);
+  Enqueue(slot);
+  uv_idle_start(&idle_, [](uv_idle_t*) {});
+}
+
+// Whoever found no room in the turn before keeps its place.
+void Reactor::Enqueue(size_t slot) {
+  if (sockets_[slot].queued) return;
+  sockets_[slot].queued = true;
+  queue_.push_back(slot);
 }
 
 void Reactor::Close(size_t slot) {
@@ -104,6 +127,7 @@ void Reactor::Close(size_t slot) {
   Watch(slot, 0);
   close(sockets_[slot].fd);
   sockets_[slot].fd = -1;
+  sockets_[slot].refusal = 0;
   closed_slots_.push_back(slot);
 }
 
@@ -127,6 +151,7 @@ void Reactor::Poll() {
     const size_t slot = ready[i].data.u64;
     const uint32_t events = ready[i].events;
     Socket& socket = sockets_[slot];
+    if (socket.watched == 0) continue;
     if ((events & EPOLLERR) != 0) {
       const int reason = OptionOf(socket.fd, SO_ERROR);
       Watch(slot, 0);
@@ -135,10 +160,7 @@ void Reactor::Poll() {
     }
     if ((events & (EPOLLOUT | EPOLLHUP)) != 0 && (socket.watched & kWatchWrite) != 0) Report(slot, kWritable, 0);
     if ((events & (EPOLLRDHUP | EPOLLHUP | EPOLLPRI)) != 0) socket.stops_short = true;
-    // Whoever found no room in the turn before keeps its place.
-    if ((events & (EPOLLIN | EPOLLHUP)) == 0 || socket.queued) continue;
-    socket.queued = true;
-    queue_.push_back(slot);
+    if ((events & (EPOLLIN | EPOLLHUP)) != 0) Enqueue(slot);
   }
 }
 
@@ -148,7 +170,8 @@ void Reactor::ReceiveQueued() {
     const size_t slot = queue_.front();
     queue_.pop_front();
     sockets_[slot].queued = false;
-    if ((sockets_[slot].watched & kWatchRead) != 0) Receive(slot);
+    if (sockets_[slot].refusal != 0) Report(slot, -sockets_[slot].refusal, 0);
+    else if ((sockets_[slot].watched & kWatchRead) != 0) Receive(slot);
   }
 }
 

@@ -30,6 +30,10 @@ constexpr int32_t kWritable = INT32_MIN;
 constexpr int kWatchRead = 1;
 constexpr int kWatchWrite = 2;
 
+// Enters a socket that libuv is about to watch into the loop's epoll set. libuv aborts when the kernel refuses it a
+// watch, but takes over one that exists. 0, or -errno.
+int ReserveWatch(uv_loop_t* loop, int fd);
+
 class Reactor {
  public:
   // Called once a turn with the number of its first events; must not throw.
@@ -44,7 +48,8 @@ class Reactor {
   int Start(uv_loop_t* loop);
   // Takes over a connected socket; returns its slot, or -errno, and then the descriptor is closed.
   int Add(int fd);
-  // What to look for from now on: kWatchRead, kWatchWrite, both, or 0.
+  // What to look for from now on: kWatchRead, kWatchWrite, both, or 0. If the kernel refuses, the socket is
+  // watched no more and its next event is that error.
   void Watch(size_t slot, int watched);
   // Within a turn: hears some more sockets if there is time left. Returns the number of all its events.
   size_t ReceiveMore();
@@ -62,11 +67,16 @@ class Reactor {
     bool queued = false;
     // A receive may leave something although it had room: the stream's end, or what follows an urgent byte.
     bool stops_short = false;
+    // Why the kernel refused to watch it; 0 if it has not.
+    int refusal = 0;
   };
 
   static void OnCheck(uv_check_t* check);
   // Tells the kernel what is watched for; it then names the socket if that is there already.
   void Register(size_t slot, int operation);
+  void SetWatched(Socket& socket, int watched);
+  void Refuse(size_t slot, int error);
+  void Enqueue(size_t slot);
   void Poll();
   void RunTurn();
   void ReceiveQueued();

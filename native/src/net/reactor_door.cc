@@ -115,6 +115,16 @@ napi_value Duplicate(napi_env env, napi_callback_info info) {
   return Number(env, duplicate < 0 ? -errno : duplicate);
 }
 
+// reserveWatch(fd): 0, or -errno
+napi_value Reserve(napi_env env, napi_callback_info info) {
+  int32_t fd = 0;
+  uv_loop_t* loop = nullptr;
+  if (!Arguments(env, info).Integer(0, &fd) || napi_get_uv_event_loop(env, &loop) != napi_ok) {
+    return Number(env, -EINVAL);
+  }
+  return Number(env, ReserveWatch(loop, fd));
+}
+
 // reactorWatch(handle, slot, watched)
 napi_value Watch(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
@@ -156,7 +166,7 @@ napi_value Stop(napi_env env, napi_callback_info info) {
 bool ExportReactor(napi_env env, napi_value exports) {
   return Export(env, exports, "reactorOpen", Open) && Export(env, exports, "reactorDuplicate", Duplicate) &&
          Export(env, exports, "reactorAdd", Add) && Export(env, exports, "reactorWatch", Watch) &&
-         Export(env, exports, "reactorReceiveMore", ReceiveMore) &&
+         Export(env, exports, "reactorReceiveMore", ReceiveMore) && Export(env, exports, "reserveWatch", Reserve) &&
          Export(env, exports, "reactorClose", Close) && Export(env, exports, "reactorStop", Stop);
 }
 

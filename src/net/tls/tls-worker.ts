@@ -3,6 +3,7 @@
 import { Socket } from 'node:net'
 import { parentPort, workerData } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
+import { reserveWatch } from '../../native/reactor.js'
 import { closeSocket } from '../close-socket.js'
 import { Handshakes } from './handshakes.js'
 import type { FromWorker, NewClient, ToWorker } from './messages.js'
@@ -12,6 +13,7 @@ import { runExchange } from './tls-exchange.js'
 /** How long a client may take to read its last replies after the server has closed its connection, or has stopped. */
 const LINGER_MS = 60_000
 const STOP_LINGER_MS = 1000
+const UNWATCHED = 'the kernel refuses to watch another socket'
 
 const port = workerData as MessagePort
 const clients = new Map<number, { socket: Socket; established: boolean }>()
@@ -22,20 +24,29 @@ function post(message: FromWorker): void {
 }
 
 function accept({ id, networkFd, plaintextFd }: NewClient): void {
+  const failed = (reason: string): void => {
+    clients.delete(id)
+    closeSocket(plaintextFd)
+    post({ kind: 'failed', id, reason })
+  }
+  if (!reserveWatch(networkFd)) {
+    closeSocket(networkFd)
+    return failed(UNWATCHED)
+  }
   const network = new Socket({ fd: networkFd })
   clients.set(id, { socket: network, established: false })
   handshakes.begin(network, {
     secure(socket, userNames) {
+      if (!reserveWatch(plaintextFd)) {
+        socket.destroy()
+        return failed(UNWATCHED)
+      }
       clients.set(id, { socket, established: true })
       socket.on('close', () => clients.delete(id))
       relay(socket, plaintextFd)
       post({ kind: 'secure', id, userNames })
     },
-    failed(reason) {
-      clients.delete(id)
-      closeSocket(plaintextFd)
-      post({ kind: 'failed', id, reason })
-    },
+    failed,
   })
 }
 
