@@ -2,29 +2,45 @@
 
 import { readFileSync } from 'node:fs'
 import { freemem, totalmem } from 'node:os'
+import { CgroupMemory } from './cgroup-memory.js'
+
+const cgroup = new CgroupMemory(readText)
 
 /** The soft limit on open files (`ulimit -n`), which Node raises to the hard limit at startup. Infinity if unknown. */
 export function openFilesLimit(): number {
   return softLimit(readProc('limits'), 'open files')
 }
 
-/** The least of the machine's memory, the cgroup's limit and `ulimit -d`. */
+/** The least of the machine's memory, the limits of the cgroups and `ulimit -d`. */
 export function memoryLimit(): number {
-  return Math.min(totalmem(), process.constrainedMemory() || Infinity, softLimit(readProc('limits'), 'data size'))
+  const cgroups = cgroup.limits(process.constrainedMemory()).map(({ limitBytes }) => limitBytes)
+  return Math.min(totalmem(), ...cgroups, softLimit(readProc('limits'), 'data size'))
 }
 
 /** Bytes the process can still allocate within the machine's memory, its cgroup, `ulimit -d` and `ulimit -v`. */
 export function availableMemory(): number {
   const limits = readProc('limits')
   const status = readProc('status')
-  const used = (field: string): number => Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(status)?.[1] ?? 0) * 1024
+  const used = (field: string): number => statusBytes(status, field)
+  // A cgroup's statistics lag behind those of the process.
+  const cgroups = cgroup
+    .limits(process.constrainedMemory())
+    .map(({ limitBytes, usedBytes }) => limitBytes - Math.max(usedBytes, used('RssAnon')))
   return Math.min(
     freemem(),
-    // The cgroup's own usage figure includes file pages, which the kernel reclaims on demand.
-    (process.constrainedMemory() || Infinity) - used('RssAnon'),
+    ...cgroups,
     softLimit(limits, 'data size') - used('VmData'),
     softLimit(limits, 'address space') - used('VmSize'),
   )
+}
+
+/** What `ulimit -v` leaves; Infinity without it. */
+export function spareAddressSpace(): number {
+  return softLimit(readProc('limits'), 'address space') - statusBytes(readProc('status'), 'VmSize')
+}
+
+function statusBytes(status: string, field: string): number {
+  return Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(status)?.[1] ?? 0) * 1024
 }
 
 function softLimit(limits: string, name: string): number {
@@ -32,8 +48,12 @@ function softLimit(limits: string, name: string): number {
 }
 
 function readProc(name: string): string {
+  return readText(`/proc/self/${name}`)
+}
+
+function readText(path: string): string {
   try {
-    return readFileSync(`/proc/self/${name}`, 'latin1')
+    return readFileSync(path, 'utf8')
   } catch {
     return ''
   }
