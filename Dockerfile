@@ -6,6 +6,8 @@ RUN apt-get update && apt-get install -y --no-install-recommends g++ make python
 WORKDIR /src
 COPY . .
 RUN npm pack && npm install --global --ignore-scripts --prefix /opt/millrace ./millrace-*.tgz
+# npm ignores lock files when it installs a tarball.
+RUN cp package-lock.json /opt/millrace/lib/node_modules/millrace && npm ci --omit=dev --ignore-scripts --prefix /opt/millrace/lib/node_modules/millrace
 
 FROM ${BASE}
 COPY --from=build /opt/millrace /opt/millrace

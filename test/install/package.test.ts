@@ -13,6 +13,13 @@ t.test('the package installs on any system, from any registry, without a script'
   t.notMatch(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'), /"resolved": "(?!https:\/\/registry\.npmjs\.org\/)/)
 })
 
+t.test('every dependency is pinned to the version that is tested', async t => {
+  const { packages } = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'))
+  for (const [name, range] of Object.entries(manifest.dependencies)) {
+    t.equal(range, packages[`node_modules/${name}`].version, name)
+  }
+})
+
 t.test('the libraries work from ESM and CommonJS without the addon and lmdb', async t => {
   const project = tempDir(t)
   const modules = join(project, 'node_modules')

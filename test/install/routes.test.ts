@@ -79,6 +79,27 @@ function checkTypes(t: Test, project: string): void {
   t.equal(run(project, [...tsc, '--module', 'commonjs', '--skipLibCheck', 'c.ts']).stdout, '')
 }
 
+/** The packages under an installed Millrace whose version is not in the lock file. */
+function untestedPackages(root: string): string[] {
+  const { packages } = JSON.parse(fs.readFileSync(join(ROOT, 'package-lock.json'), 'utf8'))
+  const idOf = (path: string, version: string): string => `${path.split('node_modules/').at(-1)}@${version}`
+  const tested = new Set(Object.keys(packages).map(path => idOf(path, packages[path].version)))
+  return fs
+    .readdirSync(root, { recursive: true, encoding: 'utf8' })
+    .filter(path => /^(node_modules\/(@[^/]+\/)?[^/]+\/)+package\.json$/.test(path))
+    .map(path => idOf(dirname(path), JSON.parse(fs.readFileSync(join(root, path), 'utf8')).version))
+    .filter(id => !tested.has(id))
+}
+
+/** Runs the Dockerfile's npm commands, with `prefix` in place of its own. */
+async function checkImage(t: Test, clone: string, prefix: string): Promise<void> {
+  for (const [, line] of fs.readFileSync(join(clone, 'Dockerfile'), 'utf8').matchAll(/^RUN (.*npm .*)$/gm)) {
+    run(clone, ['sh', '-c', line.replaceAll('/opt/millrace', `'${prefix}'`)])
+  }
+  t.same(untestedPackages(join(prefix, 'lib/node_modules/millrace')), [])
+  await checkServer(t, join(prefix, 'bin/millrace'))
+}
+
 /** Installs in a pseudo-terminal, and checks that the user sees one build. */
 function installFromGit(t: Test, clone: string, project: string, flags: string): void {
   const command = `npm install --no-progress ${flags} git+file://${clone}`
@@ -102,6 +123,11 @@ route('tarball', 'the tarball of a fresh clone needs no compiler, script or root
   checkTypes(t, project)
   run(project, ['npm', 'install', '--global', '--prefix', 'global', tarball], NO_COMPILER)
   await checkServer(t, join(project, 'global/bin/millrace'))
+  for (const name of ['fastify', 'ajv', 'pino', 'prom-client']) {
+    t.ok(fs.existsSync(join(modules, 'millrace/node_modules', name)), `${name} is bundled`)
+  }
+  t.same(untestedPackages(join(modules, 'millrace')), [])
+  await checkImage(t, clone, join(project, 'image'))
 
   // As on a machine that the binaries do not fit.
   fs.writeFileSync(join(modules, 'millrace/native/build/Release/millrace.node'), '')
