@@ -16,6 +16,7 @@
 #include "storage/crc32c.h"
 #include "door.h"
 #include "storage/file_lock.h"
+#include "storage/file_system.h"
 #include "runtime/heap_trim_door.h"
 #include "storage/journal_index.h"
 #include "storage/journal_write.h"
@@ -199,6 +200,23 @@ napi_value LockFile(napi_env env, napi_callback_info info) {
   int64_t fd = 0;
   if (!args.Integer(0, &fd)) return Number(env, -EINVAL);
   return Number(env, millrace::LockFile(static_cast<int>(fd)));
+}
+
+// fragmentBytes(path): see storage/file_system.h
+napi_value FragmentBytes(napi_env env, napi_callback_info info) {
+  uint8_t* path = nullptr;
+  size_t length = 0;
+  if (!Arguments(env, info).Bytes(0, &path, &length)) return Number(env, -EINVAL);
+  return Number(env, millrace::FragmentBytes(std::string(reinterpret_cast<const char*>(path), length).c_str()));
+}
+
+// probeFileMap(fd, bytes): 0, or -errno
+napi_value ProbeFileMap(napi_env env, napi_callback_info info) {
+  const Arguments args(env, info);
+  int64_t fd = 0;
+  int64_t bytes = 0;
+  if (!args.Integer(0, &fd) || !args.Integer(1, &bytes) || bytes <= 0) return Number(env, -EINVAL);
+  return Number(env, millrace::ProbeFileMap(static_cast<int>(fd), static_cast<size_t>(bytes)));
 }
 
 constexpr size_t kPlaceBytes = 2 * sizeof(uint32_t);
@@ -436,6 +454,8 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "socketAddress", SocketAddress) &&
                         Export(env, exports, "boundLmdbErrors", BoundLmdbErrors) &&
                         Export(env, exports, "canMap", CanMap) &&
+                        Export(env, exports, "probeFileMap", ProbeFileMap) &&
+                        Export(env, exports, "fragmentBytes", FragmentBytes) &&
                         Export(env, exports, "gatherItems", GatherItems) &&
                         Export(env, exports, "placeItems", PlaceItems) &&
                         Export(env, exports, "placeEntries", PlaceEntries) &&

@@ -1,11 +1,13 @@
 // Patches that let lmdb's binding survive the termination of its thread. From that moment Node-API calls fail and no
-// `finally` block runs, which the binding does not expect. LMDB itself and its file format are untouched.
+// `finally` block runs, which the binding does not expect. Others let LMDB survive a map that cannot grow. The file
+// format is untouched.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { InstallError } from './steps.mjs'
 
 const ADDON_API = 'node_modules/node-addon-api/napi-inl.h'
+const MDB = 'dependencies/lmdb/libraries/liblmdb/mdb.c'
 const UNWRAP = /(napi_unwrap\(.*\));/g
 
 /** File, pattern and replacement. */
@@ -38,6 +40,21 @@ const PATCHES = [
   [ADDON_API, /NAPI_FATAL_IF_FAILED\(.*"Error::Error", "napi_define_properties"\);/, 'if (status != napi_ok) return;'],
   [ADDON_API, 'inline void Error::ThrowAsJavaScriptException() const {', '$& if (IsEmpty()) return;'],
   [ADDON_API, /^/, '#define NODE_API_SWALLOW_UNTHROWABLE_EXCEPTIONS\n'],
+  // A refused larger map would replace the one in use with a null pointer, and neither caller checks the result.
+  [
+    MDB,
+    'MDB_last_map* last_map = malloc(sizeof(MDB_last_map));',
+    `void* probe = mmap(NULL, size, PROT_READ, MAP_SHARED, env->me_fd, 0);
+    if (probe == MAP_FAILED) return MDB_MAP_FULL;
+    munmap(probe, size);
+    $&`,
+  ],
+  [MDB, 'rc = mdb_env_set_mapsize(env, new_size);', '$& if (rc) goto fail;'],
+  [
+    MDB,
+    /(?<=\t)mdb_env_set_mapsize\(env, new_size\);/,
+    'if ((rc = mdb_env_set_mapsize(env, new_size))) { mdb_txn_end(txn, new_notls | MDB_END_FAIL_BEGIN); return rc; }',
+  ],
 ]
 
 /** @param directory a copy of the lmdb package */

@@ -29,6 +29,8 @@ export interface Addon
   writeRecords(fd: number, bytes: Uint8Array, length: number, offset: number): number
   beginWriteBack(fd: number): void
   canMap(bytes: number): boolean
+  probeFileMap(fd: number, bytes: number): number
+  fragmentBytes(path: Buffer): number
   reserveRoom(fd: number, offset: number, bytes: number): number
   sendPieces(fd: number, pieces: readonly Uint8Array[]): number
   sendRange(fd: number, bytes: Uint8Array, from: number, to: number): number

@@ -26,8 +26,10 @@ export const enum Table {
   Retired = 6,
 }
 export const TABLE_COUNT = 7
-/** Of LMDB's file; a transaction copies each one that it changes. */
+/** Of a new store's file; a transaction copies each one that it changes. */
 export const LMDB_PAGE_BYTES = 4096
+/** Precedes a value that takes whole pages. It is 16 in upstream LMDB; lmdb's fork adds a transaction id. */
+export const LMDB_OVERFLOW_HEADER_BYTES = 24
 
 /** In place of an epoch: the row was made in this process and has not been encoded yet. */
 export const NEVER_STORED = -1

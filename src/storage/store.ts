@@ -110,6 +110,7 @@ export class Store implements Rows {
     this.arena = new PageArena(this.cache)
     this.#views = new ReadViews(environment)
     const { sink, cache, arena } = this
+    const { pageBytes } = environment
     const refreshReaders = (): void => {
       environment.refresh()
       this.#views.refresh()
@@ -120,7 +121,7 @@ export class Store implements Rows {
       disk,
     )
     this.#coordinator = new CheckpointCoordinator(
-      { ...options, writer, disk, sink, cache, arena, dirty: this.#dirty, ids: this.#ids, refreshReaders },
+      { ...options, writer, disk, pageBytes, sink, cache, arena, dirty: this.#dirty, ids: this.#ids, refreshReaders },
       position,
     )
     this.#checkpoints = this.#coordinator.checkpoints

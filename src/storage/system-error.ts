@@ -1,7 +1,7 @@
 // Words for a system error's number, for messages to the operator. Used by: store/.
 
-import { statfsSync } from 'node:fs'
 import { getSystemErrorMap } from 'node:util'
+import { volumeOf } from './disk/volume.js'
 
 /** @param errno negative, as the system calls of the addon and Node's errors give it */
 export function systemErrorText(errno: number): string {
@@ -10,7 +10,7 @@ export function systemErrorText(errno: number): string {
 }
 
 export const NO_SPACE = 'No space left on device'
-export const MAP_FULL = 'The store has reached the address space limit (ulimit -v)'
+export const MAP_FULL = "The store has reached the address space limit (ulimit -v, or the kernel's)"
 
 /** Whether a text of storeFailureText() means that the store could not grow. */
 export function isSpaceFailure(text: string | undefined): boolean {
@@ -27,7 +27,7 @@ const ROOM_BYTES_MIN = 1 << 20
 export function storeFailureText(error: unknown, folder: string): string {
   const text = error instanceof Error ? error.message : String(error)
   if (text.startsWith(NO_SPACE) || text.startsWith('Disk quota exceeded')) return NO_SPACE
+  if (text.startsWith('MDB_MAP_FULL')) return MAP_FULL
   if (!text.startsWith('Input/output error')) return text
-  const { bavail, bsize } = statfsSync(folder)
-  return bavail * bsize < ROOM_BYTES_MIN ? NO_SPACE : text
+  return volumeOf(folder).freeBytes < ROOM_BYTES_MIN ? NO_SPACE : text
 }

@@ -3,12 +3,14 @@
 #include <fcntl.h>
 #include <link.h>
 #include <sys/mman.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 #include <cstdarg>
 #include <cstdint>
 #include <cstdio>
 #include <cstring>
+#include <ctime>
 
 namespace millrace {
 namespace {
@@ -46,7 +48,23 @@ int OpenCloseOnExec(const char* path, int flags, ...) {
   return open(path, flags | O_CLOEXEC, mode);
 }
 
+pid_t ReaderId() {
+  static const pid_t id = [] {
+    uint32_t bits = 0;
+    if (getrandom(&bits, sizeof(bits), GRND_NONBLOCK) != sizeof(bits)) {
+      timespec now = {};
+      clock_gettime(CLOCK_REALTIME, &now);
+      bits = static_cast<uint32_t>(now.tv_nsec);
+    }
+    // Above every real PID, which other programs and earlier releases use.
+    constexpr uint32_t kFirst = 1u << 30;
+    return static_cast<pid_t>(kFirst + bits % kFirst);
+  }();
+  return id;
+}
+
 void* ReplacementFor(const char* symbol) {
+  if (std::strcmp(symbol, "getpid") == 0) return reinterpret_cast<void*>(ReaderId);
   if (std::strcmp(symbol, "open") == 0 || std::strcmp(symbol, "open64") == 0) {
     return reinterpret_cast<void*>(OpenCloseOnExec);
   }

@@ -5,11 +5,12 @@
 //
 // Invariants: (1) a page row, its descriptor and the sums above it change together, so root, block and page are touched
 // together, before the change; (2) everything that may fail (loading) comes before the first touch; (3) no page in the
-// tree is empty between commands; (4) a page above codec.bodyBytesMax holds a single item.
+// tree is empty between commands; (4) a page above codec.bodyBytesMax holds a single item, but see isOverfull().
 // A node stays valid until its page is removed, which changed() may do to `node` itself (it became empty, or small and
 // was merged); indexes are void after every change.
 
 import { assert } from '../../base/assert.js'
+import { isOverfull } from '../pages/page-row.js'
 import { StoreObject } from '../row.js'
 import type { Rows } from '../rows.js'
 import {
@@ -101,8 +102,9 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
       return
     }
     const shrank = bytes < node.bodyBytes
+    const mustSplit = isOverfull(bytes, node.bodyBytes, this.codec.bodyBytesMax)
     this.#account(node, page)
-    if (bytes > this.codec.bodyBytesMax) this.#split(node, page)
+    if (mustSplit) this.#split(node, page)
     else if (shrank && bytes < this.codec.bodyBytesMax * MERGE_BELOW) this.#mergePages(node)
   }
 

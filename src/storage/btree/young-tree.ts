@@ -8,6 +8,7 @@
 // that are resident, and they lie in the last two blocks; (3) a block is dirty only while one of its pages is.
 
 import { assert } from '../../base/assert.js'
+import { isOverfull } from '../pages/page-row.js'
 import type { StoreObject } from '../row.js'
 import type { Rows } from '../rows.js'
 import { ByteReader } from '../pages/byte-reader.js'
@@ -143,7 +144,7 @@ export class YoungTree<K, P extends Page<K>> implements TreeIdentity<K, P> {
 
   changed(node: PageNode<K, P>): void {
     const { count, bodyBytes } = this.page(node)
-    assert(count === 1 || bodyBytes <= this.codec.bodyBytesMax, 'a page that is too large holds one item')
+    assert(count === 1 || !isOverfull(bodyBytes, node.bodyBytes, this.codec.bodyBytesMax), 'a large page has one item')
     const block = this.#blocks.at(-1)
     if (block !== undefined) {
       block.count += count - node.count

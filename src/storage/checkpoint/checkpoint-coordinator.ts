@@ -44,6 +44,8 @@ export interface CoordinatorParts extends CheckpointEvents {
   readonly clock: Clock
   readonly writer: CheckpointSink
   readonly disk: DiskSpace
+  /** Of the store's file. */
+  readonly pageBytes: number
   readonly sink: JournalSink
   readonly dirty: DirtyRows
   readonly ids: ObjectIds
@@ -95,7 +97,7 @@ export class CheckpointCoordinator {
     this.#snapshotSequence = position.sequence
     this.checkpoints = new Checkpoints(this.#checkpointHost(), parts.dirty, parts.writer, parts.clock, parts.log)
     this.backlog = new Backlog(this.#backlogHost(), parts.onRelieved ?? (() => undefined))
-    this.memory = new DirtyMemory(parts.dirty, parts.ids)
+    this.memory = new DirtyMemory(parts.dirty, parts.ids, parts.pageBytes)
     this.throttle = new WriteThrottle({
       clock: parts.clock,
       poll: () => {
@@ -207,6 +209,7 @@ export class CheckpointCoordinator {
   #checkpointHost(): CheckpointHost {
     const { sink, ids, arena, cache, took } = this.#parts
     return {
+      pageBytes: this.#parts.pageBytes,
       canCut: () =>
         this.#replayPoint !== undefined || (sink.opened?.betweenTicks === true && sink.staging.holders === 0),
       hasNews: () => this.#replayPoint !== undefined || this.#hasChanges(),

@@ -44,6 +44,8 @@ export interface ExtraRow {
 export type CheckpointWork = 'checkpoint-cut' | 'checkpoint-slice'
 
 export interface CheckpointHost {
+  /** Of the store's file. */
+  readonly pageBytes?: number
   /** True when a cut may be made now. */
   canCut(): boolean
   /** False when a checkpoint would change nothing. */
@@ -227,7 +229,7 @@ export class Checkpoints {
       return
     }
     this.#dirty.encoded()
-    this.#host.onEncoded(Math.min(this.#packedBytes, cut.rows.length * LMDB_PAGE_BYTES))
+    this.#host.onEncoded(Math.min(this.#packedBytes, cut.rows.length * (this.#host.pageBytes ?? LMDB_PAGE_BYTES)))
     this.#thread.send(this.#pack.take(), 'commit', RECLAIM_ROWS_PER_RUN)
   }
 

@@ -1,7 +1,7 @@
 // Estimates the memory that the changes since the last snapshot point need: on the main thread until they are clean,
 // and in the LMDB transaction that writes them.
 
-import { LMDB_PAGE_BYTES, Table, TABLE_COUNT } from '../row.js'
+import { Table, TABLE_COUNT } from '../row.js'
 import type { DirtyRows } from './dirty-rows.js'
 import type { ObjectIds } from './object-ids.js'
 
@@ -27,6 +27,7 @@ export class DirtyMemory {
   limits: DirtyLimits = { pinnedBytes: Infinity, transactionBytes: Infinity }
   readonly #dirty: DirtyRows
   readonly #ids: ObjectIds
+  readonly #pageBytes: number
   /** By table: records that may each lie in a different LMDB page. */
   readonly #scattered = new Float64Array(TABLE_COUNT)
   #classified = 0
@@ -35,7 +36,9 @@ export class DirtyMemory {
   #snapshotPinnedBytes = 0
   #pinnedBytes = 0
 
-  constructor(dirty: DirtyRows, ids: ObjectIds) {
+  /** @param pageBytes of the store's file */
+  constructor(dirty: DirtyRows, ids: ObjectIds, pageBytes: number) {
+    this.#pageBytes = pageBytes
     this.#dirty = dirty
     this.#ids = ids
   }
@@ -66,9 +69,9 @@ export class DirtyMemory {
   transactionRatio(journaledBytes: number, treeBytes: readonly number[], loadedBytes = Infinity): number {
     const records = Math.min(this.#recordBytes(journaledBytes), loadedBytes)
     let copied = 0
-    for (let i = 0; i < TABLE_COUNT; i++) copied += Math.min(this.#scattered[i] * LMDB_PAGE_BYTES, treeBytes[i])
+    for (let i = 0; i < TABLE_COUNT; i++) copied += Math.min(this.#scattered[i] * this.#pageBytes, treeBytes[i])
     const slack = Math.min(journaledBytes, records) * PAGE_SLACK
-    const small = Math.min(records + slack, this.#dirty.count * LMDB_PAGE_BYTES)
+    const small = Math.min(records + slack, this.#dirty.count * this.#pageBytes)
     const { transactionBytes, retainedBytes = Infinity } = this.limits
     return Math.max((copied + Math.max(records, small)) / transactionBytes, (copied + small) / retainedBytes)
   }

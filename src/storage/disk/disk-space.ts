@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { Log } from '../../base/log.js'
 import type { Environment } from '../lmdb/environment.js'
 import { DATA_FILE } from '../lmdb/store-files.js'
-import { LMDB_PAGE_BYTES, Table } from '../row.js'
+import { Table } from '../row.js'
 import { isSpaceFailure, MAP_FULL } from '../system-error.js'
 import { DiskReserve } from './disk-reserve.js'
 import { clamp, defaultReserve, hardAllowance, headroomOf, judge, softAllowance } from './space-policy.js'
@@ -124,7 +124,7 @@ export class DiskSpace {
 
   /** Disk space that a checkpoint of these changes needs, about: LMDB copies each page that it changes. */
   checkpointCost(bytes: number, rows: number): number {
-    this.#latestCost = bytes + Math.min(rows * LMDB_PAGE_BYTES, this.#usedBytes)
+    this.#latestCost = bytes + Math.min(rows * this.#parts.environment.pageBytes, this.#usedBytes)
     return this.#latestCost
   }
 

@@ -3,6 +3,7 @@
 import { fstatSync, ftruncateSync, statfsSync, statSync } from 'node:fs'
 import { constants } from 'node:os'
 import { isOutOfSpace, writeAll } from '../../base/durable-file.js'
+import { addon } from '../../native/addon.js'
 import { reserveRoom } from '../../native/journal-write.js'
 
 const CHUNK_BYTES = 1 << 20
@@ -17,7 +18,9 @@ export interface Volume {
 export function volumeOf(path: string): Volume {
   const { blocks, bavail, bsize } = statfsSync(path)
   if (blocks === 0) return { totalBytes: Number.MAX_SAFE_INTEGER, freeBytes: Number.MAX_SAFE_INTEGER }
-  return { totalBytes: blocks * bsize, freeBytes: bavail * bsize }
+  const fragmentBytes = addon.fragmentBytes(Buffer.from(path))
+  const unit = fragmentBytes > 0 ? fragmentBytes : bsize
+  return { totalBytes: blocks * unit, freeBytes: bavail * unit }
 }
 
 /** 0 for a missing file. */

@@ -12,18 +12,12 @@ import { guardMapped, restorePages, unguardMapped } from '../../native/bus-error
 import { crc32c } from '../../native/crc32c.js'
 import { lmdb } from './binding.js'
 import { BorrowedRows } from './borrowed-rows.js'
-import { Table } from '../row.js'
+import { LMDB_PAGE_BYTES, Table } from '../row.js'
 import type { BorrowedRow } from '../rows.js'
 import { isCorruption, isDisabled, readError } from './lmdb-errors.js'
+import { canGrowMap } from './map-size.js'
 import { damagedStore } from './meta-pages.js'
-import {
-  commitStoreFiles,
-  DATA_FILE,
-  isAddressSpaceLimited,
-  mapSizeFor,
-  prepareStoreFiles,
-  READERS_MAX,
-} from './store-files.js'
+import { commitStoreFiles, DATA_FILE, prepareStoreFiles, READERS_MAX } from './store-files.js'
 import { rowName, TABLE_NAMES } from './table-name.js'
 
 /** What the store's file holds, in whole pages of LMDB. */
@@ -76,6 +70,8 @@ export class Environment {
   readonly tables: Tables
   /** The size that the file must not exceed because a larger map would not fit the address space, or Infinity. */
   readonly fileBytesMax: number
+  /** LMDB_PAGE_BYTES, unless the store was created with the page size of its system. */
+  readonly pageBytes: number
   readonly #borrowed: BorrowedRows[] = []
   readonly #folder: string
   #guarded = false
@@ -94,8 +90,8 @@ export class Environment {
     const { open } = lmdb()
     if (use !== 'write') {
       addon.boundLmdbErrors()
-      prepareStoreFiles(folder, use === 'both')
-      mapBytes ??= mapSizeFor(folder, use === 'both')
+      const fitting = prepareStoreFiles(folder, use === 'both')
+      mapBytes ??= fitting
     }
     const untyped = { permissionsMode: FILE_MODE }
     // No overlapping sync: a checkpoint is committed when it is on the device, and not before.
@@ -103,6 +99,7 @@ export class Environment {
       path: folder,
       noSubdir: false,
       mapSize: mapBytes ?? 0,
+      pageSize: LMDB_PAGE_BYTES,
       ...untyped,
       maxDbs: TABLE_NAMES.length + 1,
       maxReaders: READERS_MAX,
@@ -119,7 +116,9 @@ export class Environment {
       void this.root.close()
       throw error
     }
-    this.fileBytesMax = isAddressSpaceLimited() ? (this.root.getStats() as RootStats).mapSize : Infinity
+    const { mapSize, pageSize } = this.root.getStats() as RootStats
+    this.fileBytesMax = canGrowMap(join(folder, DATA_FILE), mapSize) ? Infinity : mapSize
+    this.pageBytes = pageSize
     // An open read transaction would keep the writer from reusing pages.
     this.refresh()
   }

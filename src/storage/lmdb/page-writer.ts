@@ -2,16 +2,14 @@
 // Readers need not know: lmdb tells the two forms apart by the first byte.
 
 import type { Database } from 'lmdb'
-import { LMDB_PAGE_BYTES, Table } from '../row.js'
+import { LMDB_OVERFLOW_HEADER_BYTES, Table } from '../row.js'
 import type { Environment } from './environment.js'
 import { TABLE_NAMES } from './table-name.js'
 
 /** A value that begins with this byte or a higher one is taken for a compressed one. */
 const COMPRESSED_MARK = 250
-/** These sizes occupy whole LMDB pages, so only a whole page counts as saved. Others are always compressed. */
-const BYTES_MIN = LMDB_PAGE_BYTES
-const BYTES_MAX = 4 * LMDB_PAGE_BYTES
-const OVERFLOW_HEADER_BYTES = 16
+/** Values of one LMDB page up to this many save space only by whole pages. Others are always compressed. */
+const PAGES_MAX = 4
 /** Failures in a row before pages are skipped, and how many are skipped between two further attempts. */
 const FAILURES_MIN = 8
 const SKIPPED_PAGES = 12
@@ -19,17 +17,20 @@ const SKIPPED_PAGES = 12
 export class PageWriter {
   readonly #compressed: Database<Buffer, Buffer>
   readonly #plain: Database<Buffer, Buffer>
+  readonly #pageBytes: number
   #failures = 0
   #skipsLeft = 0
 
-  constructor({ root, tables }: Environment) {
+  constructor({ root, tables, pageBytes }: Environment) {
+    this.#pageBytes = pageBytes
     this.#compressed = tables[Table.Pages]
     this.#plain = root.openDB(TABLE_NAMES[Table.Pages], { encoding: 'binary', keyEncoding: 'binary' })
   }
 
   /** Call inside a write transaction. */
   put(key: Buffer, value: Buffer): void {
-    const maySkip = value.length >= BYTES_MIN && value.length < BYTES_MAX && value[0] < COMPRESSED_MARK
+    const pages = value.length / this.#pageBytes
+    const maySkip = pages >= 1 && pages < PAGES_MAX && value[0] < COMPRESSED_MARK
     if (maySkip && this.#skipsLeft > 0) {
       this.#skipsLeft--
       this.#plain.putSync(key, value)
@@ -38,11 +39,11 @@ export class PageWriter {
     this.#compressed.putSync(key, value)
     if (!maySkip) return
     const storedBytes = this.#plain.getBinaryFast(key)?.length ?? 0
-    this.#failures = pagesFor(storedBytes) < pagesFor(value.length) ? 0 : this.#failures + 1
+    this.#failures = this.#pagesFor(storedBytes) < this.#pagesFor(value.length) ? 0 : this.#failures + 1
     if (this.#failures >= FAILURES_MIN) this.#skipsLeft = SKIPPED_PAGES
   }
-}
 
-function pagesFor(bytes: number): number {
-  return Math.ceil((bytes + OVERFLOW_HEADER_BYTES) / LMDB_PAGE_BYTES)
+  #pagesFor(bytes: number): number {
+    return Math.ceil((bytes + LMDB_OVERFLOW_HEADER_BYTES) / this.#pageBytes)
+  }
 }

@@ -10,13 +10,12 @@
 //     12     .  body
 
 import { CorruptionError } from '../../base/errors.js'
-import { LentImage, LMDB_PAGE_BYTES } from '../row.js'
+import { LentImage, LMDB_OVERFLOW_HEADER_BYTES, LMDB_PAGE_BYTES } from '../row.js'
 
 export const PAGE_HEADER = { MAGIC: 0, KIND: 2, VERSION: 3, COUNT: 4, BODY_BYTES: 8, BODY: 12 } as const
 const MAGIC = 0x4d50
 const VERSION = 1
 const CHECKSUM_BYTES = 4
-const LMDB_OVERFLOW_HEADER_BYTES = 16
 
 /**
  * The largest body whose row fills `lmdbPages` whole pages of LMDB: values above half an LMDB page occupy whole ones,
@@ -24,6 +23,14 @@ const LMDB_OVERFLOW_HEADER_BYTES = 16
  */
 export function bodyBytesFilling(lmdbPages: number): number {
   return lmdbPages * LMDB_PAGE_BYTES - LMDB_OVERFLOW_HEADER_BYTES - CHECKSUM_BYTES - PAGE_HEADER.BODY
+}
+
+/** Stores hold pages that were filled to 8 bytes more than bodyBytesFilling() gives. */
+const STORED_EXCESS_BYTES = 8
+
+/** Whether a page must be split after a change. One that was stored slightly too large stays whole unless it grows. */
+export function isOverfull(bodyBytes: number, bodyBytesBefore: number, bodyBytesMax: number): boolean {
+  return bodyBytes > bodyBytesMax + (bodyBytes > bodyBytesBefore ? 0 : STORED_EXCESS_BYTES)
 }
 
 export function encodePageRow(kind: number, count: number, body: Buffer): Buffer {

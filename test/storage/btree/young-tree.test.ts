@@ -131,3 +131,21 @@ t.test('of pages that have left memory it keeps no nodes', async t => {
   t.same(nodes.map(node => node.deref()).filter(node => node !== undefined).length, 1)
   t.equal(young.last()?.pageNo, PAGES)
 })
+
+t.test('a page that was stored 8 bytes above the maximum is split only when it grows', async t => {
+  for (const isYoung of [true, false]) {
+    const [rows, codec] = [new MemoryRows(), { ...wireCodec }]
+    const tree = isYoung ? new YoungTree(rows, OWNER, codec) : new OrderedPages(rows, OWNER, codec, () => undefined)
+    for (let i = 0; i < PER_PAGE; i++) append(tree)
+    rows.flushAndEvict()
+    const node = tree.last()!
+    codec.bodyBytesMax = node.bodyBytes - 8
+    const page = tree.willChange(node)
+    tree.changed(node)
+    t.equal(tree.last()!.count, PER_PAGE)
+    if (isYoung) continue
+    page.append(idOf(9), 1, FIELDS, 0, FIELDS.length)
+    tree.changed(node)
+    t.same([tree.count, tree.last()!.count], [3, 1])
+  }
+})

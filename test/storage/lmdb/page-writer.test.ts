@@ -1,6 +1,7 @@
 import t from 'tap'
 import { Environment, sealValue, VALUE_CRC_BYTES } from '../../../src/storage/lmdb/environment.js'
 import { PageWriter } from '../../../src/storage/lmdb/page-writer.js'
+import { bodyBytesFilling, encodePageRow } from '../../../src/storage/pages/page-row.js'
 import { idKey, Table } from '../../../src/storage/row.js'
 import { seeded } from '../../support/seeded.js'
 import { temporaryFolder } from '../wal/journal-fixture.js'
@@ -37,5 +38,19 @@ t.test('compression pauses for random pages and resumes for others, and all read
     value.subarray(0, -VALUE_CRC_BYTES).equals(environment.read(Table.Pages, idKey(i + 1))!)
   t.ok(isIntact(values[9], 9), 'a plain page as the first read')
   t.ok(values.every(isIntact))
+  await environment.close()
+})
+
+t.test('a full page takes its whole pages of LMDB, and one byte more takes another', async t => {
+  const environment = new Environment(temporaryFolder(t))
+  const pagesTaken = (bodyBytes: number): number => {
+    const value = Buffer.concat([encodePageRow(1, 1, Buffer.alloc(bodyBytes)), Buffer.alloc(VALUE_CRC_BYTES)])
+    environment.tables[Table.Blocks].putSync(idKey(1), value)
+    const { tables, treeBytes } = environment.space()
+    return (tables[Table.Blocks].bytes - treeBytes[Table.Blocks]) / environment.pageBytes
+  }
+  for (const pages of [1, 2, 4]) {
+    t.same([pagesTaken(bodyBytesFilling(pages)), pagesTaken(bodyBytesFilling(pages) + 1)], [pages, pages + 1])
+  }
   await environment.close()
 })

@@ -31,6 +31,6 @@ t.test('a row that is not what is expected is refused by name', async t => {
 t.test('a full page fills whole pages of LMDB, with its own header, the checksum and the header of LMDB', async t => {
   for (const pages of [1, 2, 4]) {
     const row = encodePageRow(1, 1, Buffer.alloc(bodyBytesFilling(pages)))
-    t.equal(row.length + 4 + 16, pages * 4096)
+    t.equal(row.length + 4 + 24, pages * 4096)
   }
 })

@@ -155,7 +155,7 @@ t.test('pushing fills pages, at both ends', async t => {
     const before = rows.rowCount(Table.Pages)
     for (let i = 0; i < 10_000; i++) list[push](Buffer.alloc(99))
     rows.flush()
-    // 81 elements of 100 bytes to a page of 8,160.
+    // 81 elements of 100 bytes to a page of 8,152.
     t.ok(rows.rowCount(Table.Pages) - before <= 10_000 / 81 + 2, `${rows.rowCount(Table.Pages) - before} pages`)
   }
 })

@@ -1,0 +1,15 @@
+// What Node does not tell about files on every supported version.
+#pragma once
+
+#include <cstddef>
+
+namespace millrace {
+
+// Bytes of the unit in which the file system of `path` counts its blocks, or -errno. It is not the preferred transfer
+// size that Node reports as bsize: on virtiofs the two differ by a factor of 256.
+long FragmentBytes(const char* path);
+
+// Maps `bytes` of a file as LMDB does, and unmaps them. 0, or -errno.
+int ProbeFileMap(int fd, size_t bytes);
+
+}  // namespace millrace
