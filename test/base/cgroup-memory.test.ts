@@ -3,7 +3,8 @@ import { CgroupMemory } from '../../src/base/cgroup-memory.js'
 
 const V2 = '30 25 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw\n'
 const v1 = (root: string): string =>
-  `39 36 0:35 ${root} /cg/cpu rw - cgroup cgroup rw,cpu\n40 36 0:36 ${root} /cg/my\\040memory rw - cgroup cgroup rw,memory\n`
+  `39 36 0:35 ${root} /cg/cpu rw - cgroup cgroup rw,cpu\n` +
+  `40 36 0:36 ${root} /cg/my\\040memory rw - cgroup cgroup rw,memory\n`
 const UNLIMITED = '9223372036854771712\n'
 
 function limitsOf(files: Record<string, string>, runtimeLimit?: number): number[][] {
