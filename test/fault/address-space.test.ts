@@ -19,7 +19,8 @@ const shim = preload(
   `#include <sys/mman.h>
   #include <sys/syscall.h>
   void* mmap(void* at, size_t bytes, int protection, int flags, int fd, off_t offset) {
-    if (fd >= 0 && (flags & MAP_SHARED) && bytes >> 20 >= atol(getenv("REFUSED_MIB"))) return errno = ENOMEM, MAP_FAILED;
+    int is_refused = fd >= 0 && (flags & MAP_SHARED) && bytes >> 20 >= atol(getenv("REFUSED_MIB"));
+    if (is_refused) return errno = ENOMEM, MAP_FAILED;
     return (void*)syscall(SYS_mmap, at, bytes, protection, flags, fd, offset);
   }
   void* mmap64(void* at, size_t bytes, int protection, int flags, int fd, off64_t offset) {

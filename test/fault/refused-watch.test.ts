@@ -16,7 +16,7 @@ import { tempDir } from '../support/temp-dir.js'
 t.setTimeout(120_000)
 const [ADD, DEL, MOD] = [1, 2, 3]
 
-/** The file TRIGGER-<operation>-<n> makes the n-th such call from then on fail. As in the kernel, EEXIST comes first. */
+/** The file TRIGGER-<operation>-<n> makes the n-th such call fail. As in the kernel, EEXIST comes first. */
 const shim = preload(
   t,
   `#include <sys/epoll.h>
