@@ -50,7 +50,8 @@ export class Instance {
   static async start(values: Partial<ConfigValues>, clock: Clock): Promise<Instance> {
     const instance = new Instance()
     instance.server = await MillraceServer.start({
-      config: new Config({ port: 0, bind: ['127.0.0.1'], enableDebugCommand: 'yes', ...values }),
+      // A scrub's child process would not follow the virtual clock.
+      config: new Config({ port: 0, bind: ['127.0.0.1'], enableDebugCommand: 'yes', scrubInterval: 0, ...values }),
       log: createLog('warning', { write: line => void instance.#warnings.push(line) }),
       clock,
       journalFiles,

@@ -2,6 +2,7 @@
 // shard's primary carries on after a crash. See docs/design/resharding.md.
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { CorruptionError } from '../../base/errors.js'
 import { hashSlot } from '../../base/hash-slot.js'
 import type { SlotMoves } from '../../commands/table/slot-moves.js'
 import type { KeyScope } from '../../keyspace/key-scope.js'
@@ -159,6 +160,7 @@ export class Resharding implements SlotMoves, KeyScope {
         await (plan.phase === 'copy' ? this.#send(signal) : this.#cleanUp(plan, signal))
       } catch (error) {
         if (signal.aborted) break
+        if (error instanceof CorruptionError) this.#parts.dataset.integrity.report(error.message)
         this.#progress = newProgress('retrying')
         this.#report(`The move of slots ${formatSpans(plan.moves[0].slots)} will be retried`, error as Error)
       }
