@@ -82,26 +82,7 @@ function Shard({ shard }: { shard: ClusterShard }): ReactNode {
   )
 }
 
-function Topology({
-  enabled,
-  etcdConnected,
-  etcdWritable,
-  conflict,
-  keysOutsideSlots = 0,
-  shards,
-}: Cluster): ReactNode {
-  const nodes = shards.flatMap(shard => shard.nodes)
-  if (!enabled) {
-    return (
-      <Card title="Replication">
-        <Nodes nodes={nodes} />
-        <footer className="muted">
-          Cluster mode is off. Add a replica with <code>--replicaof</code>, or try shards with{' '}
-          <code>millrace cluster dev</code>.
-        </footer>
-      </Card>
-    )
-  }
+function Troubles({ etcdConnected, etcdWritable, conflict, keysOutsideSlots = 0 }: Cluster): ReactNode {
   return (
     <>
       {conflict !== undefined && (
@@ -124,6 +105,27 @@ function Topology({
           Healthy shards keep serving, but failover needs etcd, and this view may be out of date.
         </Notice>
       )}
+    </>
+  )
+}
+
+function Topology(cluster: Cluster): ReactNode {
+  const { enabled, shards } = cluster
+  const nodes = shards.flatMap(shard => shard.nodes)
+  if (!enabled) {
+    return (
+      <Card title="Replication">
+        <Nodes nodes={nodes} />
+        <footer className="muted">
+          Cluster mode is off. Add a replica with <code>--replicaof</code>, or try shards with{' '}
+          <code>millrace cluster dev</code>.
+        </footer>
+      </Card>
+    )
+  }
+  return (
+    <>
+      <Troubles {...cluster} />
       {shards.length > 0 && !nodes.some(node => node.self) && (
         <Notice tone="neutral" title="This node is a spare">
           Give it a role with <code>millrace cluster add</code>.

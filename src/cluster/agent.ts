@@ -109,7 +109,7 @@ export class ClusterAgent implements LocalNode {
       standing: () => ({
         incarnation: identity.incarnation,
         sequence: parts.replication.sequence,
-        confirmed: guard.journal.claim(this.shard)?.sequence ?? 0,
+        confirmed: guard.claim(this.shard)?.sequence ?? 0,
         lostUpTo: guard.journal.lostUpTo ?? 0,
         restarted: !this.#hasServed && this.#values.clusterTestEvidence,
       }),
@@ -216,7 +216,7 @@ export class ClusterAgent implements LocalNode {
       evidence: guard.evidence,
       conflict: guard.notice(this.store.topology)?.reason,
       journal: this.#journal,
-      claim: guard.journal.claim(guard.evidence?.shard),
+      claim: guard.claim(guard.evidence?.shard),
       lostUpTo: guard.journal.lostUpTo,
       keys: keysBySlot(this.#parts),
     }

@@ -39,13 +39,8 @@ export class ShardLinks implements ShardHooks {
 
   get membership(): string {
     const { node, identity, guard } = this.#parts
-    const claim = guard.journal.claim(node.shard)
+    const claim = guard.claim(node.shard)
     return [node.shard?.id, node.shard?.epoch, node.id, identity.incarnation, claim && formatClaim(claim)].join(':')
-  }
-
-  /** A repair has left keys out, although the journal's position is the same. */
-  get needsFullSync(): boolean {
-    return this.#parts.guard.evidence?.copy === 'repair'
   }
 
   accept(membership: string, open: () => JournalSender): void {

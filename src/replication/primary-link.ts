@@ -116,7 +116,7 @@ export class PrimaryLink {
     if (parts.shard !== undefined && (await socket.call(['REPLCONF', 'cluster', parts.shard.membership])) !== '+OK') {
       throw new Error('the server at that address is not a cluster node')
     }
-    const id = this.#wantsFullSync || parts.shard?.needsFullSync === true ? '?' : receiver.id
+    const id = this.#wantsFullSync ? '?' : receiver.id
     const psync = ['PSYNC', id, id === '?' ? -1 : receiver.offset + 1]
     const reply = await socket.call(this.#handover === undefined ? psync : [...psync, 'FAILOVER'])
     if (!reply.startsWith('+')) throw new Error(`the primary answered: ${reply}`)

@@ -10,7 +10,6 @@ export interface ShardHooks {
   readonly writeRefusal: string | undefined
   /** What this node sends its primary as `REPLCONF cluster`. */
   readonly membership: string
-  readonly needsFullSync: boolean
   /** Calls `open` if the replica belongs to this primary and epoch. @throws ReplyError */
   accept(membership: string, open: () => JournalSender): void
   /** A replica is about to tell its primary that it has the records up to `sequence`. */

@@ -59,19 +59,19 @@ export function formatPlan({ shards, ranges, cleanups, notes, risks }: RecoveryP
   const nameOf = (id: string): string => shards.find(({ record }) => record.id === id)!.best.address
   const lines = shards.flatMap(({ record, isKept, best, copies, absent }) => {
     const slots = ranges.filter(({ shard }) => shard === record.id).map(({ from, to }): Span => [from, to])
+    const epoch = `${isKept ? 'stays in' : 'starts'} epoch ${record.epoch}`
     const line = (address: string, role: string, facts: string): string =>
       `  ${address.padEnd(21)} ${role.padEnd(8)} ${facts}`
     return [
-      `Shard ${record.id}: ${isKept ? 'stays in' : 'starts'} epoch ${record.epoch}, slots ${formatSpans(slots) || 'none'}`,
+      `Shard ${record.id}: ${epoch}, slots ${formatSpans(slots) || 'none'}`,
       line(best.address, 'primary', describe(best)),
       ...copies.filter(copy => copy !== best).map(copy => line(copy.address, 'replica', describe(copy))),
       ...absent.map(({ host, port, tlsPort }) => line(`${host}:${port || tlsPort}`, 'replica', 'did not answer')),
     ]
   })
   for (const { source, target, slots } of cleanups) {
-    lines.push(
-      `Note: ${nameOf(source)} deletes what a move left it of slots ${formatSpans(slots)}; ${nameOf(target)} has them`,
-    )
+    const what = `what a move left it of slots ${formatSpans(slots)}`
+    lines.push(`Note: ${nameOf(source)} deletes ${what}; ${nameOf(target)} has them`)
   }
   const all = [...lines, ...notes.map(note => `Note: ${note}`), ...risks.map(risk => `MAY LOSE WRITES: ${risk}`)]
   return all.map(line => `${printable(line)}\n`).join('')

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import type { NodeAccount } from '../../cluster/evidence/account.js'
-import { covers, isWaived } from '../../cluster/evidence/claim.js'
+import { claimOf, covers, isWaived } from '../../cluster/evidence/claim.js'
 import type { ShardEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { isSameData } from '../../cluster/failover/identity.js'
 import { compareHealth } from '../../cluster/failover/preference.js'
@@ -149,16 +149,28 @@ function doubtAbout(best: Copy, { copies }: Group, shard: ShardRecord, answered:
   const { address, node, journal, evidence } = best
   const silent = shard.nodes.filter(id => !answered.has(id))
   const incarnation = shard.inSync[node.id]
+  const isIntact = copies.some(member => isMember(member, shard) && (member === best || hasAllOf(best, member, shard)))
   if (evidence?.copy !== undefined || (evidence?.held === undefined && hasKeys(best))) return undefined
-  if (incarnation === undefined || !isSameData(incarnation, node.incarnation)) {
+  if (!isIntact && (incarnation === undefined || !isSameData(incarnation, node.incarnation))) {
     return `${address} was not in sync, and no node that was has its data`
   }
   if (silent.length >= minInSync({ clusterMinInSync: best.minInSync }, shard)) {
     return `${silent.length} of its ${shard.nodes.length} nodes did not answer, and may have gone on without the others`
   }
-  if (incarnation === node.incarnation) return undefined
+  if (isIntact) return undefined
   const isShort = copies.some(({ lostUpTo = 0 }) => lostUpTo > journal.sequence)
   return isShort || silent.some(id => id in shard.inSync) ? `the journal of ${address} has lost records` : undefined
+}
+
+function isMember({ node }: Copy, shard: ShardRecord): boolean {
+  return shard.inSync[node.id] === node.incarnation
+}
+
+/** Of what may have been acknowledged. Only a primary knows exactly how much that is. */
+function hasAllOf({ journal }: Copy, member: Copy, shard: ShardRecord): boolean {
+  const all = { promised: 0, confirmed: member.journal.sequence, epoch: shard.epoch }
+  const claim = member.node.id === shard.primary ? member.claim : claimOf(member.journal, all, hasKeys(member))
+  return claim === undefined || covers(journal, claim)
 }
 
 /** Those whose places no other node has taken, unless waiting for them would stop writes. */

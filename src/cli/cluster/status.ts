@@ -149,7 +149,8 @@ export function formatStatus({ state, slotsServed, etcd, shards, spares, reshard
   if (resharding !== undefined) sections.push([`Resharding: ${formatResharding(resharding)}`])
   if (etcd === 'read-only')
     sections.push(["etcd takes no writes, so no failover is possible; see a node's CLUSTER INFO"])
-  return `${sections.flat().map(printable).join('\n')}\nCluster ${state}: ${slotsServed} of ${SLOT_COUNT} slots accept writes\n`
+  sections.push([`Cluster ${state}: ${slotsServed} of ${SLOT_COUNT} slots accept writes`])
+  return `${sections.flat().map(printable).join('\n')}\n`
 }
 
 function formatNode({ address, role, inSync, online, diskFull, corrupt, keys, lag, error }: NodeStatus): string {

@@ -96,6 +96,11 @@ export class EvidenceGuard {
     return objection && `node ${objection.node} says: ${objection.reason}; ${RECOVER_ADVICE}`
   }
 
+  /** A repair begins another history, from part of a directory that the operator still has. */
+  claim(shard: ShardRecord | undefined): Claim | undefined {
+    return this.evidence?.copy === 'repair' ? undefined : this.journal.claim(shard)
+  }
+
   /** On a primary: why the replica `id` must keep its data. A confirmed record that is missing halts the shard. */
   objection(id: string, claim: Claim, shard: ShardRecord): string | undefined {
     if (covers(this.#data.journal(), claim) || isWaived(claim, shard)) return undefined
