@@ -2,18 +2,15 @@
 // It is synchronous throughout, so LMDB serves all of it from one read transaction.
 
 import { CorruptionError } from '../base/errors.js'
-import { DatabaseMap } from '../keyspace/database-map.js'
-import { decodeDirectoryRow, DIRECTORY_KEY } from '../keyspace/directory-row.js'
-import type { DirectoryRow } from '../keyspace/directory-row.js'
 import { Libraries } from '../keyspace/libraries.js'
+import { StoredKeys } from '../keyspace/stored-keys.js'
+import type { StoredKey } from '../keyspace/stored-keys.js'
 import { updateCrc64 } from '../native/rdb.js'
 import { ReadRows } from '../storage/read-rows.js'
-import { Table } from '../storage/row.js'
 import type { Rows } from '../storage/rows.js'
 import type { HashValue } from '../types/hash/hash-value.js'
 import type { KeyValue } from '../types/key-value.js'
-import { Stream, streamType } from '../types/stream/stream.js'
-import { typeByCode } from '../types/types.js'
+import { Stream } from '../types/stream/stream.js'
 import { CRC64_BYTES } from './crc64.js'
 import { writeValue } from './dump-payload.js'
 import { RDB_VERSION } from './rdb-dialect.js'
@@ -35,11 +32,6 @@ export interface ExportOptions {
   onKey?(): void
 }
 
-interface StoredKey {
-  readonly database: number
-  readonly row: DirectoryRow
-}
-
 /** The file gets the oldest version that holds what the dialect allows. @throws CorruptionError naming the key */
 export function exportRdb(
   store: Pick<Rows, 'read' | 'scan'>,
@@ -47,8 +39,8 @@ export function exportRdb(
 ): { keys: number; version: number } {
   const rows = new ReadRows(store)
   rows.cache.bytesMax = CACHE_BYTES
-  const allKeys = (): Iterable<StoredKey> => (options.functionsOnly === true ? [] : storedKeys(rows))
-  const version = versionFor(rows, allKeys(), options.dialect)
+  const allKeys = (): Iterable<StoredKey> => (options.functionsOnly === true ? [] : new StoredKeys(rows).all())
+  const version = versionFor(allKeys(), options.dialect)
   const sum = Buffer.alloc(CRC64_BYTES)
   const writer = new RdbWriter(Infinity, options.dialect, bytes => {
     updateCrc64(bytes, sum)
@@ -68,13 +60,13 @@ export function exportRdb(
       writer.u8(OPCODE.DATABASE)
       writer.length((database = key.database))
     }
-    if (key.row.expireAtMs !== 0) {
+    if (key.expireAtMs !== 0) {
       writer.u8(OPCODE.EXPIRE_MS)
-      writer.int64(Math.floor(key.row.expireAtMs))
+      writer.int64(Math.floor(key.expireAtMs))
     }
-    writer.key = key.row.name
+    writer.key = key.name
     writer.onLoss = what => options.onLoss(what, describe(key))
-    withValue(rows, key, value => writeValue(writer, value))
+    withValue(key, value => writeValue(writer, value))
     keys++
     options.onKey?.()
   }
@@ -84,12 +76,12 @@ export function exportRdb(
   return { keys, version }
 }
 
-function versionFor(rows: Rows, keys: Iterable<StoredKey>, dialect: Dialect): number {
+function versionFor(keys: Iterable<StoredKey>, dialect: Dialect): number {
   if (dialect.version === RDB_VERSION.VALKEY || !dialect.fieldExpiry) return dialect.version
   let version = RDB_VERSION.BASE
   for (const key of keys) {
-    if (key.row.typeCode !== streamType.code && key.row.fieldsExpireAtMs === 0) continue
-    withValue(rows, key, value => {
+    if (key.type !== 'stream' && key.fieldsExpireAtMs === 0) continue
+    withValue(key, value => {
       if (value instanceof Stream) version = Math.max(version, streamVersion(value, dialect))
       else if ((value as HashValue).soonestExpiryMs > 0) version = Math.max(version, RDB_VERSION.FIELD_EXPIRY)
     })
@@ -98,23 +90,10 @@ function versionFor(rows: Rows, keys: Iterable<StoredKey>, dialect: Dialect): nu
   return version
 }
 
-function* storedKeys(rows: Rows): Generator<StoredKey, void, undefined> {
-  const map = new DatabaseMap(rows, 0)
-  map.load(0)
-  const databaseOf = map.reverseLookup()
-  for (const { key, value } of rows.scan(Table.Directory, Buffer.alloc(0))) {
-    const row = decodeDirectoryRow(key, value)
-    const database = databaseOf(key.readUInt32BE(DIRECTORY_KEY.SLOT))
-    if (database !== undefined) yield { database, row }
-  }
-}
-
-function withValue(rows: Rows, key: StoredKey, use: (value: KeyValue) => void): void {
+function withValue(key: StoredKey, use: (value: KeyValue) => void): void {
   try {
-    const spec = typeByCode(key.row.typeCode)
-    if (spec === undefined) throw new CorruptionError(`type ${key.row.typeCode} is unknown`)
-    if (key.row.quarantined) throw new CorruptionError('it is quarantined')
-    const value = spec.load(rows, key.row.objectId)
+    if (key.quarantined) throw new CorruptionError('it is quarantined')
+    const value = key.load()
     use(value)
     value.unload()
   } catch (error) {
@@ -123,6 +102,6 @@ function withValue(rows: Rows, key: StoredKey, use: (value: KeyValue) => void): 
   }
 }
 
-function describe({ database, row }: StoredKey): string {
-  return `key ${quotedName(row.name)} of database ${database}`
+function describe({ database, name }: StoredKey): string {
+  return `key ${quotedName(name)} of database ${database}`
 }

@@ -4,11 +4,10 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
-import { findKey } from '../../src/cli/admin/directory-walk.js'
+import { StoredKeys } from '../../src/keyspace/stored-keys.js'
 import { dumpOf } from '../../src/rdb/dump-payload.js'
 import { ReadRows } from '../../src/storage/read-rows.js'
 import type { Store } from '../../src/storage/store.js'
-import { Stream } from '../../src/types/stream/stream.js'
 import { caughtUp, info, Proxy, startNode, until } from '../replication/harness.js'
 import type { Node } from '../replication/harness.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -46,7 +45,7 @@ t.test('an export keeps few groups, consumers and producers loaded', async t => 
   await say('SAVE')
   const encode = (key: string): { payload: Buffer; heldBytes: number } => {
     const rows = new ReadRows(server.durability as Store)
-    const payload = dumpOf(Stream.load(rows, findKey(rows, 0, key)!.objectId), Infinity)
+    const payload = dumpOf(new StoredKeys(rows).find(0, key)!.load(), Infinity)
     return { payload, heldBytes: rows.cache.heldBytes }
   }
   for (const [kind, added] of Object.entries({ consumers: 1100, producers: 50, groups: 50 })) {

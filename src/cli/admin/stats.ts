@@ -4,14 +4,14 @@ import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { StoredKeys } from '../../keyspace/stored-keys.js'
+import type { StoredKey } from '../../keyspace/stored-keys.js'
 import { placesIn } from '../../storage/data-folder.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
 import { TABLE_NAMES } from '../../storage/lmdb/table-name.js'
-import { Stream, streamType } from '../../types/stream/stream.js'
-import { typeByCode } from '../../types/types.js'
+import type { Stream } from '../../types/stream/stream.js'
 import { quoted } from '../../integrity/finding-text.js'
-import { walkDirectory } from './directory-walk.js'
 import { STORE_FILE } from './folder-check.js'
 import { ReadRows } from '../../storage/read-rows.js'
 import { parsed, toolCommand } from './tool-arguments.js'
@@ -81,12 +81,12 @@ function countKeys(environment: Environment, top: number): Pick<FolderStats, 'ke
   const rows = new ReadRows(environment)
   const keys: Record<string, Record<string, number>> = {}
   let streams: StreamStats[] = []
-  for (const { database, name, typeCode, objectId } of walkDirectory(environment, rows)) {
-    const type = typeByCode(typeCode)?.name ?? 'unknown'
+  for (const key of new StoredKeys(rows).readable(environment)) {
+    const { database, type = 'unknown' } = key
     const counts = (keys[database] ??= {})
     counts[type] = (counts[type] ?? 0) + 1
-    if (typeCode !== streamType.code) continue
-    const stats = streamStats(rows, database, name, objectId)
+    if (type !== 'stream') continue
+    const stats = streamStats(key)
     if (stats !== undefined) streams.push(stats)
     if (streams.length >= 2 * top + 1000) streams = largest(streams, top)
     rows.cache.advance()
@@ -99,9 +99,9 @@ function largest(streams: StreamStats[], top: number): StreamStats[] {
 }
 
 /** Undefined when its head or groups are damaged. */
-function streamStats(rows: ReadRows, database: number, key: string, objectId: number): StreamStats | undefined {
+function streamStats({ database, name: key, load }: StoredKey): StreamStats | undefined {
   try {
-    const stream = Stream.load(rows, objectId)
+    const stream = load() as Stream
     let pending = 0
     for (const group of stream.groups()) pending += group.pendingCount
     return { database, key, entries: stream.length, groups: stream.groupCount, pending, bytes: stream.memoryUsage() }

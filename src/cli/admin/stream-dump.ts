@@ -9,6 +9,7 @@ import { CorruptionError, UsageError } from '../../base/errors.js'
 import { compareIds, formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { StoredKeys } from '../../keyspace/stored-keys.js'
 import { viewCommand } from '../../recovery/replay.js'
 import { Request } from '../../resp/request.js'
 import { placesIn, syncPath } from '../../storage/data-folder.js'
@@ -19,9 +20,8 @@ import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb
 import type { ConsumerGroup } from '../../types/stream/groups/group.js'
 import { PendingLists } from '../../types/stream/groups/pending-lists.js'
 import type { Pending } from '../../types/stream/pel/pending.js'
-import { Stream, streamType } from '../../types/stream/stream.js'
+import type { Stream } from '../../types/stream/stream.js'
 import { quoted } from '../../integrity/finding-text.js'
-import { findKey } from './directory-walk.js'
 import { STORE_FILE } from './folder-check.js'
 import { writePolicies } from './policy-sections.js'
 import { Progress } from './progress.js'
@@ -118,15 +118,15 @@ function changesIn(journal: string, position: number, name: string): number {
 /** Returns what was written, in words. */
 function dumpStream(environment: Environment, db: number, name: string, path: string, output: ToolOutput): string {
   const rows = new ReadRows(environment)
-  const row = findKey(rows, db, name)
-  if (row === undefined) throw new UsageError(`Database ${db} has no key ${quoted(name)}.`)
-  if (row.quarantined) throw new UsageError(`The key ${quoted(name)} is quarantined: repair the folder first.`)
-  if (row.typeCode !== streamType.code) throw new UsageError(`The key ${quoted(name)} is not a stream.`)
-  const stream = Stream.load(rows, row.objectId)
+  const key = new StoredKeys(rows).find(db, name)
+  if (key === undefined) throw new UsageError(`Database ${db} has no key ${quoted(name)}.`)
+  if (key.quarantined) throw new UsageError(`The key ${quoted(name)} is quarantined: repair the folder first.`)
+  if (key.type !== 'stream') throw new UsageError(`The key ${quoted(name)} is not a stream.`)
+  const stream = key.load() as Stream
   const file = new StreamFileWriter(path, stream.policy !== undefined)
   try {
     const dump = new Dump(stream, file, rows, new Progress(output, systemClock, 'dumped % entries', stream.length))
-    const words = dump.run(name, db, row.expireAtMs)
+    const words = dump.run(name, db, key.expireAtMs)
     file.close()
     return words
   } catch (error) {

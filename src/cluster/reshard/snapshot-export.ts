@@ -6,22 +6,18 @@ import { formatDouble } from '../../base/numbers.js'
 import { wholeMs } from '../../commands/shared/expire-time.js'
 import { journaledLimits, NODE_LIMITS_COMMAND } from '../../commands/stream/node-limits.js'
 import type { WriteSettings } from '../../commands/table/settings.js'
-import { DatabaseMap } from '../../keyspace/database-map.js'
-import { decodeDirectoryRow, directoryPrefix } from '../../keyspace/directory-row.js'
-import type { DirectoryRow } from '../../keyspace/directory-row.js'
+import { StoredKeys } from '../../keyspace/stored-keys.js'
+import type { StoredKey } from '../../keyspace/stored-keys.js'
 import { quotedName } from '../../rdb/rdb-loader.js'
 import { ReadRows } from '../../storage/read-rows.js'
-import { Table } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 import { HashValue } from '../../types/hash/hash-value.js'
 import type { Content } from '../../types/hashed/fields.js'
 import type { KeyValue } from '../../types/key-value.js'
 import { ListValue } from '../../types/list/list-value.js'
 import { SetValue } from '../../types/set/set-value.js'
-import { streamType } from '../../types/stream/stream.js'
 import { PiecedString } from '../../types/string/pieced-string.js'
 import type { StringValue } from '../../types/string/string-value.js'
-import { typeByCode } from '../../types/types.js'
 import { ZsetValue } from '../../types/zset/zset-value.js'
 import { batched, EFFECT_BYTES } from './effect-batches.js'
 import type { Effect } from './effect-batches.js'
@@ -39,36 +35,33 @@ export function* exportSlots(
   yield limitsEffect(settings)
   const rows = new ReadRows(snapshot)
   rows.cache.bytesMax = CACHE_BYTES
-  const map = new DatabaseMap(rows, 1)
-  map.load(1)
-  for (const { key, value } of rows.scan(Table.Directory, directoryPrefix(map.slotOf(0)))) {
-    const row = decodeDirectoryRow(key, value)
-    if (!slots.has(hashSlot(row.name))) {
+  for (const key of new StoredKeys(rows).of(0)) {
+    if (!slots.has(hashSlot(key.name))) {
       yield undefined
       continue
     }
     try {
-      for (const effect of exportKey(rows, row, settings)) {
+      for (const effect of exportKey(rows, key, settings)) {
         yield effect
         rows.cache.advance()
       }
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
-      throw new CorruptionError(`key ${quotedName(row.name)} cannot be read: ${error.message}`)
+      throw new CorruptionError(`key ${quotedName(key.name)} cannot be read: ${error.message}`)
     }
     onKey()
   }
 }
 
-function* exportKey(rows: Rows, row: DirectoryRow, settings: WriteSettings): Generator<Effect | undefined> {
-  if (row.quarantined) throw new CorruptionError('it is quarantined')
-  if (row.typeCode === streamType.code) yield* exportStream(rows, row.name, row.objectId)
+function* exportKey(rows: Rows, key: StoredKey, settings: WriteSettings): Generator<Effect | undefined> {
+  if (key.quarantined) throw new CorruptionError('it is quarantined')
+  if (key.type === 'stream') yield* exportStream(rows, key.name, key.objectId)
   else {
-    const value = typeByCode(row.typeCode)!.load(rows, row.objectId)
-    yield* exportValue(row.name, value, settings)
+    const value = key.load()
+    yield* exportValue(key.name, value, settings)
     value.unload()
   }
-  if (row.expireAtMs !== 0) yield ['PEXPIREAT', row.name, wholeMs(row.expireAtMs)]
+  if (key.expireAtMs !== 0) yield ['PEXPIREAT', key.name, wholeMs(key.expireAtMs)]
 }
 
 function exportValue(key: string, value: KeyValue, settings: WriteSettings): Iterable<Effect | undefined> {
