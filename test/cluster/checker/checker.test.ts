@@ -1,9 +1,11 @@
-// The history checker at CI size: faults lose nothing, and the same checker finds losses once fencing is off.
+// The history checker at CI size: faults lose nothing, and the same checker finds losses once a safeguard is off.
 
 import t from 'tap'
-import { seeded } from '../../support/seeded.js'
+import { Seeded, seeded } from '../../support/seeded.js'
 import { needsEtcd, until } from '../harness.js'
 import { Checker } from './checker.js'
+import { crashAndLoseTail } from './disk-faults.js'
+import { needsEtcdctl } from './etcd-restore.js'
 
 const { seed } = seeded()
 t.comment(`SEED=${seed}`)
@@ -13,11 +15,18 @@ t.test('nothing acknowledged or delivered is lost', needsEtcd, async t => {
   const checker = await Checker.start(t, { seed, shards: 2, ...timeouts, log: line => t.comment(line) })
   await checker.startLoad()
   await checker.run({ faults: ['kill', 'isolate'], move: true })
-  await checker.run({ faults: ['block-inbound', 'pause'] })
+  await checker.run({ faults: ['block-inbound', 'pause'], etcd: 'cut-leader' })
   await checker.run({ faults: ['block-outbound', 'wipe'], etcd: 'pause-all' })
+  await checker.run({ faults: ['power-loss-of-all', 'corrupt'] })
+  await checker.run({ faults: ['kill-with-replica-over-quota', 'lose-tail'] })
+  await t.test('also when etcd is restored from before failovers and a move', needsEtcdctl, async t => {
+    const restore = { etcd: 'bumped', snapshot: 'before-faults', nodes: 'restarted' } as const
+    await checker.run({ faults: ['kill', 'isolate'], move: true, restore })
+    t.equal(checker.counts.get('etcd restores that needed recover'), 1)
+  })
   await until('every stream has been consumed', () => checker.streams.every(({ history }) => history.acks.size > 0))
   t.same(await checker.check(), [])
-  t.comment(JSON.stringify({ failovers: checker.failovers, ...checker.totals }))
+  t.comment(JSON.stringify({ failovers: checker.failovers, ...checker.totals, ...Object.fromEntries(checker.counts) }))
 })
 
 t.test('with fencing off, the checker finds what an isolated primary loses', needsEtcd, async t => {
@@ -40,4 +49,21 @@ t.test('with fencing off, the checker finds what an isolated primary loses', nee
   for (const rule of ['acknowledged XADD lost', 'delivered entry vanished', 'ID given twice'] as const) {
     t.ok(rules.has(rule), rule)
   }
+})
+
+t.test('with evidence off, the checker finds what a journal without its tail overwrites', needsEtcd, async t => {
+  const args = ['--cluster-test-evidence', 'no']
+  const checker = await Checker.start(t, { seed, shards: 1, nodeTimeoutMs: 600_000, args, log: () => undefined })
+  await checker.startLoad()
+  const { cluster, streams } = checker
+  const [[primary, ...replicas], [stream]] = [cluster.nodes, streams]
+  const { epoch } = await cluster.shardOf(stream.key)
+  t.ok((await crashAndLoseTail(cluster.nodes, primary, { stream, random: new Seeded(seed) })) > 0, 'records are gone')
+  await primary.start()
+  await primary.call('CONFIG', 'SET', 'cluster-node-timeout', 500)
+  await until('it has elected itself', async () => (await cluster.shardOf(stream.key)).epoch > epoch)
+  await primary.call('CONFIG', 'SET', 'cluster-node-timeout', 600_000)
+  await Promise.all(replicas.map(node => node.start()))
+  await checker.settle()
+  t.ok((await checker.check([stream])).some(({ rule }) => rule === 'acknowledged XADD lost'))
 })

@@ -159,7 +159,10 @@ export class Checker {
       injections[shard].heal()
       await Promise.all(members[shard].flatMap(node => [node.resume(), node.start()]))
     }
-    const injected = injections.map(({ inject }, shard) => inject().then(() => restore ?? revive(shard)))
+    const injected = injections.map(async ({ inject }, shard) => {
+      await inject()
+      if (restore === undefined) await revive(shard)
+    })
     await Promise.all([this.#disturbEtcd(round), ...injected])
     if (restore !== undefined) {
       await moving?.switched()

@@ -2,12 +2,14 @@
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
 import type { Fault, Target } from './faults.js'
 import { corruptStore, dropUnsynced } from './node-files.js'
 
 const NEVER_MS = 600_000
+const SYNC_INTERVAL_MS = 1000
 const REFILLS = 20
 
 const shardOf = ({ primary, replicas }: Target): ClusterNode[] => [primary, ...replicas]
@@ -33,13 +35,23 @@ async function losePower({ progress, random, count }: Target, nodes: readonly Cl
   count('power losses', nodes.length)
 }
 
-/** All nodes crash. One loses acknowledged records without a reboot, and is alone for a while. */
-async function loseTail(target: Target, node: ClusterNode): Promise<void> {
+/** The shard's nodes crash, and `node` loses acknowledged records without a reboot. Resolves with their number. */
+export async function crashAndLoseTail(
+  shard: readonly ClusterNode[],
+  node: ClusterNode,
+  { stream, random }: Pick<Target, 'stream' | 'random'>,
+): Promise<number> {
   await configure([node], 'appendfsync', 'no')
-  await target.progress()
-  await target.stream.mark(true)
-  await Promise.all(shardOf(target).map(one => one.kill()))
-  target.count('records dropped', dropUnsynced(node.dir, target.random))
+  // A sync that was already scheduled must be over.
+  await sleep(SYNC_INTERVAL_MS)
+  await stream.mark(true)
+  await Promise.all(shard.map(one => one.kill()))
+  return dropUnsynced(node.dir, random)
+}
+
+/** The node is alone for a while. */
+async function loseTail(target: Target, node: ClusterNode): Promise<void> {
+  target.count('records dropped', await crashAndLoseTail(shardOf(target), node, target))
   target.count('lost tails')
   await node.start()
   await target.wait(1.5, 2.5)
