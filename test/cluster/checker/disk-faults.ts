@@ -7,6 +7,7 @@ import { until } from '../harness.js'
 import type { ClusterNode } from '../harness.js'
 import type { Fault, Target } from './faults.js'
 import { corruptStore, dropUnsynced } from './node-files.js'
+import type { Mark } from './workload.js'
 
 const NEVER_MS = 600_000
 const SYNC_INTERVAL_MS = 1000
@@ -78,17 +79,24 @@ async function fillDisk({ excuse, count, wait }: Target, node: ClusterNode): Pro
   count('full disks')
 }
 
-/** Leaves the node stopped. Resolves with the function that waits until it has been rebuilt. */
-async function corrupt(target: Target, node: ClusterNode): Promise<() => Promise<void>> {
-  const { stream, random } = target
-  const mark = await stream.mark(random.chance(0.6))
-  await stream.readMark(node, mark)
+/** Resolves once the node's store holds the entry, which is to be corrupted. */
+async function storeMark(target: Target, node: ClusterNode, buried: boolean): Promise<Mark> {
+  const mark = await target.stream.mark(buried)
+  // The consumer moves past it, or else its page would be read by the replay after the restart.
+  if (buried) await target.progress()
+  await target.stream.readMark(node, mark)
   await until(`${node.name} saves`, () => node.call('SAVE'))
-  await node.kill()
-  corruptStore(node.dir, mark.text)
   target.excuse(node, 'CORRUPT')
   target.count('corrupt stores')
-  return () => stream.readMark(node, mark)
+  return mark
+}
+
+/** Leaves the node stopped. Resolves with the function that waits until it has been rebuilt. */
+async function corrupt(target: Target, node: ClusterNode): Promise<() => Promise<void>> {
+  const mark = await storeMark(target, node, target.random.chance(0.6))
+  await node.kill()
+  corruptStore(node.dir, mark.text)
+  return () => target.stream.readMark(node, mark)
 }
 
 export const DISK_FAULTS: Record<string, Fault> = {
@@ -126,6 +134,15 @@ export const DISK_FAULTS: Record<string, Fault> = {
     const rebuilt = await corrupt(target, primary)
     await primary.start()
     await rebuilt()
+  },
+  'corrupt-while-running': async target => {
+    const node = target.random.pick([target.primary, target.replicas[0]])
+    corruptStore(node.dir, (await storeMark(target, node, true)).text)
+    // Its cache has a good copy of the page, so only the scrub notices.
+    const passes = async (): Promise<string> => (await node.info()).scrub_passes
+    const before = await passes()
+    await node.call('SCRUB')
+    await until(`${node.name} has scrubbed`, async () => (await passes()) !== before)
   },
   'corrupt-replica': async target => {
     const rebuilt = await corrupt(target, target.replicas[0])

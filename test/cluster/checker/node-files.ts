@@ -1,4 +1,4 @@
-// What a power loss or a bad disk does to the files of a stopped node.
+// What a power loss or a bad disk does to the files of a node.
 
 import { closeSync, existsSync, openSync, readFileSync, rmSync, truncateSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
