@@ -46,8 +46,10 @@ export interface Round {
 
 interface Move {
   isHitBy(faults: readonly string[]): Promise<boolean>
-  switched(): Promise<unknown>
-  finish(): Promise<void>
+  /** Until the target has acknowledged writes. */
+  served(): Promise<void>
+  /** @param again whether etcd may have lost the plan */
+  finish(again: boolean): Promise<void>
 }
 
 interface Injection {
@@ -165,11 +167,12 @@ export class Checker {
     })
     await Promise.all([this.#disturbEtcd(round), ...injected])
     if (restore !== undefined) {
-      await moving?.switched()
+      // Otherwise the restore may find the move at any stage.
+      if (this.#random.chance(0.6)) await moving?.served()
       await this.#restore(restore, before, () => injections.forEach(({ heal }) => heal()))
     }
     await this.setNodeTimeout(this.options.recoveryTimeoutMs ?? this.options.nodeTimeoutMs)
-    await moving?.finish()
+    await moving?.finish(restore !== undefined)
     await this.settle()
     for (const [shard, name] of faults.entries()) {
       if (!name.endsWith('handover') && (await cluster.primaryOf(tags[shard])) !== before[shard]) this.failovers++
@@ -201,8 +204,12 @@ export class Checker {
   readonly #count = (what: string, amount = 1): void =>
     void this.counts.set(what, (this.counts.get(what) ?? 0) + amount)
 
-  #waiter(random: Seeded): Target['wait'] {
-    return (min, max) => sleep((min + (max - min) * random.fraction()) * this.options.nodeTimeoutMs)
+  #waits(random: Seeded): Pick<Target, 'wait' | 'waitAlone'> {
+    const wait: Target['wait'] = (min, max) =>
+      sleep((min + (max - min) * random.fraction()) * this.options.nodeTimeoutMs)
+    // Restarted nodes have the recovery timeout, which is too long to wait for.
+    const outlasts = (): boolean => this.options.recoveryTimeoutMs === undefined && random.chance(0.5)
+    return { wait, waitAlone: () => (outlasts() ? wait(6, 7) : wait(0.5, 1.5)) }
   }
 
   #prepare(name: string, shard: number, [primary, ...replicas]: ClusterNode[], timed: boolean): Injection {
@@ -221,7 +228,7 @@ export class Checker {
       others: (...nodes) => [...cluster.nodes.filter(node => !nodes.includes(node)), ...cluster.etcd.members],
       block: (from, to) => void heals.push(cluster.network.block(from, to)),
       partition: (side, otherSide) => void heals.push(cluster.network.partition(side, otherSide)),
-      wait: this.#waiter(random),
+      ...this.#waits(random),
       progress: async () => void (await stream.writeAfter(performance.now())),
       failover: async () => {
         const startMs = performance.now()
@@ -243,7 +250,7 @@ export class Checker {
     const random = this.#fork()
     const heal = await ETCD_FAULTS[etcd](this.cluster, random)
     this.#count(etcd.startsWith('cut') ? 'cuts between etcd members' : 'stops of etcd members')
-    await this.#waiter(random)(1.5, 3.5)
+    await this.#waits(random).wait(1.5, 3.5)
     const spared = this.streams.filter((_, shard) => faults[shard] === 'none')
     await Promise.all(spared.map(stream => stream.writeAfter(performance.now())))
     await heal()
@@ -260,8 +267,15 @@ export class Checker {
     const { cluster, options } = this
     const random = this.#fork()
     const file = restore.snapshot === 'any' ? random.pick(this.#snapshots) : this.#snapshots.at(-1)!
-    const wait = this.#waiter(random)
-    await restoreEtcd(restore, { cluster, file, stale, heal, wait, count: this.#count, log: options.log })
+    await restoreEtcd(restore, {
+      cluster,
+      file,
+      stale,
+      heal,
+      ...this.#waits(random),
+      count: this.#count,
+      log: options.log,
+    })
   }
 
   async #startMove(): Promise<Move> {
@@ -279,9 +293,13 @@ export class Checker {
     const switched = (): Promise<true> => until('the slot has moved', async () => (await owner()) === to)
     await rebalance('--no-wait')
     return {
-      switched,
+      served: async () => {
+        await switched()
+        await Promise.all(this.streams.slice(ids.length).map(stream => stream.writeAfter(performance.now())))
+      },
       isHitBy: async faults => (await owner()) === from && [from, to].some(id => faults[ids.indexOf(id)] !== 'none'),
-      finish: async () => {
+      finish: async again => {
+        if (again) await rebalance()
         await switched()
         await rebalance()
         this.moves++

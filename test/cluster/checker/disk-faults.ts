@@ -55,7 +55,7 @@ async function loseTail(target: Target, node: ClusterNode): Promise<void> {
   target.count('records dropped', await crashAndLoseTail(shardOf(target), node, target))
   target.count('lost tails')
   await node.start()
-  await target.wait(1.5, 2.5)
+  await target.waitAlone()
 }
 
 async function exceedQuota({ excuse, count }: Target, node: ClusterNode): Promise<void> {
@@ -103,12 +103,12 @@ export const DISK_FAULTS: Record<string, Fault> = {
   'power-loss': target => losePower(target, [target.primary]),
   'power-loss-of-replicas': target => losePower(target, target.replicas),
   'power-loss-of-two': async target => {
-    const { primary, replicas, wait } = target
+    const { primary, replicas, waitAlone } = target
     await losePower(target, [primary, replicas[0]])
     // They must wait for the only whole member.
     await replicas[1].kill()
     await Promise.all([primary.start(), replicas[0].start()])
-    await wait(0, 2)
+    await waitAlone()
   },
   'power-loss-of-all': async target => {
     await configure(shardOf(target), 'appendfsync', 'always')

@@ -22,7 +22,7 @@ export const RESTORES = {
 
 export type Restore = { readonly [Name in keyof typeof RESTORES]: (typeof RESTORES)[Name][number] }
 
-interface Scene extends Pick<Target, 'cluster' | 'wait' | 'count'> {
+interface Scene extends Pick<Target, 'cluster' | 'wait' | 'waitAlone' | 'count'> {
   readonly file: string
   /** The nodes that missed the latest failovers. They come back first. */
   readonly stale: readonly ClusterNode[]
@@ -44,7 +44,7 @@ export async function saveSnapshot(cluster: TestCluster, file: string): Promise<
 }
 
 export async function restoreEtcd({ etcd, nodes }: Restore, scene: Scene): Promise<void> {
-  const { cluster, stale, wait, count } = scene
+  const { cluster, stale, wait, waitAlone, count } = scene
   const bringBack = (some: readonly ClusterNode[]) => Promise.all(some.flatMap(node => [node.resume(), node.start()]))
   const steps = etcd === 'after-empty' ? (['empty', 'plain'] as const) : [etcd]
   let latest: Topology | undefined
@@ -59,7 +59,7 @@ export async function restoreEtcd({ etcd, nodes }: Restore, scene: Scene): Promi
     reconnect()
     scene.heal()
     await bringBack(stale)
-    if (nodes === 'restarted' && step === steps.at(-1)) await wait(1.5, 2)
+    if (nodes === 'restarted' && step === steps.at(-1)) await waitAlone()
     await bringBack(cluster.nodes)
     await wait(1.5, 2.5)
   }

@@ -22,6 +22,8 @@ export interface Target {
   partition(side: Parties, otherSide: Parties): void
   /** Sleeps for a random number of node timeouts in this range. */
   wait(min: number, max: number): Promise<void>
+  /** While restarted nodes wait for the others; sometimes for longer than an election does. */
+  waitAlone(): Promise<void>
   /** Until another node acknowledges a write. */
   failover(): Promise<void>
   /** Until any node acknowledges a new write. */
