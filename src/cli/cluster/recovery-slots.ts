@@ -79,7 +79,9 @@ export function recoverSlots(topology: Topology, shards: readonly RecoveredShard
       risks.add(`were moved to the shard of ${owner.name} after its copy was made, and no copy has them`, slot)
     }
     for (const other of having.filter(one => one !== owner)) {
-      if (isLeftover(other) && owner === proven) cleanups.add(`${other.id} ${owner.id}`, slot)
+      // An older copy cannot tell whether the owner has deleted these keys or lost them.
+      const isSuperseded = owner === proven && (owner.keys.has(slot) || other.isCurrent)
+      if (isLeftover(other) && isSuperseded) cleanups.add(`${other.id} ${owner.id}`, slot)
       else notes.add(`are served by ${owner.name}; the keys that ${other.name} has in them stay hidden`, slot)
     }
   }

@@ -107,6 +107,12 @@ t.test('slots that moved between two backups, and are in neither, need --force',
   t.match(result.risks, [/^slots 50-99 were moved to the shard of x after its copy was made/])
 })
 
+t.test("a backup's keys stay if the later owner of their slot has none", async t => {
+  const result = plan(copy('a', { copy: 'backup', keys: [60] }), copy('x', { split: 50, revision: 2 }))
+  t.same([splitOf(result), result.cleanups], ['s49,t16383', []])
+  t.match(result.notes, [/^slots 60 .* stay hidden/])
+})
+
 t.test('keys that no move explains are never deleted', async t => {
   const result = plan(copy('a', { keys: [1, 2] }), copy('b'), copy('x', { keys: [2, 3] }))
   t.same([splitOf(result), result.cleanups], ['s2,t3,s99,t16383', []])
