@@ -327,6 +327,11 @@ export class Store implements Rows {
     return this.#coordinator.backlog.fault ?? this.disk.moveRefusal(bytes)
   }
 
+  /** See DiskSpace.keepRoomForMove. */
+  keepRoomForMove(bytes: number): string | undefined {
+    return this.disk.keepRoomForMove(bytes)
+  }
+
   get headroom(): DiskSpace['headroom'] {
     return this.disk.headroom
   }

@@ -78,6 +78,34 @@ t.test('a disk that the server fills is emptied and filled again', async t => {
   t.ok(isWhole(await checkFolder(copy, { out: () => undefined, err: () => undefined }, systemClock)))
 })
 
+t.test('scheduled entries larger than the reserve fill a disk, and are all delivered', async t => {
+  const disk = await smallDisk(t, 16)
+  if (disk === undefined) return
+  const { client } = await serve(t, {
+    dir: disk.inside,
+    through: disk.through,
+    args: ['--disk-reserve-bytes', '512kb'],
+  })
+  await client.text('XGROUP', 'CREATE', 's', 'g', 0, 'MKSTREAM')
+  await client.text('XADD', 's', '*', 'holds', 'the others back')
+  await client.text('XCFGSET', 's', 'MAXLEN', 0, 'MAXBACKLOG', 1)
+  t.match(
+    await client.text('XSCHEDULE', 's', 'IN', 0, 'f', incompressible(4 * MIB)),
+    /^-MISCONF This write does not fit/,
+  )
+  let left = 1
+  while ((await client.text('XSCHEDULE', 's', 'IN', 0, 'f', incompressible(600_000))).startsWith('$')) {
+    left++
+    await client.text('SAVE')
+  }
+  t.ok(left > 10, `${left} entries fit`)
+  for (; left > 0; left--) {
+    const read = await client.text('XREADGROUP', 'GROUP', 'g', 'a', 'COUNT', 1, 'BLOCK', 0, 'STREAMS', 's', '>')
+    await client.text('XACK', 's', 'g', /^\d+-\d+/m.exec(read)![0])
+  }
+  await untilInfo(client, 'disk_full:0')
+})
+
 t.test('another program fills the disk, and the log is on it', async t => {
   const disk = await smallDisk(t, 16)
   if (disk === undefined) return

@@ -104,7 +104,7 @@ function retryDeadLetters(outcome: PolicyOutcome): number {
     const [row, hold, entry] = [target.group.pending(id), index.holdOf(id), target.group.entry(id)]
     if (row === undefined || hold === undefined || entry === undefined) outcome.ack(id, 'deleted')
     else if (deadLetter(outcome, { ...hold, id, deliveries: row.deliveries }, entry)) bytes += entry.bytesOf(1)
-    else return ctx.nowMs + DEAD_LETTER_RETRY_MS
+    else return ctx.nowMs + (ctx.server.durability.headroom?.full === true ? SPACE_POLL_MS : DEAD_LETTER_RETRY_MS)
   }
   return 0
 }

@@ -98,6 +98,9 @@ export const xschedule = defineCommand({
     if (stream !== undefined && stream.idAt(ctx.nowMs) === undefined) throw new ReplyError(streamErrors.exhausted)
     const sequence = (stream?.policy?.counter('sequence') ?? 0) + 1
     if (sequence > SEQUENCE_MAX) throw new ReplyError('ERR the stream has no tokens left')
+    const isLarge = value.length > FULL_BATCH_BYTES
+    const refusal = isLarge ? ctx.server.durability.keepRoomForMove?.(value.length) : undefined
+    if (refusal !== undefined && !ctx.replaying) throw new ReplyError(refusal)
     const item = { key: scheduleKey(dueMs, sequence), value }
     putScheduled(ensureStreamPolicy(ctx, key, stream ?? createStream(ctx, key)), item)
     ctx.reply.latin1(tokenOf(item.key))

@@ -163,6 +163,8 @@ export interface Durability {
   growthRefusal?(bytes: number): string | undefined
   /** As growthRefusal(), for a write that replaces `bytes` of stored data with a copy. It may use the reserve. */
   moveRefusal?(bytes: number): string | undefined
+  /** Makes producers leave room for such a move later. Returns why not ('MISCONF …'), or undefined. */
+  keepRoomForMove?(bytes: number): string | undefined
   readonly headroom?: DiskHeadroom
   /** Writes should wait: the running checkpoint must be over first. */
   readonly congested: boolean

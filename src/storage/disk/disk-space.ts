@@ -19,6 +19,8 @@ const LOW_RESERVES = 16
 const HELD_SHARE = 1 / 32
 /** By so many reserves consumers can have exceeded the quota. */
 const OVERRUN_RESERVES = 2
+/** Moving an entry takes its journal record, its new pages, and the old ones until a later checkpoint reuses them. */
+const MOVE_COPIES = 3
 /** What the deletion markers of one key take in LMDB, about. */
 const MARKER_BYTES = 48
 /** Branch pages and free lists that any transaction may write. */
@@ -76,6 +78,8 @@ export class DiskSpace {
   #journalBytes = 0
   #journalBytesMax = Infinity
   #moveBytesMax = Infinity
+  /** The largest move that room is kept for. */
+  #keptMoveBytes = 0
   #figures = { diskFreeBytes: 0, diskAvailableBytes: 0, diskReserveBytes: 0 }
 
   constructor(parts: DiskSpaceParts) {
@@ -101,7 +105,18 @@ export class DiskSpace {
 
   /** As refusal(), for a write that replaces `bytes` of stored data with a copy. */
   moveRefusal(bytes: number): string | undefined {
-    return this.#sizeRefusal(bytes, this.#moveBytesMax)
+    // A transaction borrows most of the reserve.
+    return this.#sizeRefusal(bytes, this.writing ? this.#moveBytesMax / 4 : this.#moveBytesMax)
+  }
+
+  /** Makes producers leave room for a later move of `bytes`. Returns why not, if that is more than the disk has. */
+  keepRoomForMove(bytes: number): string | undefined {
+    if (bytes <= this.#keptMoveBytes) return undefined
+    // The limit of a move is half of the unused space, which must also take the entry itself.
+    if (this.#journalBytes + MOVE_COPIES * bytes > this.#moveBytesMax) return DOES_NOT_FIT
+    this.#keptMoveBytes = bytes
+    this.measure()
+    return undefined
   }
 
   #sizeRefusal(bytes: number, journalBytesMax: number): string | undefined {
@@ -222,6 +237,7 @@ export class DiskSpace {
       roomBytes: freeBytes + this.reserve.bytes + uncommitted + journal,
       reserveBytes: this.#configuredReserve || defaultReserve(totalBytes),
       flushBytes: this.#flushBytes,
+      moveBytes: MOVE_COPIES * this.#keptMoveBytes,
     }
   }
 

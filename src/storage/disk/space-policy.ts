@@ -24,6 +24,8 @@ export interface Limit {
   readonly reserveBytes: number
   /** What a checkpoint needs to delete every key; kept unused if it is more than the reserve. */
   readonly flushBytes?: number
+  /** What moving the largest scheduled entry needs; kept unused as well. */
+  readonly moveBytes?: number
   /** A checkpoint that exceeds it still succeeds. */
   readonly isSoft?: boolean
 }
@@ -44,8 +46,8 @@ export function defaultReserve(capacityBytes: number): number {
 }
 
 export function judge(limit: Limit, store: StoreUsage, wasFull: boolean): Verdict {
-  const { roomBytes, reserveBytes, flushBytes = 0, isSoft } = limit
-  const kept = Math.max(reserveBytes, flushBytes)
+  const { roomBytes, reserveBytes, flushBytes = 0, moveBytes = 0, isSoft } = limit
+  const kept = Math.max(reserveBytes + moveBytes, flushBytes)
   const journalRoom = isSoft ? Math.max(roomBytes, reserveBytes) : roomBytes
   const unused = roomBytes + store.freeBytes
   // Free pages can be too scattered to use. The further the file has grown into the reserve, the larger the share of it
@@ -64,7 +66,7 @@ export function judge(limit: Limit, store: StoreUsage, wasFull: boolean): Verdic
     availableBytes,
     checkpointBytes: Math.max(checkpointBytes, CHECKPOINT_BYTES_MIN),
     // Until its checkpoint is committed, a write is on the disk twice.
-    journalBytesMax: Math.min((unused - reserveBytes / 2) / 2, journalRoom * 0.75),
+    journalBytesMax: Math.min((unused - reserveBytes / 2 - moveBytes) / 2, journalRoom * 0.75),
     moveBytesMax: isSoft ? Infinity : Math.min((unused - reserveBytes / 8) / 2, journalRoom * 0.75),
   }
 }
@@ -88,12 +90,12 @@ export interface Allowance {
 
 /**
  * The end of a file system is kept for acknowledging and deleting. Free pages can be too scattered for new data, so the
- * reserve is also exhausted when the file has grown into half of it.
+ * reserve is also exhausted when the file has grown into half of it, and few of its pages are free.
  */
 export function hardAllowance({ roomBytes, reserveBytes }: Limit, store: StoreUsage, full: boolean): Allowance {
   const eighth = reserveBytes / 8
   const unused = roomBytes + store.freeBytes
-  const room = Math.min(unused - 5 * eighth, full ? roomBytes - 4 * eighth : Infinity)
+  const room = Math.min(unused - 5 * eighth, full ? roomBytes + store.freeBytes / 4 - 4 * eighth : Infinity)
   return { roomBytes: room, overdraftBytes: unused - 3 * eighth - room, lastBytes: eighth }
 }
 
