@@ -67,6 +67,10 @@ t.test('48 times the page cache is served from a process that could not hold it'
   const dir = tempDir(t)
   const options = { dir, args, ...(limited ? { through: ['prlimit', limit] } : {}) }
   let server = await startServer(options)
+  t.teardown(async () => {
+    await server.kill9()
+    if (!t.passing()) console.error(server.output())
+  })
   let client = await RespClient.connect(server.port)
   let peak = 0
   const look = () => (peak = Math.max(peak, memoryOf(server.pid, 'RssAnon') - idleAnonymous))
@@ -104,7 +108,6 @@ t.test('48 times the page cache is served from a process that could not hold it'
   client.close()
   await server.kill9()
   server = await startServer(options)
-  t.teardown(() => server.kill9())
   client = await RespClient.connect(server.port)
   t.teardown(() => client.close())
   t.equal(await client.text('DBSIZE'), `:${KEYS * (KINDS.length - 1) + KEYS * PER_KEY}\r\n`)
