@@ -158,8 +158,12 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
       `XDELEX {b}s DELREF IDS 1 ${nowMs}-1`,
       'XGROUP CREATE {b}empty g 5 MKSTREAM',
     )
+    // RESTORE keeps a long string in one record, and the target stores it in chunks.
+    await source.run('SETRANGE {b}restored 300000 end')
+    const dump = await source.raw.command('DUMP', '{b}restored')
+    await source.client.call('RESTORE', '{b}restored', 0, dump.subarray(dump.indexOf('\n') + 1, -2), 'REPLACE')
     const { sent, received } = await move(() => source.client.call('XADD', '{b}s', '*', 'f', Buffer.alloc(3 << 20)))
-    t.equal(Object.keys(sent).length, 7)
+    t.equal(Object.keys(sent).length, 8)
     t.same(received, sent)
     t.equal(await source.run(`XADD {b}s IDMP 1 ${'m'.repeat(30)}1 * f v`), `${nowMs}-0`)
   })
