@@ -89,7 +89,7 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
     const { status, err } = await cli('rebalance', '--slots', String(SLOT), '--to', target.address)
     ;[moves.sync, store.commit] = [sync, commit]
     if (status !== 0) throw new Error(err)
-    await until('the target has the new map', () => moves.refresh())
+    await until('the target has the new map', () => moves.refresh().then(() => true))
     ;[source, target] = [target, source]
     await ran
     return seen
