@@ -94,6 +94,8 @@ t.test('an ORDERBY backlog', async t => {
   const queue = await FullQueue.fill(t, 'ORDERBY k', 'XADD s * k user-# v')
   await queue.overfill('exhausted')
   await queue.read('worker')
+  t.hasStrict(await queue.f.config('s GROUP g'), { 'in-flight': 100, 'lookahead-used': 0 })
+  await queue.read('worker')
   t.hasStrict(await queue.f.config('s GROUP g'), { 'in-flight': 100, 'lookahead-used': 256 })
   await queue.f.run('XCFGSET s GROUP g ACKWAIT 500')
   await queue.drains()

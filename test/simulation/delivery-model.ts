@@ -92,6 +92,7 @@ export class DeliveryModel {
   /** On a full disk, workers that succeed get every entry, scheduled ones included, and retention frees them all. */
   async drain(): Promise<void> {
     await this.#host.fillDisk()
+    for (const group of this.#groups) group.isDiskFull = true
     assert.equal(await this.#call('XADD jobs * k a', true), 'MISCONF')
     this.#limits = { length: 0, ageMs: Infinity, bytes: Infinity, any: false }
     await this.#expect('XCFGSET jobs MAXLEN 0 MAXAGE NONE MAXBYTES NONE DROP ACKED', 'OK')

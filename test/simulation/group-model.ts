@@ -26,6 +26,7 @@ export class GroupModel {
   /** 0 without ORDERBY. */
   lookAhead = 0
   readUpTo = 0
+  isDiskFull = false
   /** By ID. */
   pending: Pending[] = []
   readonly letters: { entry: Entry; header: string[] }[] = []
@@ -134,7 +135,8 @@ export class GroupModel {
     for (const entry of this.unread) {
       const value = this.#valueOf(entry)
       const isBusy = value !== undefined && this.pending.some(one => one.value === value)
-      if (!open || room <= 0 || (isBusy ? this.blocked.length >= this.lookAhead : !fits(0))) break
+      const maySetAside = this.blocked.length < this.lookAhead && !(this.isDiskFull && batch.length > 0)
+      if (!open || room <= 0 || !(isBusy ? maySetAside : fits(0))) break
       this.readUpTo = entry.rank
       const one = this.#add(entry, false)
       if (isBusy) this.note('blocked by order')

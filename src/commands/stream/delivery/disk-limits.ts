@@ -41,7 +41,7 @@ export function newEntriesMax(ctx: CommandContext, group: ConsumerGroup, options
   return Math.max(Math.floor(fitting), WINDOW - (group.consumer(options.consumer)?.pendingCount ?? 0), 0)
 }
 
-/** How many entries may wait behind busy ORDERBY values. */
+/** How many entries may wait behind busy ORDERBY values; Infinity unless the disk is full. */
 export function lookAheadMax(ctx: CommandContext): number {
   const { full, roomBytes } = headroomOf(ctx)
   return full ? Math.max(Math.floor(roomBytes / HELD_BYTES), WINDOW) : Infinity

@@ -131,7 +131,8 @@ export class ReadPlan {
       // After XGROUP SETID, an entry that is still pending keeps its owner, its count and its place.
       if (!isRewound || this.#group.pending(id) === undefined) {
         if (lane !== undefined && (taken.has(lane.toString('latin1')) || index.isBusy(lane))) {
-          if (this.blocked.length >= lookAhead) return
+          // On a full disk, only a read that has nothing yet spends space on reaching other values.
+          if (this.blocked.length >= lookAhead || (blockedMax < Infinity && this.count > 0)) return
           this.blocked.push({ id, lane })
         } else {
           if (!this.#admit(entry, 0)) return
