@@ -275,6 +275,8 @@ export class TestCluster {
     await until('the cluster is healthy', async () => {
       const topology = await this.store.refresh()
       for (const shard of topology.shards.values()) {
+        const unknown = shard.nodes.find(id => !topology.nodes.has(id))
+        if (unknown !== undefined) throw new Error(`node ${unknown} is in a shard, but has no record`)
         if (!shard.nodes.every(id => topology.isInSync(id) && (!leases || topology.isOnline(id)))) {
           throw new Error(`not all of ${this.nodesOf(shard).map(({ name }) => name)} are online and in sync`)
         }
