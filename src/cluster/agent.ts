@@ -94,9 +94,10 @@ export class ClusterAgent implements LocalNode {
     const guard = new EvidenceGuard(this.#values, identity, evidence, { journal: () => this.#journal, hasKeys })
     this.#guard = guard
     this.#usedEpoch = epochName(evidence?.shard)
-    this.#registration = new Registration(parts.executor.server, parts.log, store, identity, known =>
-      identity.start(known, this.#position, guard.journal),
-    )
+    this.#registration = new Registration(parts.executor.server, parts.log, store, identity, {
+      begin: known => identity.start(known, this.#position, guard.journal),
+      hasNeverJoined: () => guard.evidence === undefined && identity.revision === 0,
+    })
     this.#gate = new HeldReplies(new Pending(this.#values, UNREGISTERED), {
       releasing: () => this.#releasing(),
       committed: () => this.#committed(),
@@ -209,6 +210,7 @@ export class ClusterAgent implements LocalNode {
     if (!this.#registration.isValid) throw new ReplyError(`TRYAGAIN ${this.#problem ?? UNREGISTERED}`)
     const guard = this.#guard
     return {
+      clusterName: this.#values.clusterName,
       node: this.#registration.record,
       isPrimary: this.role === 'primary',
       health: healthOf(this.#parts),

@@ -7,7 +7,7 @@ import type { ClusterStore } from './store.js'
 import type { Topology } from './topology.js'
 
 export interface LocalNode {
-  /** May change once, at registration: a wiped node takes over the id that its address had. */
+  /** May change at registration: a wiped node takes over the id that its address had. */
   readonly id: string
   readonly store: ClusterStore
   /** The view that the node acts on; empty until it has registered. */

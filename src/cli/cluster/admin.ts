@@ -39,6 +39,8 @@ export interface AdminFlags extends ConnectionFlags {
   readonly timeout?: string
 }
 
+export const UNREGISTERED = 'has not registered in this etcd; check its cluster-etcd, cluster-name and log'
+
 const POLL_MS = 100
 const REQUEST_TIMEOUT_MS = 10_000
 const DEFAULT_TIMEOUT = '60'
@@ -149,7 +151,7 @@ export class ClusterAdmin {
       let id = await this.#idAt(address)
       await this.until(async topology => {
         if (topology.nodes.has((id = await this.#idAt(address)))) return undefined
-        return `${address} has not registered in this etcd; check its cluster-etcd, cluster-name and log`
+        return `${address} ${UNREGISTERED}`
       })
       const { topology } = this.store
       const twin = nodes.findIndex(node => node.id === id)
@@ -181,7 +183,7 @@ export class ClusterAdmin {
     })
   }
 
-  /** Repeats `ask` while the node says that it is starting, for at most --timeout. */
+  /** Repeats `ask` while the node is starting or registering, for at most --timeout. */
   async answered(address: string, ask: (address: string) => Promise<void>): Promise<void> {
     let failure: Error | undefined
     await this.until(async () => {
@@ -189,7 +191,8 @@ export class ClusterAdmin {
         () => undefined,
         (error: Error) => error,
       )
-      return /: (LOADING|TRYAGAIN) /.test(failure?.message ?? '') ? failure!.message : undefined
+      const message = failure?.message ?? ''
+      return /: (LOADING|TRYAGAIN) /.test(message) || message.endsWith(UNREGISTERED) ? message : undefined
     })
     if (failure !== undefined) throw failure
   }

@@ -7,6 +7,7 @@ import type { NodeRecord } from '../../cluster/records.js'
 import { PLAN_KEY } from '../../cluster/reshard/plan.js'
 import type { Plan } from '../../cluster/reshard/plan.js'
 import type { Topology } from '../../cluster/topology.js'
+import { UNREGISTERED } from './admin.js'
 import type { ClusterAdmin, Subcommand } from './admin.js'
 import { formatPlan, planRecovery } from './recovery-plan.js'
 import type { RecoveryPlan } from './recovery-plan.js'
@@ -59,6 +60,10 @@ async function readCopies(admin: ClusterAdmin, named: readonly string[]): Promis
   const copies = new Map<string, Copy>()
   const add = async (address: string): Promise<void> => {
     const account = await admin.account(address)
+    if (account.clusterName !== admin.flags.name) {
+      throw new UsageError(`${address} has the cluster-name '${printable(account.clusterName)}'; see --name`)
+    }
+    if (!(await admin.store.refresh()).nodes.has(account.node.id)) throw new UsageError(`${address} ${UNREGISTERED}`)
     if (!copies.has(account.node.id)) copies.set(account.node.id, { ...account, address })
   }
   // A node gives its account once it has loaded its data and registered.

@@ -7,7 +7,7 @@ import { GENERATION_KEY, nodeKey, shardKey, SLOTS_KEY } from '../../cluster/reco
 import { formatSpans, PLAN_KEY } from '../../cluster/reshard/plan.js'
 import type { Move, Span } from '../../cluster/reshard/plan.js'
 import type { Topology } from '../../cluster/topology.js'
-import { recoverShards } from './recovery-shards.js'
+import { addressOf, isSamePlace, recoverShards } from './recovery-shards.js'
 import type { Copy, RecoveredShard } from './recovery-shards.js'
 import { recoverSlots } from './recovery-slots.js'
 import type { RecoveredSlots } from './recovery-slots.js'
@@ -43,9 +43,13 @@ export function planRecovery(topology: Topology, copies: readonly Copy[]): Recov
     topology.rangesOf(id).length > 0 || topology.shards.get(id)!.nodes.some(one => placed.has(one) || answered.has(one))
   const dropped = [...topology.shards.keys()].filter(id => !shards.some(one => one.record.id === id) && isDropped(id))
   const unregistered = rebuilt.flatMap(({ absent }) => absent).filter(({ id }) => !topology.nodes.has(id))
+  const superseded = [...topology.nodes.values()].filter(
+    node => !placed.has(node.id) && !answered.has(node.id) && copies.some(copy => isSamePlace(copy.node, node)),
+  )
   const seen = copies.reduce((max, { evidence }) => Math.max(max, evidence?.map.generation ?? 0), topology.generation)
   const writes: RecoveryPlan['writes'] = [
     ...unregistered.map(node => [nodeKey(node.id), node] as const),
+    ...superseded.map(({ id }) => [nodeKey(id), undefined] as const),
     ...dropped.map(id => [shardKey(id), undefined] as const),
     ...rebuilt.map(({ record }) => [shardKey(record.id), record] as const),
     ...(keepsPlan ? [] : [[PLAN_KEY, undefined] as const]),
@@ -66,7 +70,7 @@ export function formatPlan({ shards, ranges, cleanups, notes, risks }: RecoveryP
       `Shard ${record.id}: ${epoch}, slots ${formatSpans(slots) || 'none'}`,
       line(best.address, 'primary', describe(best)),
       ...copies.filter(copy => copy !== best).map(copy => line(copy.address, 'replica', describe(copy))),
-      ...absent.map(({ host, port, tlsPort }) => line(`${host}:${port || tlsPort}`, 'replica', 'did not answer')),
+      ...absent.map(node => line(addressOf(node), 'replica', 'did not answer')),
     ]
   })
   for (const { source, target, slots } of cleanups) {

@@ -41,7 +41,7 @@ export function recoverShards(topology: Topology, copies: readonly Copy[]): Reco
   const answered = new Set(copies.map(({ node }) => node.id))
   return groupCopies(topology, copies).map(group => {
     const working = workingShard(topology, group, answered)
-    return working ?? rebuiltShard(topology, group, answered)
+    return working ?? rebuiltShard(topology, group, copies)
   })
 }
 
@@ -86,7 +86,11 @@ function compareEvidence(a: ShardEvidence, b: ShardEvidence): number {
   return a.map.generation - b.map.generation || a.shard.epoch - b.shard.epoch || a.revision - b.revision
 }
 
-function isSamePlace(a: NodeRecord, b: NodeRecord): boolean {
+export function addressOf({ host, port, tlsPort }: NodeRecord): string {
+  return `${host}:${port || tlsPort}`
+}
+
+export function isSamePlace(a: NodeRecord, b: NodeRecord): boolean {
   return a.id === b.id || (a.host === b.host && a.port === b.port && a.tlsPort === b.tlsPort)
 }
 
@@ -101,7 +105,7 @@ function workingShard(topology: Topology, { id, copies }: Group, answered: Set<s
   return { record, isKept: true, best, copies: members, absent: records, risks: [] }
 }
 
-function rebuiltShard(topology: Topology, group: Group, answered: Set<string>): RecoveredShard {
+function rebuiltShard(topology: Topology, group: Group, answering: readonly Copy[]): RecoveredShard {
   const { id, copies, newest } = group
   const known = [topology.shards.get(id) ?? [], ...copies.map(({ evidence }) => evidence?.shard ?? [])]
     .flat()
@@ -117,9 +121,10 @@ function rebuiltShard(topology: Topology, group: Group, answered: Set<string>): 
     (a, b) => Number(lacked(a).length > 0) - Number(lacked(b).length > 0) || compareCopies(group, a, b),
   )
   const risks = lacked(best).map(({ address }) => `${address} has writes that ${best.address} lacks, and discards them`)
-  const doubt = newest && doubtAbout(best, group, newest.shard, answered)
+  const silent = silentNodes(topology, group, answering)
+  const doubt = newest && doubtAbout(best, copies, newest.shard, silent)
   if (doubt !== undefined) risks.push(doubt)
-  const absent = absentNodes(group, best, answered)
+  const absent = absentNodes(group, best, silent)
   const record: ShardRecord = {
     id,
     epoch,
@@ -144,22 +149,39 @@ function compareCopies({ newest }: Group, a: Copy, b: Copy): number {
   return ofB.map((merit, i) => merit - ofA[i]).find(difference => difference !== 0) ?? compareHealth(a.health, b.health)
 }
 
-/** Why `best` may lack acknowledged writes that no node can show. A restored backup is expected to. */
-function doubtAbout(best: Copy, { copies }: Group, shard: ShardRecord, answered: Set<string>): string | undefined {
+/** The shard's nodes, as etcd or the evidence has them, for which nothing answered under their id or address. */
+function silentNodes(topology: Topology, { id, newest }: Group, answering: readonly Copy[]): NodeRecord[] {
+  const listed = topology.shards.get(id)?.nodes.flatMap(one => topology.nodes.get(one) ?? []) ?? []
+  const all = [...(newest?.nodes ?? []), ...listed]
+  const distinct = all.filter((node, i) => all.findIndex(other => isSamePlace(other, node)) === i)
+  return distinct.filter(node => !answering.some(copy => isSamePlace(copy.node, node)))
+}
+
+/** Why `best` may lack acknowledged writes that no node can show. */
+function doubtAbout(
+  best: Copy,
+  copies: readonly Copy[],
+  shard: ShardRecord,
+  silent: readonly NodeRecord[],
+): string | undefined {
   const { address, node, journal, evidence } = best
-  const silent = shard.nodes.filter(id => !answered.has(id))
+  const unheard = `${silent.map(addressOf).join(', ')} did not answer`
+  if (evidence?.copy !== undefined || (evidence?.held === undefined && hasKeys(best))) {
+    return silent.length === 0 ? undefined : `${unheard}, and may have more than the copy on ${address}`
+  }
   const incarnation = shard.inSync[node.id]
   const isIntact = copies.some(member => isMember(member, shard) && (member === best || hasAllOf(best, member, shard)))
-  if (evidence?.copy !== undefined || (evidence?.held === undefined && hasKeys(best))) return undefined
   if (!isIntact && (incarnation === undefined || !isSameData(incarnation, node.incarnation))) {
     return `${address} was not in sync, and no node that was has its data`
   }
   if (silent.length >= minInSync({ clusterMinInSync: best.minInSync }, shard)) {
-    return `${silent.length} of its ${shard.nodes.length} nodes did not answer, and may have gone on without the others`
+    return `${unheard}, and may have gone on without the others`
   }
   if (isIntact) return undefined
   const isShort = copies.some(({ lostUpTo = 0 }) => lostUpTo > journal.sequence)
-  return isShort || silent.some(id => id in shard.inSync) ? `the journal of ${address} has lost records` : undefined
+  return isShort || silent.some(({ id }) => id in shard.inSync)
+    ? `the journal of ${address} has lost records`
+    : undefined
 }
 
 function isMember({ node }: Copy, shard: ShardRecord): boolean {
@@ -174,11 +196,9 @@ function hasAllOf({ journal }: Copy, member: Copy, shard: ShardRecord): boolean 
 }
 
 /** Those whose places no other node has taken, unless waiting for them would stop writes. */
-function absentNodes({ copies, newest }: Group, best: Copy, answered: Set<string>): NodeRecord[] {
+function absentNodes({ copies, newest }: Group, best: Copy, silent: readonly NodeRecord[]): NodeRecord[] {
   if (newest === undefined || best.evidence?.copy !== undefined) return []
-  const isGone = (node: NodeRecord): boolean =>
-    !answered.has(node.id) && !copies.some(copy => isSamePlace(copy.node, node))
-  const absent = newest.nodes.filter(isGone).slice(0, Math.max(newest.shard.nodes.length - copies.length, 0))
+  const absent = silent.slice(0, Math.max(newest.shard.nodes.length - copies.length, 0))
   const nodes = [...copies.map(({ node }) => node), ...absent].map(({ id }) => id)
   return copies.length < minInSync({ clusterMinInSync: best.minInSync }, { nodes }) ? [] : absent
 }

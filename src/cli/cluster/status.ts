@@ -118,7 +118,7 @@ async function readNode(admin: ClusterAdmin, topology: Topology, id: string): Pr
     const isTroubled = diskFull || corrupt || conflict || (node.role === 'primary' && !writable)
     const problems = [
       info.master_link_status === 'down' && `link down: ${info.master_link_last_error || 'syncing'}`,
-      isTroubled && cluster.cluster_last_error,
+      isTroubled && (cluster.cluster_last_error || 'waiting for an election or for its replicas'),
       keysOutsideSlots > 0 && `${keysOutsideSlots} keys are hidden outside its shard's slots; ${RECOVER_ADVICE}`,
     ]
     return {

@@ -5,6 +5,7 @@ import type { Claim, JournalExtent } from './claim.js'
 import type { ShardEvidence } from './shard-evidence.js'
 
 export interface NodeAccount {
+  readonly clusterName: string
   readonly node: NodeRecord
   readonly isPrimary: boolean
   readonly health: NodeHealth

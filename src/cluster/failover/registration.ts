@@ -13,6 +13,13 @@ import type { Identity } from './identity.js'
 const LEASE_SECONDS = 5
 const RENEW_US = 1_000_000
 
+export interface RegistrationHost {
+  /** Calls Identity.start(). */
+  begin(known: NodeRecord | undefined): string | undefined
+  /** No shard can know the node by its present id. */
+  hasNeverJoined(): boolean
+}
+
 export class Registration {
   /** What the presence record should say. No field is undefined. */
   presence: Omit<PresenceRecord, 'id'> = {}
@@ -24,27 +31,22 @@ export class Registration {
   readonly #log: Log
   readonly #store: ClusterStore
   readonly #identity: Identity
-  readonly #begin: (known: NodeRecord | undefined) => string | undefined
+  readonly #host: RegistrationHost
   #announced: Announcement | undefined
   #registered = false
+  /** An operator has deleted the node's record. */
+  #isRemoved = false
   #lease: string | undefined
   #renewedUs = -Infinity
   #attempt: Promise<void> | undefined
   #closed = false
 
-  /** @param begin calls Identity.start() */
-  constructor(
-    server: Server,
-    log: Log,
-    store: ClusterStore,
-    identity: Identity,
-    begin: (known: NodeRecord | undefined) => string | undefined,
-  ) {
+  constructor(server: Server, log: Log, store: ClusterStore, identity: Identity, host: RegistrationHost) {
     this.#server = server
     this.#log = log
     this.#store = store
     this.#identity = identity
-    this.#begin = begin
+    this.#host = host
   }
 
   /** False again if another process has registered under this id since. */
@@ -84,11 +86,14 @@ export class Registration {
     if (!this.#registered) return this.#register()
     if (!this.isValid) throw new Error("another process has registered under this node's id")
     const { id } = this.#identity
-    if (this.#isRemoved) return false
-    if (this.#lease !== undefined) await this.#renew(this.#lease)
+    if (this.#lease !== undefined && !this.#isRemoved) await this.#renew(this.#lease)
     const { topology } = store
     const { record } = this
+    // If etcd has lost the record, it has lost the presence too.
+    const isListed = topology.nodes.has(id) || topology.shardOfNode(id) !== undefined
+    this.#isRemoved = !isListed && this.presence.conflict === undefined && (this.#isRemoved || topology.isOnline(id))
     if (!this.isValid || this.#isRemoved) return false
+    if (!isListed && this.#host.hasNeverJoined()) return this.#register()
     if (!isDeepStrictEqual(topology.nodes.get(id), record)) {
       return store.commit(topology, { write: { [nodeKey(id)]: record } })
     }
@@ -108,12 +113,6 @@ export class Registration {
     this.#announced = announcement(this.#server)
   }
 
-  /** By an operator, and not because etcd has lost its data. */
-  get #isRemoved(): boolean {
-    const { nodes } = this.#store.topology
-    return !nodes.has(this.#identity.id) && this.presence.conflict === undefined
-  }
-
   get record(): NodeRecord {
     const { id, incarnation, starts } = this.#identity
     return { id, ...this.#announced!, incarnation, starts }
@@ -124,12 +123,14 @@ export class Registration {
     const { topology } = this.#store
     const { host, port, tlsPort } = (this.#announced = announcement(this.#server))
     const isHere = (node: NodeRecord): boolean => node.host === host && node.port === port && node.tlsPort === tlsPort
-    const known = identity.isNew ? [...topology.nodes.values()].find(isHere) : topology.nodes.get(identity.id)
-    if (known !== undefined && topology.isOnline(known.id) && (identity.isNew || !isHere(known))) {
+    const heir = identity.isNew || this.#host.hasNeverJoined() ? [...topology.nodes.values()].find(isHere) : undefined
+    const known = topology.nodes.get(identity.id) ?? heir
+    if (known !== undefined && topology.isOnline(known.id) && (known.id !== identity.id || !isHere(known))) {
       throw new Error(`waiting for node ${known.id} at ${known.host}:${known.port || known.tlsPort} to go offline`)
     }
     this.inherited = known && topology.shardOfNode(known.id)
-    const reason = this.#begin(known)
+    this.#registered = false
+    const reason = this.#host.begin(known)
     if (reason !== undefined && this.inherited !== undefined) {
       this.#log.warning(`This node is out of sync until it has caught up: ${reason}`)
     }

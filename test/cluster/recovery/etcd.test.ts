@@ -29,6 +29,10 @@ t.test('a snapshot from before a failover', { ...needsEtcd, ...LONG }, async t =
   })
 
   await t.test('is repaired only once the plan is accepted', async t => {
+    t.match(await cluster.cli('recover', '--name', 'typo', '--yes', old.address), {
+      status: 1,
+      err: /cluster-name 'default'/,
+    })
     const plan = await must(cluster, 'recover')
     t.match(plan, new RegExp(`starts epoch 3, slots 0-16383\\n  ${next.address} +primary .*Nothing was changed`, 's'))
     t.equal((await cluster.shardOf('q')).epoch, 1)
@@ -131,4 +135,21 @@ t.test('a snapshot with an older in-sync set needs no operator', { ...needsEtcd,
   await setTimeouts([stale], 1000)
   await cluster.healthy()
   t.same(await idsOf(cluster, 'q'), ids)
+
+  await t.test('also if a wiped node has registered in an empty etcd in between', async t => {
+    const [, wiped] = cluster.nodesOf(await cluster.shardOf('q'))
+    const id = await wiped.call('CLUSTER', 'MYID')
+    await setTimeouts([stale], 3_600_000)
+    const restoreLatest = await snapshot(cluster)
+    await wiped.wipe()
+    await replaceEtcd(cluster)
+    await wiped.start()
+    await until('all have registered', async () => (await cluster.topology()).presence.size === 3)
+    t.not(await wiped.call('CLUSTER', 'MYID'), id)
+    await restoreLatest()
+    await until('it has its id again', async () => (await wiped.call('CLUSTER', 'MYID')) === id)
+    await shows(wiped, 'master_link_status', 'up')
+    await until('it is in sync', async () => (await cluster.topology()).isInSync(id as string))
+    t.same(await idsOf(cluster, 'q'), ids)
+  })
 })

@@ -24,6 +24,7 @@ function copy(id: string, { sequence = 10, split = 100, revision = 1, keys = [] 
   const version = { generation: 0, revision }
   return {
     address: id,
+    clusterName: 'default',
     node: record(id),
     isPrimary: false,
     health: {},
@@ -58,8 +59,21 @@ t.test('a silent node keeps its place, unless the silent ones could have taken w
   const two = plan(copy('a'), copy('b'), copy('x'))
   t.same([two.shards[0].record.nodes, two.risks, two.writes[0][0]], [['a', 'b', 'c'], [], 'nodes/c'])
   const one = plan(copy('a'), copy('x'))
-  t.match(one.risks, [/2 of its 3 nodes did not answer/])
+  t.match(one.risks, [/b:1, c:1 did not answer/])
   t.same([one.shards[0].record.nodes, one.shards[0].record.forcedEpoch], [['a'], 5])
+})
+
+t.test('a backup needs --force while a node of its shard is silent', async t => {
+  const wiped = (id: string) => ({
+    ...copy(id),
+    node: { ...record(id), id: `new ${id}` },
+    evidence: undefined,
+    claim: undefined,
+  })
+  const others = [copy('a', { copy: 'backup' }), wiped('b'), copy('x')]
+  t.match(plan(...others).risks, [/c:1 did not answer, and may have more than the copy on a/])
+  t.same(plan(...others, wiped('c')).risks, [])
+  t.same(plan(copy('a'), wiped('b'), wiped('c'), copy('x')).risks, [])
 })
 
 t.test('an empty node takes the place of a silent one, and is otherwise left out', async t => {
@@ -104,7 +118,7 @@ t.test('a switch that either side has seen stands', async t => {
 
 t.test('slots that moved between two backups, and are in neither, need --force', async t => {
   const result = plan(copy('a', { copy: 'backup', split: 50, revision: 2 }), copy('x', { copy: 'backup' }))
-  t.match(result.risks, [/^slots 50-99 were moved to the shard of x after its copy was made/])
+  t.match(result.risks.slice(-1), [/^slots 50-99 were moved to the shard of x after its copy was made/])
 })
 
 t.test("a backup's keys stay if the later owner of their slot has none", async t => {
