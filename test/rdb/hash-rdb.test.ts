@@ -15,6 +15,7 @@ const needsRedis = { skip: findRedisServer() === undefined ? 'no redis-server on
 t.test('hashes go to redis-server and back', needsRedis, async t => {
   const twin = await startTwin()
   t.teardown(() => twin.stop())
+  await twin.client.config('SET', 'hash-max-listpack-entries', PACKING.listpack.entriesMax)
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   for (let round = 0; round < 24; round++) {
