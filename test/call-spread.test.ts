@@ -7,6 +7,8 @@ import { filesIn, parse, textOf } from './support/sources.js'
 
 /** By file: the first name in each spread expression that is known to be short. */
 const BOUNDED: Record<string, readonly string[]> = {
+  'base/cgroup-memory': ['values', 'names'],
+  'base/process-limits': ['cgroups'],
   'cli/admin/stream-load': ['progress', 'released', 'ids', 'rest'],
   'commands/keys/dump': ['replace'],
   'commands/server/latency-graph': ['shown', 'columns'],
@@ -19,6 +21,8 @@ const BOUNDED: Record<string, readonly string[]> = {
   'exec/staged-arguments': ['pieces'],
   'resp/output-pieces': ['parts'],
   'storage/disk/disk-space': ['verdicts'],
+  'storage/disk/space-policy': ['allowances'],
+  'storage/watched-environment': ['range'],
 }
 
 t.test('no list of unbounded length is spread into a call', async t => {
