@@ -44,7 +44,7 @@ export const recoverCommand: Subcommand = {
       return 0
     }
     if (plan.risks.length > 0 && force !== true) {
-      throw new UsageError('nothing was changed. Start the nodes that are missing, or add --force to accept the loss')
+      throw new UsageError('nothing was changed. Resolve what MAY LOSE WRITES, or add --force to accept the loss')
     }
     await commit(admin, topology, plan)
     await finish(admin, plan).catch((error: Error) => {
@@ -81,7 +81,8 @@ async function readCopies(admin: ClusterAdmin, named: readonly string[]): Promis
     const skip = (error: Error): void => admin.output.err(`No answer: ${printable(error.message)}\n`)
     await Promise.all(Array.from(addresses, address => admin.answered(address, add).catch(skip)))
   }
-  if (copies.size === 0) throw new UsageError('no node answered; start the nodes, and give their addresses')
+  if (copies.size === 0)
+    throw new UsageError('no node answered; give the addresses of running nodes, and their password')
   // A shard may still be serving, so every journal is read after all the claims that it is compared with.
   const again = async (copy: Copy): Promise<Copy> => ({ ...copy, journal: (await admin.account(copy.address)).journal })
   return Promise.all([...copies.values()].map(again))

@@ -24,7 +24,11 @@ export function planRecovery(topology: Topology, copies: readonly Copy[]): Recov
   if (shards.length === 0) {
     throw new UsageError('no node has keys or has belonged to a shard. See: millrace cluster create --help')
   }
-  const slots = recoverSlots(topology, shards)
+  const placed = new Set(shards.flatMap(({ record }) => record.nodes))
+  const { notes, ...assigned } = recoverSlots(topology, shards)
+  const unused = copies.filter(({ node, keys }) => keys.length > 0 && !placed.has(node.id))
+  const spares = unused.map(copy => `${copy.address} stays a spare, and keeps its data (${describe(copy)})`)
+  const slots = { ...assigned, notes: [...notes, ...spares] }
   const rebuilt = shards.filter(({ isKept }) => !isKept)
   const isMapKept =
     isDeepStrictEqual(slots.ranges, topology.ranges) && copies.every(({ conflict }) => conflict === undefined)
@@ -36,7 +40,6 @@ export function planRecovery(topology: Topology, copies: readonly Copy[]): Recov
   ]
   if (isMapKept && rebuilt.length + cleanups.length === 0) return { ...slots, shards, cleanups, risks, writes: [] }
 
-  const placed = new Set(shards.flatMap(({ record }) => record.nodes))
   const answered = new Set(copies.map(({ node }) => node.id))
   // A shard without slots that no node spoke for has nothing to lose, and nothing to gain from being dropped.
   const isDropped = (id: string): boolean =>

@@ -174,14 +174,14 @@ function doubtAbout(
   if (!isIntact && (incarnation === undefined || !isSameData(incarnation, node.incarnation))) {
     return `${address} was not in sync, and no node that was has its data`
   }
-  if (silent.length >= minInSync({ clusterMinInSync: best.minInSync }, shard)) {
+  // Only a member can have begun a later epoch or set, and it would have recorded that.
+  const isMemberSilent = silent.some(({ id }) => id in shard.inSync)
+  if (isMemberSilent && silent.length >= minInSync({ clusterMinInSync: best.minInSync }, shard)) {
     return `${unheard}, and may have gone on without the others`
   }
   if (isIntact) return undefined
   const isShort = copies.some(({ lostUpTo = 0 }) => lostUpTo > journal.sequence)
-  return isShort || silent.some(({ id }) => id in shard.inSync)
-    ? `the journal of ${address} has lost records`
-    : undefined
+  return isShort || isMemberSilent ? `the journal of ${address} has lost records` : undefined
 }
 
 function isMember({ node }: Copy, shard: ShardRecord): boolean {

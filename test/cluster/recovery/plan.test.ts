@@ -58,6 +58,8 @@ t.test('the longest sound journal continues, in a new epoch and generation', asy
 t.test('a silent node keeps its place, unless the silent ones could have taken writes', async t => {
   const two = plan(copy('a'), copy('b'), copy('x'))
   t.same([two.shards[0].record.nodes, two.risks, two.writes[0][0]], [['a', 'b', 'c'], [], 'nodes/c'])
+  const alone = { shard: { ...copy('a').evidence!.shard, inSync: { a: 'a.0' } } }
+  t.same(plan(copy('a', alone), copy('x')).risks, [], 'the whole in-sync set has answered')
   const one = plan(copy('a'), copy('x'))
   t.match(one.risks, [/b:1, c:1 did not answer/])
   t.same([one.shards[0].record.nodes, one.shards[0].record.forcedEpoch], [['a'], 5])
