@@ -2,7 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
+import { info, startNode, until } from '../replication/harness.js'
 import { groupRig, numbersOf } from './group-rig.js'
+import { timedQueues } from './timed-queues.js'
 
 for (const { name, policy, setup, claim = '' } of [
   { name: 'a backoff', policy: 'BACKOFF 20 20', setup: 'XNACK s g FAIL IDS 1 1-0' },
@@ -29,6 +31,29 @@ for (const { name, policy, setup, claim = '' } of [
     t.equal((await reply).length, 1)
   })
 }
+
+t.test('timers that fall due during FAILOVER are left to the new primary', async t => {
+  const [primary, replica] = [await startNode(t), await startNode(t)]
+  await replica.follow(primary)
+  await replica.say('CLIENT PAUSE 1000000 WRITE')
+  const dueMs = 300
+  const queues = timedQueues('s', dueMs)
+  const readers = await Promise.all(queues.map(() => primary.connect()))
+  await primary.say(...queues.flatMap(({ setup }) => setup))
+  const replies = queues.map(({ read }, i) => readers[i].text(...read.split(' ')))
+  await until('all have read', async () => (await primary.say('INFO commandstats')).includes('xreadgroup:calls=8,'))
+  t.equal(await primary.say(`FAILOVER TO 127.0.0.1 ${replica.port}`), 'OK')
+  const { master_repl_offset } = await info(primary.client)
+  await sleep(dueMs + 200)
+  t.has(await info(primary.client), { master_repl_offset, master_failover_state: 'waiting-for-sync' })
+  await replica.say('CLIENT UNPAUSE')
+  await until('the roles are swapped', async () => (await info(replica.client)).role === 'master')
+  for (const [i, { key, read }] of queues.entries()) {
+    // On a slow machine, a reader is served before the pause.
+    const reply = await replies[i]
+    t.match(reply.startsWith('-UNBLOCKED') ? await replica.client.text(...read.split(' ')) : reply, `\r\n${key}\r\n`)
+  }
+})
 
 t.test('a pause is not charged to a worker', async t => {
   const { call, read, pass, info } = await groupRig(t, 'ACKWAIT 100 CONSUMERTTL 200', 'ab')

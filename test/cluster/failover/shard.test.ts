@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
+import { timedQueues } from '../../delivery/timed-queues.js'
 import { NodeClient } from '../client.js'
 import type { Argument } from '../client.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
@@ -140,6 +141,29 @@ t.test('a shard', { ...needsEtcd, timeout: 1_200_000 }, async t => {
       replies.filter(reply => !/^(s,1-1|null|MOVED)/.test(String(reply))),
       [],
     )
+  })
+
+  await scenario('leaves timers that fall due in a handover to the successor', async (t, [primary, successor]) => {
+    const dueMs = 500
+    const queues = timedQueues('log', dueMs)
+    await begin(primary, ...queues.flatMap(({ setup }) => setup.map(line => line.split(' ')))).reply
+    const heal = network.block([successor], [primary])
+    const readers = queues.map(({ read }) => begin(primary, read.split(' ')))
+    await hasRun(primary, 'xreadgroup', 2 * queues.length)
+    await successor.call('CLUSTER', 'FAILOVER')
+    await shows(primary, 'cluster_writable', 0)
+    const offset = await offsetOf(primary)
+    await sleep(dueMs + 200)
+    t.equal(await offsetOf(primary), offset)
+    heal()
+    await replaced(primary)
+    for (const [i, { key, read }] of queues.entries()) {
+      // On a slow machine, a reader is served before the handover.
+      const reply = await readers[i].reply
+      const isMoved = String(reply).startsWith('MOVED')
+      t.match(isMoved ? await cluster.call(key, ...read.split(' ')) : reply, [[key, [Array]]])
+      await cluster.call(key, 'DEL', key)
+    }
   })
 
   await scenario('keeps subscribers through a change of roles', async (t, [primary, successor]) => {
