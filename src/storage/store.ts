@@ -323,8 +323,8 @@ export class Store implements Rows {
   }
 
   /** As growthRefusal(), for a write that replaces `bytes` of stored data with a copy. */
-  moveRefusal(bytes: number): string | undefined {
-    return this.#coordinator.backlog.fault ?? this.disk.moveRefusal(bytes)
+  moveRefusal(bytes: number, plannedBytes?: number): string | undefined {
+    return this.#coordinator.backlog.fault ?? this.disk.moveRefusal(bytes, plannedBytes)
   }
 
   /** See DiskSpace.keepRoomForMove. */

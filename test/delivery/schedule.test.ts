@@ -141,6 +141,14 @@ t.test('without room for their copy, entries wait and retention goes on', async 
   t.equal(await f.contents('s'), 'a')
 })
 
+t.test('with room for some of the due entries, they move in parts', async t => {
+  const f = await TimerFixture.start(t)
+  await f.repeat(10, `XSCHEDULE s IN 1 n ${'x'.repeat(1000)}`)
+  f.server.durability.moveRefusal = (bytes, planned = 0) => (planned + bytes > 4000 ? 'MISCONF no space' : undefined)
+  f.pass(100)
+  t.equal(await f.run('XLEN s'), 10)
+})
+
 t.test('a replica applies outcomes, and runs timers only after its promotion', async t => {
   const [primary, replica] = await Promise.all([0, 1].map(() => TimerFixture.start(t, { shutdownTimeout: 0 })))
   const isEqual = async () => (await primary.run('DEBUG DIGEST')) === (await replica.run('DEBUG DIGEST').catch(String))

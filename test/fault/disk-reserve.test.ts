@@ -106,6 +106,25 @@ t.test('scheduled entries larger than the reserve fill a disk, and are all deliv
   await untilInfo(client, 'disk_full:0')
 })
 
+t.test('more dead letters than the disk has room to copy are written and redriven in parts', async t => {
+  const disk = await smallDisk(t, 16)
+  if (disk === undefined) return
+  const { client } = await serve(t, { dir: disk.inside, through: disk.through })
+  const ids = Array.from({ length: 100 }, (_, i) => `${i + 1}-0`)
+  await client.text('XGROUP', 'CREATE', 's', 'g', 0, 'MKSTREAM')
+  await client.text('XCFGSET', 's', 'GROUP', 'g', 'DEADLETTER', 'dead')
+  await client.text('XCFGSET', 's', 'MAXLEN', 0)
+  for (const id of ids) {
+    await client.text('XADD', 's', id, 'f', noise.update(Buffer.alloc(90_000)))
+    await client.text('XREADGROUP', 'GROUP', 'g', 'a', 'STREAMS', 's', '>')
+    await client.text('SAVE')
+  }
+  t.equal(await client.text('XNACK', 's', 'g', 'FATAL', 'IDS', ids.length, ...ids), ':100\r\n')
+  while ((await client.text('XLEN', 'dead')) !== ':100\r\n') await sleep(10)
+  for (let reply = ''; reply !== ':0\r\n'; reply = await client.text('XREDRIVE', 's', 'g')) await client.text('SAVE')
+  t.equal(await client.text('XACK', 's', 'g', ...ids), ':100\r\n')
+})
+
 t.test('another program fills the disk, and the log is on it', async t => {
   const disk = await smallDisk(t, 16)
   if (disk === undefined) return

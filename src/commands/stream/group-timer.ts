@@ -7,7 +7,7 @@ import { REINDEX_FROM } from '../../types/stream/delivery/group-delivery.js'
 import { backoffMs } from '../../types/stream/delivery/group-policy.js'
 import type { ConsumerGroup, Pending, Stream } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
-import { deadLetter } from './delivery/dead-letters.js'
+import { deadLetter, lettersWaitForDisk } from './delivery/dead-letters.js'
 import { releaseTrimmedBatch } from './delivery/deleted-entries.js'
 import { failuresThatFit, SPACE_POLL_MS } from './delivery/disk-limits.js'
 import { adopt, fail, failureOf } from './delivery/failures.js'
@@ -104,7 +104,7 @@ function retryDeadLetters(outcome: PolicyOutcome): number {
     const [row, hold, entry] = [target.group.pending(id), index.holdOf(id), target.group.entry(id)]
     if (row === undefined || hold === undefined || entry === undefined) outcome.ack(id, 'deleted')
     else if (deadLetter(outcome, { ...hold, id, deliveries: row.deliveries }, entry)) bytes += entry.bytesOf(1)
-    else return ctx.nowMs + (ctx.server.durability.headroom?.full === true ? SPACE_POLL_MS : DEAD_LETTER_RETRY_MS)
+    else return ctx.nowMs + (lettersWaitForDisk(delivery) ? SPACE_POLL_MS : DEAD_LETTER_RETRY_MS)
   }
   return 0
 }

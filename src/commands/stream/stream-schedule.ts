@@ -21,7 +21,7 @@ import { Stream } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { SPACE_POLL_MS } from './delivery/disk-limits.js'
+import { movesThatFit, SPACE_POLL_MS } from './delivery/disk-limits.js'
 import { nodeLimits, streamAt, streamToWrite } from './stream-arguments.js'
 import { addToCounter, backlogRoom, EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from './stream-policy.js'
 
@@ -188,13 +188,14 @@ export function addDueEntries(ctx: CommandContext, key: string, stream: Stream, 
   const bytesMax = durability.headroom?.full === true ? FULL_BATCH_BYTES : BATCH_BYTES
   const countMax = Math.min(BATCH_ENTRIES, Math.ceil(bytesMax / effectBytes))
   const due = firstItems(policy.schedule.from(), countMax, bytesMax, nowMs)
-  const batch = due.slice(0, backlogRoom(stream, due.length))
-  policy.scheduleBlocked = batch.length < due.length
+  const allowed = due.slice(0, backlogRoom(stream, due.length))
+  policy.scheduleBlocked = allowed.length < due.length
   // A write to the stream sets the timer of a blocked schedule.
-  if (batch.length === 0) return policy.scheduleBlocked ? Infinity : nextDueMs(policy)
-  const bytes = batch.reduce((sum, { value }) => sum + effectBytes + value.length, effectBytes)
-  if (durability.moveRefusal?.(bytes) !== undefined) return nowMs + SPACE_POLL_MS
-  ctx.reserveEffects(bytes)
+  if (allowed.length === 0) return policy.scheduleBlocked ? Infinity : nextDueMs(policy)
+  const bytesOf = ({ value }: Item): number => effectBytes + value.length
+  const batch = allowed.slice(0, movesThatFit(ctx, allowed, bytesOf))
+  if (batch.length === 0) return nowMs + SPACE_POLL_MS
+  ctx.reserveEffects(batch.reduce((sum, item) => sum + bytesOf(item), effectBytes))
   const fields = new Request()
   let added = 0
   for (const { key: token, value } of batch) {

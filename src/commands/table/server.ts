@@ -161,8 +161,11 @@ export interface Durability {
   readonly writeFault: string | undefined
   /** Why a write that adds `bytes` of data is refused although others run ('MISCONF …'), or undefined. */
   growthRefusal?(bytes: number): string | undefined
-  /** As growthRefusal(), for a write that replaces `bytes` of stored data with a copy. It may use the reserve. */
-  moveRefusal?(bytes: number): string | undefined
+  /**
+   * As growthRefusal(), for a write that replaces `bytes` of stored data with a copy. It may use the reserve.
+   * @param plannedBytes of moves that the command will record before this one
+   */
+  moveRefusal?(bytes: number, plannedBytes?: number): string | undefined
   /** Makes producers leave room for such a move later. Returns why not ('MISCONF …'), or undefined. */
   keepRoomForMove?(bytes: number): string | undefined
   readonly headroom?: DiskHeadroom

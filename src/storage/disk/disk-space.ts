@@ -37,7 +37,7 @@ export interface DiskSpaceParts {
   readonly folder: { readonly store: string; readonly journal: string }
   readonly environment: Environment
   readonly log: Log
-  readonly sink: { readonly opened: { readonly bytes: number; readonly bufferedBytes: number } | undefined }
+  readonly sink: { readonly opened: Readonly<Record<'bytes' | 'bufferedBytes' | 'openBytes', number>> | undefined }
 }
 
 interface NamedLimit extends Limit {
@@ -103,10 +103,16 @@ export class DiskSpace {
     return this.fault ?? this.#sizeRefusal(bytes, this.#journalBytesMax)
   }
 
-  /** As refusal(), for a write that replaces `bytes` of stored data with a copy. */
-  moveRefusal(bytes: number): string | undefined {
+  /**
+   * As refusal(), for a write that replaces `bytes` of stored data with a copy.
+   * @param plannedBytes of moves that the command will record before this one
+   */
+  moveRefusal(bytes: number, plannedBytes = 0): string | undefined {
+    const earlierBytes = (this.#parts.sink.opened?.openBytes ?? 0) + plannedBytes
     // A transaction borrows most of the reserve.
-    return this.#sizeRefusal(bytes, this.writing ? this.#moveBytesMax / 4 : this.#moveBytesMax)
+    const bytesMax = this.writing ? this.#moveBytesMax / 4 : this.#moveBytesMax
+    // The whole limit leaves a checkpoint no margin. It is for one large entry; many small ones stop at half of it.
+    return this.#sizeRefusal(earlierBytes + bytes / 2, bytesMax / 2)
   }
 
   /** Makes producers leave room for a later move of `bytes`. Returns why not, if that is more than the disk has. */

@@ -65,6 +65,11 @@ export class RecordBuffer {
     return this.#at !== 0
   }
 
+  /** The size of the open record so far. */
+  get openBytes(): number {
+    return this.#at === 0 ? 0 : this.#at - this.used
+  }
+
   /** Makes room for `bytes` of further effects. @throws ReplyError when there is none; nothing is changed then */
   reserve(bytes: number): void {
     const at = this.#at === 0 ? this.used : this.#at

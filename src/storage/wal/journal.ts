@@ -422,6 +422,11 @@ export class Journal implements EffectSink {
     return this.#records.used - this.#written
   }
 
+  /** What the running command has recorded so far, which is not part of `bufferedBytes` yet. */
+  get openBytes(): number {
+    return this.#records.openBytes
+  }
+
   get segmentCount(): number {
     return this.#segments.count
   }

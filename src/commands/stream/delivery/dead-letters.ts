@@ -55,6 +55,11 @@ export function deadLetter(outcome: PolicyOutcome, failure: Failure, entry: Wire
   return true
 }
 
+/** Whether the latest letter that was refused lacked disk space. */
+export function lettersWaitForDisk({ record }: GroupDelivery): boolean {
+  return record.value(LAST_REFUSAL)?.startsWith('MISCONF') === true
+}
+
 export function addOrigin(outcome: PolicyOutcome, key: string): void {
   const { delivery } = outcome.target.group
   const origins = delivery === undefined ? [] : originsOf(delivery)

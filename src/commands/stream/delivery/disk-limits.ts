@@ -104,6 +104,17 @@ export function failuresThatFit(
   return end < 0 ? rows : rows.slice(0, end)
 }
 
+/** How many of `items`, from the first, the disk has room to move in one journal record. */
+export function movesThatFit<T>(ctx: CommandContext, items: readonly T[], bytesOf: (item: T) => number): number {
+  let plannedBytes = 0
+  for (const [i, item] of items.entries()) {
+    const bytes = bytesOf(item)
+    if (ctx.server.durability.moveRefusal?.(bytes, plannedBytes) !== undefined) return i
+    plannedBytes += bytes
+  }
+  return items.length
+}
+
 /** Why a dead letter of `bytes` must wait. Letters use the reserve; beyond it, they follow the target's consumers. */
 export function letterRefusal(ctx: CommandContext, target: Stream | undefined, bytes: number): string | undefined {
   const { durability } = ctx.server

@@ -14,6 +14,7 @@ import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { groupToWrite, streamToWrite } from '../stream-arguments.js'
 import { originalOf, originsOf } from './dead-letters.js'
+import { movesThatFit } from './disk-limits.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import type { KeyedGroup } from './policy-outcome.js'
 import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
@@ -113,10 +114,16 @@ function runRedrive(ctx: CommandContext, { key, group, count }: RedriveOptions):
   checkDeadLetterSlot(ctx, key, sourceKey)
   requireKeyAccess(ctx, 'XREDRIVE', sourceKey, 'RW')
   const source = streamToWrite(ctx, sourceKey)
-  const letters = source === undefined ? [] : findLetters(ctx, target, source, count)
-  if (source === undefined || letters.length === 0) return ctx.reply.integer(0)
+  const found = source === undefined ? [] : findLetters(ctx, target, source, count)
+  if (source === undefined || found.length === 0) return ctx.reply.integer(0)
+  const overhead = 512 + Math.ceil((key.length + group.length) / 256)
+  const bytesOf = ({ entry }: Letter): number => entry.length + overhead
+  const fitting = movesThatFit(ctx, found, bytesOf)
+  // Moves wait for a running checkpoint sooner than producers do, and a client should not get an error for that.
+  const refusal = fitting === 0 ? ctx.server.durability.growthRefusal?.(bytesOf(found[0])) : undefined
+  if (refusal !== undefined) throw new ReplyError(refusal)
+  const letters = found.slice(0, Math.max(fitting, 1))
   PolicyOutcome.record(ctx, target, outcome => {
-    const overhead = 512 + Math.ceil((key.length + group.length) / 256)
     outcome.reserve(letters.reduce((sum, { entry }) => sum + 2 * (entry.length + overhead), sourceKey.length))
     for (const { id, entry } of letters) {
       outcome.hold(id, 0, HOLD_NEW, outcome.delivery.laneFor(sliceOfEntry(entry)))
