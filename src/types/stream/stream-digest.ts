@@ -20,9 +20,8 @@ export function digestStream(stream: Stream, feed: Feed): void {
 function digestGroup(group: ConsumerGroup, feed: Feed): void {
   say(feed, group.name, formatId(group.lastDeliveredId), group.entriesRead, group.pendingCount)
   say(feed, group.position, group.releasedCount)
-  for (const { name, seenMs, activeMs, pendingCount } of group.consumers()) {
-    say(feed, name, seenMs, activeMs, pendingCount)
-  }
+  // Without the seen time: a poll that delivers nothing is not journaled, so a replica's may be older.
+  for (const { name, activeMs, pendingCount } of group.consumers()) say(feed, name, activeMs, pendingCount)
   for (const { id, ownerName, deliveredMs, deliveries } of group.pendingRange(ID_MIN, ID_MAX)) {
     say(feed, formatId(id), ownerName, deliveredMs, deliveries)
   }

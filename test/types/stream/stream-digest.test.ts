@@ -27,7 +27,13 @@ t.test('equal streams have equal digests, whatever nodes and pages they lie in',
   t.equal(digestOf(stream.copy()), digest)
 })
 
-t.test('whatever a client can see changes it', async t => {
+t.test('a poll that is not journaled leaves it alone', async t => {
+  const stream = filled()
+  stream.group('g')!.consumer('alice')!.setSeen(6)
+  t.equal(digestOf(stream), digestOf(filled()))
+})
+
+t.test('whatever else a client can see changes it', async t => {
   const changes: ((stream: Stream) => void)[] = [
     () => undefined,
     stream => append(stream, idOf(501)),
@@ -36,7 +42,6 @@ t.test('whatever a client can see changes it', async t => {
     stream => stream.createGroup('h', ID_MIN, 0),
     stream => stream.group('g')!.ack(idOf(3)),
     stream => stream.group('g')!.setId(idOf(100), 100),
-    stream => stream.group('g')!.consumer('alice')!.setSeen(6),
     stream => stream.group('g')!.setPending(idOf(3), stream.group('g')!.consumer('alice')!, 8, 1),
     stream => stream.group('g')!.setPending(idOf(3), stream.group('g')!.consumer('alice')!, 7, 2),
     stream => stream.group('g')!.ensureConsumer('bob', 5),
