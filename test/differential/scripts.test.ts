@@ -26,7 +26,9 @@ const READ: Readonly<Record<string, (key: string) => string[]>> = {
 /** What a server answers, and what the script has left behind. */
 async function outcome(client: RespClient, lines: readonly string[]): Promise<string> {
   const script = lines.join('\n')
-  const replies = [await client.text('EVAL', script, 0)]
+  const reply = await client.text('EVAL', script, 0)
+  // Redis can leave a line feed in a script's error line, where Millrace writes a space.
+  const replies = [reply.startsWith('-') ? reply.replaceAll(/(?<!\r)\n/g, ' ') : reply]
   for (const key of ['k1', 'k2', 'k3']) {
     const type = (await client.text('TYPE', key)).slice(1, -2)
     replies.push(type === 'none' ? type : await client.text(...READ[type](key)))
