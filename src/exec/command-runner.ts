@@ -205,6 +205,7 @@ export class CommandRunner implements ContextParts {
     session.lastCommand = row.name
     context.request = request
     context.begin()
+    this.keyspace.releaseCursors()
     const position = session.reply.position
     try {
       if (row.runsCommands) preloadDeclared(this.keyspace, session, row, request)
@@ -235,6 +236,7 @@ export class CommandRunner implements ContextParts {
     this.keyspace.expiryHeld = this.#pause.mode !== undefined || this.server.replication.holdsExpiry
     assert(!this.running, 'background work runs between commands')
     this.running = true
+    this.keyspace.releaseCursors()
     work()
     this.keyspace.timers.settleWrites(this.context.nowMs)
     this.running = false

@@ -4,11 +4,17 @@ import { CorruptionError } from '../base/errors.js'
 import { DatabaseMap } from '../keyspace/database-map.js'
 import { decodeDirectoryRow, DIRECTORY_KEY, encodeDirectoryKey } from '../keyspace/directory-row.js'
 import type { DirectoryRow } from '../keyspace/directory-row.js'
-import { QUARANTINED } from '../keyspace/key-entry.js'
+import { PACKED, QUARANTINED } from '../keyspace/key-entry.js'
 import { Libraries } from '../keyspace/libraries.js'
+import { packedValueOf } from '../keyspace/stored-keys.js'
 import { Inspection } from '../storage/btree/inspection.js'
 import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../storage/lmdb/store-position.js'
 import type { StorePosition } from '../storage/lmdb/store-position.js'
+import { weightOf } from '../storage/packed/block-format.js'
+import type { KeyListReader } from '../storage/packed/block-format.js'
+import type { BlockGroup } from '../storage/packed/block-group.js'
+import { GROUP_COPIES, readGroupCopy } from '../storage/packed/block-table.js'
+import type { StoredBlock } from '../storage/packed/stored-blocks.js'
 import type { ReadRows } from '../storage/read-rows.js'
 import { Table } from '../storage/row.js'
 import { TimerIndex } from '../types/stream/policy/timer-index.js'
@@ -24,9 +30,11 @@ export interface Finding {
   readonly recoverable?: boolean
   /** Of its row in the directory. */
   readonly directoryKey: Buffer | undefined
+  /** Of a packed key. */
+  readonly record?: { readonly block: number; readonly index: number }
 }
 
-type Place = Pick<Finding, 'database' | 'key' | 'directoryKey'>
+type Place = Pick<Finding, 'database' | 'key' | 'directoryKey' | 'record'>
 
 const NOWHERE: Place = { database: undefined, key: undefined, directoryKey: undefined }
 
@@ -92,10 +100,50 @@ export class KeyCheck {
       }
       if (row.quarantined && database !== undefined) inspection.found(QUARANTINED)
       inspection.beingDropped = this.#deadSlots.has(slot)
-      if (this.readsDropped || !inspection.beingDropped) this.#value(row)
+      if (row.objectId === PACKED && !row.quarantined) inspection.found('the directory row names no object')
+      if (row.objectId !== PACKED && (this.readsDropped || !inspection.beingDropped)) this.#value(row)
     }, '; the key is lost')
     this.#place = NOWHERE
     this.#rows.cache.advance()
+  }
+
+  /** Undefined when no copy can be read. */
+  blockGroup(number: number): BlockGroup | undefined {
+    const copies: BlockGroup[] = []
+    for (let copy = 0; copy < GROUP_COPIES; copy++) {
+      this.inspection.attempt(() => void copies.push(readGroupCopy(this.#rows, number, copy)))
+    }
+    if (copies.some(copy => !copy.encode().equals(copies[0].encode()))) {
+      this.inspection.found(`the copies of block group ${number} differ`)
+    }
+    return copies.at(0)
+  }
+
+  /** Returns the number of its live keys. */
+  block(block: StoredBlock): number {
+    let count = 0
+    this.inspection.attempt(() => {
+      let weight = 0
+      for (const keys = block.keys(); block.nextLive(keys); count++) {
+        weight += weightOf(keys.recordBytes, keys.nameBytes)
+        this.#packedKey(block, keys)
+      }
+      if (weight !== block.liveWeight) this.inspection.found(`block ${block.number} counts its live bytes wrongly`)
+    }, '; its keys are lost')
+    return count
+  }
+
+  #packedKey(block: StoredBlock, keys: KeyListReader): void {
+    const { inspection } = this
+    const { slot, index } = keys
+    const database = this.#databaseOf(slot)
+    inspection.beingDropped = this.#deadSlots.has(slot)
+    if (inspection.beingDropped && !this.readsDropped) return
+    this.#place = { database, key: keys.name, directoryKey: undefined, record: { block: block.number, index } }
+    if (database === undefined && !inspection.beingDropped)
+      inspection.found(`it is of slot ${slot}, which no database has`)
+    inspection.attempt(() => packedValueOf(this.#rows, block, keys)().check(inspection), '; the key is lost')
+    this.#place = NOWHERE
   }
 
   #value(row: DirectoryRow): void {

@@ -1,10 +1,15 @@
 // Verifies everything in one snapshot of a store: each key and meta record, what was retired, and that no row belongs
 // to nobody. Needs memory for every key; store-walk.ts does without.
 
+import { hashName } from '../keyspace/key-hash.js'
+import { StoredKeys } from '../keyspace/stored-keys.js'
 import type { Inspection } from '../storage/btree/inspection.js'
 import type { Environment } from '../storage/lmdb/environment.js'
 import { firstFreeId } from '../storage/lmdb/first-free-id.js'
 import type { StorePosition } from '../storage/lmdb/store-position.js'
+import { rowName } from '../storage/lmdb/table-name.js'
+import { readSummary } from '../storage/packed/block-table.js'
+import { blocksOf } from '../storage/packed/stored-blocks.js'
 import { ReadRows } from '../storage/read-rows.js'
 import { getU48, Table } from '../storage/row.js'
 import { KeyCheck } from './key-check.js'
@@ -30,6 +35,7 @@ export function checkStore(environment: Environment, onPage: () => void): StoreR
 class StoreCheck {
   readonly #environment: Environment
   readonly #check: KeyCheck
+  readonly #onPage: () => void
   readonly #inspection: Inspection
   readonly #findings: Finding[] = []
   readonly #waste: string[] = []
@@ -40,14 +46,11 @@ class StoreCheck {
 
   constructor(environment: Environment, onPage: () => void) {
     this.#environment = environment
-    this.#check = new KeyCheck(
-      new ReadRows(environment),
-      finding => void this.#findings.push(finding),
-      () => {
-        this.#pages++
-        onPage()
-      },
-    )
+    this.#onPage = () => {
+      this.#pages++
+      onPage()
+    }
+    this.#check = new KeyCheck(new ReadRows(environment), finding => void this.#findings.push(finding), this.#onPage)
     this.#inspection = this.#check.inspection
   }
 
@@ -62,12 +65,55 @@ class StoreCheck {
         this.#check.key(key)
       }
     })
+    inspection.attempt(() => this.#blocks())
+    if (this.#findings.length === 0) this.#names()
     const objects = new Float64Array(inspection.objects).sort()
     inspection.attempt(() => this.#belongings(objects, position.nextId))
     const owned = { has: (id: number) => has(objects, id) || has(this.#retired, id) }
     const trees = { has: (id: number) => inspection.trees.get(id) !== undefined || has(this.#retired, id) }
     const [keys, pages] = [this.#keys, this.#pages]
     return { findings: this.#findings, waste: this.#waste, owned, trees, position, keys, pages }
+  }
+
+  #blocks(): void {
+    const environment = this.#environment
+    const { groups, keys } = readSummary(environment)
+    const [keysBefore, findingsBefore] = [this.#keys, this.#findings.length]
+    const blocks: number[] = []
+    for (let number = 0; number < groups; number++) {
+      const group = this.#check.blockGroup(number)
+      for (const block of group === undefined ? [] : blocksOf(environment, number, group)) {
+        blocks.push(block.number)
+        this.#keys += this.#check.block(block)
+        this.#onPage()
+      }
+    }
+    const live = this.#keys - keysBefore
+    if (this.#findings.length === findingsBefore && live !== keys) {
+      this.#inspection.found(`the blocks hold ${live} keys, and their summary counts ${keys}`)
+    }
+    for (const table of [Table.Records, Table.KeyLists]) {
+      for (const key of environment.keys(table)) {
+        if (key.length !== 4 || !has(blocks, key.readUInt32BE()))
+          this.#waste.push(`the ${rowName(table, key)}, of no block`)
+      }
+    }
+  }
+
+  /** LMDB keeps the names in the directory table unique, but not those in blocks. */
+  #names(): void {
+    if (this.#environment.countOf(Table.KeyLists) === 0) return
+    const keys = new StoredKeys(new ReadRows(this.#environment))
+    const hashes = Int32Array.from(Array.from(keys.all(), ({ name }) => hashName(name))).sort()
+    const shared = new Set(hashes.filter((hash, i) => hash === hashes[i - 1]))
+    const seen = new Set<string>()
+    for (const { database, name } of shared.size === 0 ? [] : keys.all()) {
+      if (!shared.has(hashName(name))) continue
+      const id = `${database}:${name}`
+      if (seen.has(id))
+        this.#findings.push({ database, key: name, what: 'it is stored twice', directoryKey: undefined })
+      seen.add(id)
+    }
   }
 
   /** Every row of heads, parts, blocks and pages must belong to a value that was met, or be retired. */

@@ -4,6 +4,10 @@
 import { CorruptionError } from '../base/errors.js'
 import type { Environment } from '../storage/lmdb/environment.js'
 import { rowName, TABLE_NAMES } from '../storage/lmdb/table-name.js'
+import { GROUP_BITS, GROUP_BLOCKS } from '../storage/packed/block-group.js'
+import { readGroup, readSummary } from '../storage/packed/block-table.js'
+import type { RowSource } from '../storage/packed/block-table.js'
+import { blocksOf } from '../storage/packed/stored-blocks.js'
 import { ReadRows } from '../storage/read-rows.js'
 import { Table } from '../storage/row.js'
 import { findingText } from './finding-text.js'
@@ -24,6 +28,7 @@ export interface WalkHost {
 /** A key counts as a page. */
 const PAGES_PER_STEP = 512
 const LISTED_KEYS_PER_PAGE = 64
+const PAGES_PER_BLOCK = 64
 const CACHE_BYTES = 8 << 20
 
 export class StoreWalk {
@@ -47,10 +52,11 @@ export class StoreWalk {
   *steps(): Generator<void, void, undefined> {
     const rows = TABLE_NAMES.map((_, table) => this.#host.environment.countOf(table))
     const listed = rows.reduce((sum, count) => sum + count) / LISTED_KEYS_PER_PAGE
-    this.#pagesInAll += listed + rows[Table.Directory] + rows[Table.Pages]
+    this.#pagesInAll += listed + rows[Table.Directory] + rows[Table.Pages] + rows[Table.Records] * PAGES_PER_BLOCK
     for (let table = 0; table < TABLE_NAMES.length; table++) yield* this.#repeat(this.#listing(table))
     yield* this.#repeat(this.#metaRecords())
     yield* this.#repeat(this.#keys())
+    yield* this.#repeat(this.#blocks())
   }
 
   /** @param step returns true when it has finished */
@@ -129,10 +135,31 @@ export class StoreWalk {
     }
   }
 
-  #newCheck(): KeyCheck {
+  /** A record that moves meanwhile may be met twice, or wait for the next pass. */
+  #blocks(): () => boolean {
+    let next = 0
+    return () => {
+      const source = this.#source()
+      const check = this.#newCheck()
+      const number = next >>> GROUP_BITS
+      if (number >= readSummary(source).groups || !check.databases()) return true
+      const [until, findings] = [this.#pages + this.#pagesPerStep, this.#findings]
+      const group = next % GROUP_BLOCKS === 0 ? check.blockGroup(number) : readGroup(source, number)
+      for (const block of group === undefined ? [] : blocksOf(source, number, group)) {
+        if (block.number < next) continue
+        check.block(block)
+        next = block.number + 1
+        if ((this.#pages += PAGES_PER_BLOCK) >= until || this.#findings > findings) return false
+      }
+      next = (number + 1) * GROUP_BLOCKS
+      return false
+    }
+  }
+
+  #source(): RowSource {
     const host = this.#host
     const { environment } = host
-    const source = {
+    return {
       read(table: Table, key: Buffer): Buffer | undefined {
         const value = environment.read(table, key)
         host.read(value?.length ?? 0)
@@ -145,7 +172,11 @@ export class StoreWalk {
         }
       },
     }
-    const rows = new ReadRows(source)
+  }
+
+  #newCheck(): KeyCheck {
+    const host = this.#host
+    const rows = new ReadRows(this.#source())
     rows.cache.bytesMax = CACHE_BYTES
     const onFinding = (finding: Finding): void => {
       this.#findings++

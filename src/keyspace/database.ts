@@ -1,11 +1,12 @@
 // One numbered database: its keys by name, with types, expiries and values. Keys are latin1 strings. Lazy expiry
-// lives here: what find() and its kin give out is alive. Used by: keyspace, every command. Invariants: (1) an
-// entry's row is touched before the entry changes; (2) an entry has a deadline exactly when its slot's heap holds
+// lives here: what find() and its kin give out is alive. Invariants: (1) a key is marked dirty before its entry
+// changes; (2) an entry has a deadline exactly when its slot's heap holds
 // it; (3) a removed entry is in no table and no heap, and its value was dropped or handed to the caller.
 
 import { assert } from '../base/assert.js'
 import { ReplyError, replyErrors, unlessDamaged } from '../base/errors.js'
 import { SLOT_COUNT } from '../base/hash-slot.js'
+import { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
 import type { HashValue } from '../types/hash/hash-value.js'
 import type { ExpiryHeap } from './expiry.js'
 import type { KeyEntry } from './key-entry.js'
@@ -13,7 +14,7 @@ import { KeyInfo } from './key-info.js'
 import { NO_RECORD } from './key-records.js'
 import type { RecordRef } from './key-records.js'
 import { DueSearch } from './key-scope.js'
-import type { KeptName } from './key-table.js'
+import type { KeptName } from './key-lookup.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
 import type { Keyspace } from './keyspace.js'
 import type { Slot } from './slot.js'
@@ -36,6 +37,7 @@ export interface Detached {
 export class Database {
   readonly #keyspace: Keyspace
   #slot: Slot
+  #toPack: string | undefined
   #dueKeys: DueSearch | undefined
   #dueFields: DueSearch | undefined
 
@@ -51,11 +53,6 @@ export class Database {
   /** Keys, those included that have expired and were not met yet. */
   get size(): number {
     return this.#slot.directory.size
-  }
-
-  /** If not, a name that nameOf() does not know is no key. */
-  get hasClosedKeys(): boolean {
-    return this.#slot.keys.size < this.#slot.directory.size
   }
 
   /** Number of keys with an expiry. */
@@ -106,19 +103,24 @@ export class Database {
     return this.#expireFields(entry, Infinity) ? entry : undefined
   }
 
-  /** See KeyTable.nameOf(). */
-  nameOf(bytes: Buffer, from: number, length: number): string | undefined {
+  /** See KeyLookup.nameOf(). */
+  nameOf(bytes: Buffer, from: number, length: number): string {
     return this.#slot.keys.nameOf(bytes, from, length)
   }
 
-  /** See KeyTable.expect(). */
+  /** See KeyLookup.expect(). */
   expect(name: KeptName): string {
     return this.#slot.keys.expect(name)
   }
 
-  /** See KeyTable.prefetch(). */
+  /** See KeyDirectory.prefetch(). */
   prefetch(hashes: Int32Array, count: number): void {
-    this.#slot.keys.prefetch(hashes, count)
+    this.#slot.directory.prefetch(hashes, count, this.#slot.rows.packed?.arena)
+  }
+
+  /** See Keyspace.releaseCursors(). */
+  releaseCursors(): void {
+    this.#keyspace.releaseCursors()
   }
 
   /** The entry as it lies there: one whose time has come too. */
@@ -141,21 +143,49 @@ export class Database {
     let entry = this.#slot.keys.find(key)
     if (entry === undefined) {
       entry = this.#slot.create(key, value)
-      this.#slot.rows.touchNew(entry)
       this.#keyspace.noteCreation(entry)
       this.#keyspace.hooks.onCreated?.(this, key)
     } else {
-      this.#slot.rows.touch(entry)
+      assert(entry.openValue !== value, 'a value is put once')
+      this.#slot.vacate(entry)
       this.#slot.setDeadline(entry, 0)
       this.#slot.setFieldDeadline(entry, 0)
-      assert(entry.objectId !== value.object.id, 'a value is put once')
       this.#dropValue(entry)
       this.#slot.replaceValue(entry, value)
       this.#keyspace.noteReplacement(entry)
     }
     if (value.type === 'hash') this.noteFieldExpiry(entry, (value as HashValue).soonestExpiryMs)
-    else if (value.type === 'stream') this.indexStream(key, value as Stream)
+    else if (value instanceof Stream) this.indexStream(key, value)
     return entry
+  }
+
+  /** The entry's value with rows of its own. A packed one that was looked up before is void afterwards. */
+  promote(entry: KeyEntry): KeyValue {
+    const { value } = entry
+    if (value.record === undefined) return value
+    const paged = this.#slot.rows.misses.suspended(() => value.paged!())
+    if (entry.isPacked) this.#slot.reform(entry, paged)
+    return paged
+  }
+
+  /** Packs a value that has rows of its own, if it is small. False while it is in use. @throws PageMiss, CorruptionError */
+  pack(key: string): boolean {
+    const entry = this.#slot.keys.find(key)
+    if (entry === undefined || entry.isPacked || key.length > PACKED_NAME_BYTES_MAX) return true
+    if (entry.loaded && entry.openValue?.object?.held !== false) return false
+    const { value } = entry
+    const packed = value.packed?.()
+    if (packed === undefined) return true
+    this.#slot.reform(entry, packed)
+    value.drop()
+    return true
+  }
+
+  /** As pack(), for a value that is built by many commands: the call for the next such key packs this one. */
+  packLater(key: string): void {
+    const before = this.#toPack
+    this.#toPack = key
+    if (before !== undefined && before !== key) unlessDamaged(() => this.pack(before), false)
   }
 
   /** Tells the timer index where a stream with a policy is. */
@@ -188,15 +218,15 @@ export class Database {
     const entry = this.#slot.keys.find(key)
     if (entry === undefined) return undefined
     const taken = { value: entry.value, expireAtMs: entry.expireAtMs, stamp: entry.stamp }
-    this.#removeEntry(entry)
+    this.#removeEntry(entry, true)
     return taken
   }
 
   /** @param atMs Unix ms, may be past: then the key goes when it is next met; 0 takes the expiry away */
   setExpiry(entry: KeyEntry, atMs: number): void {
     assert(this.holds(entry), 'the entry is open and of this database')
-    if (entry.type === 'stream' && this.#keyspace.timers.streamCount > 0) noteStreamWrite(entry)
-    this.#slot.rows.touch(entry)
+    if (entry.type === 'stream' && !entry.isPacked && this.#keyspace.timers.streamCount > 0) noteStreamWrite(entry)
+    this.#slot.touch(entry)
     this.#slot.setDeadline(entry, atMs)
   }
 
@@ -368,14 +398,12 @@ export class Database {
     // A value that is withheld catches up, and may come here itself.
     if (!entry.quarantined) unlessDamaged(() => entry.value, undefined)
     if (entry.quarantined) return false
-    this.setExpiry(entry, 0)
-    this.#slot.setFieldDeadline(entry, 0)
-    this.#quarantine(entry)
+    this.#quarantine(entry, false)
     return true
   }
 
-  #quarantine(entry: KeyEntry): void {
-    entry.quarantine()
+  #quarantine(entry: KeyEntry, isStored: boolean): void {
+    this.#slot.quarantine(entry, isStored)
     this.#keyspace.hasQuarantined = true
   }
 
@@ -393,7 +421,7 @@ export class Database {
   /** For Keyspace.load. @param quarantined names of the slot's keys that are stored as quarantined */
   reset(slot: Slot, quarantined: readonly string[]): void {
     this.#slot = slot
-    for (const key of quarantined) this.#quarantine(this.held(key)!)
+    for (const key of quarantined) this.#quarantine(this.held(key) ?? this.put(key, Stream.create(slot.rows)), true)
   }
 
   #isDue(atMs: number): boolean {
@@ -435,7 +463,7 @@ export class Database {
   /** Sets when a hash is looked at next for fields that are due; 0 for never. */
   #setFieldDeadline(entry: KeyEntry, atMs: number): void {
     if (entry.fieldDeadline === atMs) return
-    this.#slot.rows.touch(entry)
+    this.#slot.touch(entry)
     this.#slot.setFieldDeadline(entry, atMs)
   }
 
@@ -448,8 +476,8 @@ export class Database {
     return true
   }
 
-  #removeEntry(entry: KeyEntry): void {
-    if (!this.#slot.rows.withdraw(entry)) this.#slot.rows.touch(entry)
+  #removeEntry(entry: KeyEntry, keepsValue = false): void {
+    this.#slot.vacate(entry, keepsValue)
     this.#slot.remove(entry)
   }
 

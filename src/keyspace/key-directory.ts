@@ -4,16 +4,18 @@
 // the hashes that share their low bits, which is one contiguous range in bit-reversed order. SCAN walks that order,
 // which no split, merge or move of a record changes.
 
+import { wordOf } from '../storage/packed/cell-arena.js'
+import type { CellArena } from '../storage/packed/cell-arena.js'
 import { CellArray } from './cell-array.js'
 import { CHUNK_BYTES } from './directory-memory.js'
 import type { DirectoryMemory } from './directory-memory.js'
 import { ExpiryHeap } from './expiry.js'
 import { HashSlotIndex, LINK_BYTES } from './hash-slot-index.js'
-import { Field, KeyRecords, NO_RECORD } from './key-records.js'
+import { Field, KeyRecords, Mark, NO_RECORD } from './key-records.js'
 import type { RecordRef } from './key-records.js'
 
-/** Upper bound per key, without its name: header 28, padding 4, buckets 5, and 12 for each kind of deadline. */
-export const KEY_BYTES_MAX = 61
+/** Upper bound per key, without its name: header 32, padding 3, buckets 5, and 12 for each kind of deadline. */
+export const KEY_BYTES_MAX = 64
 
 const BUCKET_BYTES = 4
 const CHUNK_MASK = CHUNK_BYTES / BUCKET_BYTES - 1
@@ -56,6 +58,34 @@ export class KeyDirectory {
     return ref
   }
 
+  /** As find(), with the name in bytes[from, from + length). */
+  findBytes(hash: number, bytes: Buffer, from: number, length: number): RecordRef {
+    const { records } = this
+    if (records.size === 0) return NO_RECORD
+    let ref = this.#head(this.#bucketOf(hash))
+    while (
+      ref !== NO_RECORD &&
+      !(records.get(ref, Field.Hash) === hash && records.hasNameBytes(ref, bytes, from, length))
+    ) {
+      ref = records.get(ref, Field.Next)
+    }
+    return ref
+  }
+
+  /**
+   * Brings the keys with the first `count` of these hashes into the processor's cache. A loop for each step, so that
+   * the same steps of all keys are waited for together. Leaves any numbers in `wanted`, or the reads would be left out.
+   */
+  prefetch(wanted: Int32Array, count: number, arena: CellArena | undefined): void {
+    const { records } = this
+    for (let k = 0; k < count; k++) wanted[k] = this.#head(this.#bucketOf(wanted[k]))
+    for (let k = 0; k < count; k++) {
+      const ref = wanted[k]
+      wanted[k] = ref !== NO_RECORD && records.has(ref, Mark.Resident) ? records.get(ref, Field.Address) : 0
+    }
+    for (let k = 0; k < count; k++) if (wanted[k] !== 0) wanted[k] = arena!.chunkOf(wanted[k]).words[wordOf(wanted[k])]
+  }
+
   /** The name must be absent. */
   insert(hash: number, name: string): RecordRef {
     if (this.size >= this.#buckets.length) this.#split()
@@ -71,8 +101,8 @@ export class KeyDirectory {
     for (const { first, count } of this.records.runs()) yield this.#linkRun(first, count)
   }
 
-  /** Invalidates all references. */
-  remove(ref: RecordRef): void {
+  /** True when another record has moved to `ref`; all other references stay valid. */
+  remove(ref: RecordRef): boolean {
     const { records } = this
     this.expiries.set(ref, 0)
     this.fieldExpiries.set(ref, 0)
@@ -86,6 +116,7 @@ export class KeyDirectory {
       this.hashSlots?.relocated(moved, ref)
     }
     while (this.#buckets.length > BUCKETS_MIN + records.size + (records.size >>> 2)) this.#merge()
+    return moved !== NO_RECORD
   }
 
   /**

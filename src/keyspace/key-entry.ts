@@ -1,20 +1,23 @@
-// An open key: its name, type, expiry and value, and the Row that checkpoints write to the directory table. A clean
-// entry may be closed between any two commands, so whatever outlives a command keeps the name and looks it up again.
+// An open key: its name, type, expiry and value. An entry may be closed between any two commands, that of a packed key
+// even while it is dirty, so whatever outlives a command keeps the name and looks it up again.
 
 import { assert } from '../base/assert.js'
 import { CorruptionError, unlessDamaged } from '../base/errors.js'
+import type { RecordOwner } from '../storage/packed/packed-record.js'
 import { Row, StoreObject, Table } from '../storage/row.js'
+import type { KeyValue, TypeName, TypeSpec } from '../types/key-value.js'
 import { stampMs, stampOf } from './access.js'
 import { encodeDirectoryKey, encodeDirectoryValue } from './directory-row.js'
-import type { KeyValue, TypeName, TypeSpec } from '../types/key-value.js'
+import type { RecordRef } from './key-records.js'
 import type { Slot } from './slot.js'
 
-/** The object, the header of its name, and its places in KeyTable and OpenKeys. */
-const ENTRY_BYTES = 200
+/** The entry, its row, the header of its name, and its place in OpenKeys. */
+const ENTRY_BYTES = 240
 /** In place of an object id. */
+export const PACKED = 0
 const FORGOTTEN = -1
 
-/** What an open key takes on the heap without its value. */
+/** What an open key with rows of its own takes on the heap without its value. */
 export function entryBytes(nameBytes: number): number {
   return ENTRY_BYTES + nameBytes
 }
@@ -26,13 +29,7 @@ function refuse(): never {
   throw new CorruptionError(QUARANTINED)
 }
 
-/** Stands for the type of a value that is withheld: that looks as if it were not loaded, and no other key pays. */
-interface Withheld extends TypeSpec {
-  readonly spec: TypeSpec
-  readonly held: KeyValue | number
-}
-
-export class KeyEntry extends Row {
+export class KeyEntry implements RecordOwner {
   /** Unix ms at which it expires. Set through its slot. */
   deadline: number | undefined = undefined
   /** Unix ms before which no field of its hash expires. Set through its slot. */
@@ -41,37 +38,39 @@ export class KeyEntry extends Row {
   referenced = false
   /** When or how often it was used, see access.ts. */
   stamp = 0
-  #spec: TypeSpec | Withheld
-  /** The value, or the object's id while the value is not loaded. */
-  #held: KeyValue | number
-  /** Its position in OpenKeys; -1 once it is closed or removed. */
-  openIndex = -1
+  /** See OpenKeys. */
+  openIndex = 0
+  isOpen = true
+  removed = false
   /** See KeyValue.reloadHint; meaningful while the value is not loaded. */
   reloadHint = 0
+  /** Its row in the directory table, once that was changed. A packed key has one only in quarantine. */
+  row: KeyRow | undefined = undefined
+  #value: KeyValue | undefined = undefined
+  /** Set while the value is withheld. */
+  #catchUp: ((entry: KeyEntry) => void) | undefined = undefined
 
   constructor(
     readonly slot: Slot,
     readonly name: string,
     readonly hash: number,
-    spec: TypeSpec,
-    held: KeyValue | number,
-  ) {
-    super()
-    this.#spec = spec
-    this.#held = held
-  }
+    /** Kept current while it is open. */
+    public ref: RecordRef,
+    public spec: TypeSpec,
+    public objectId: number,
+  ) {}
 
   get type(): TypeName {
-    return this.#spec.name
+    return this.spec.name
+  }
+
+  get isPacked(): boolean {
+    return this.objectId === PACKED
   }
 
   /** Unix ms, or 0 for none. */
   get expireAtMs(): number {
     return this.deadline ?? 0
-  }
-
-  get isOpen(): boolean {
-    return this.openIndex >= 0
   }
 
   /** Unix ms of the last access, in whole seconds, for OBJECT IDLETIME and LRU. */
@@ -82,51 +81,45 @@ export class KeyEntry extends Row {
     this.stamp = stampOf(ms)
   }
 
-  /** The object behind the key; loaded from the store on first use. */
+  /** Loaded on first use. @throws PageMiss, CorruptionError */
   get value(): KeyValue {
-    const held = this.#held
-    return typeof held === 'number' ? this.#load(held) : held
+    return this.#value !== undefined && this.#catchUp === undefined ? this.#value : this.#load()
   }
 
   /** The value if it is in memory and not withheld. Loads nothing. */
   get openValue(): KeyValue | undefined {
-    return typeof this.#held === 'number' ? undefined : this.#held
+    return this.#catchUp === undefined ? this.#value : undefined
   }
 
-  /** Reduces the value to its object id. False while it is dirty, pinned or withheld. */
+  /** False while the store has all of the value, and none of it is open. */
+  get loaded(): boolean {
+    return this.#value !== undefined || this.#catchUp !== undefined
+  }
+
+  /** False while the value is withheld, or has rows of its own that are dirty or pinned. */
   unloadValue(): boolean {
-    const held = this.#held
-    if (typeof held === 'number') return !('held' in this.#spec)
-    const { object, reloadHint = 0 } = held
-    if (!held.unload()) return false
-    this.#held = object.id
+    const value = this.#value
+    if (this.#catchUp !== undefined) return false
+    if (value === undefined) return true
+    const { reloadHint = 0, record } = value
+    if (record !== undefined) record.close()
+    else if (!value.unload()) return false
+    this.#value = undefined
     this.reloadHint = reloadHint
     return true
-  }
-
-  /** See KeyValue.prefetch(). */
-  prefetch(depth: number): number {
-    const held = this.#held
-    return typeof held === 'number' ? 0 : (held.prefetch?.(depth) ?? 0)
   }
 
   /** Until release(), whoever asks for the value calls `catchUp` first, which must release it or throw. */
   withhold(catchUp: (entry: KeyEntry) => void): void {
     this.#assertNotClosed()
-    const spec = this.#spec
-    const load = (): KeyValue => {
-      catchUp(this)
-      return this.value
-    }
-    this.#spec = { name: spec.name, code: spec.code, load, spec, held: this.#held }
-    this.#held = this.objectId
+    // Its cell may move while the entry stays open.
+    if (this.isPacked) this.unloadValue()
+    this.#catchUp = catchUp
   }
 
   release(): void {
-    const withheld = this.#spec
-    assert('held' in withheld, 'what is released was withheld')
-    this.#spec = withheld.spec
-    this.#held = withheld.held
+    assert(this.#catchUp !== undefined, 'what is released was withheld')
+    this.#catchUp = undefined
   }
 
   /** Its value lacks changes that were acknowledged, and is given to nobody. */
@@ -141,30 +134,25 @@ export class KeyEntry extends Row {
     this.withhold(refuse)
   }
 
-  /** False while only the object's id is in memory, and the store has all of the value. */
-  get loaded(): boolean {
-    return typeof this.#held !== 'number' || 'held' in this.#spec
-  }
-
-  get objectId(): number {
-    return typeof this.#held === 'number' ? this.#held : this.#held.object.id
-  }
-
-  /** Another value behind the same key. The caller has touched the row and settles what becomes of the old value. */
+  /** Another value behind the same key. Only its slot calls this. */
   replace(spec: TypeSpec, value: KeyValue): void {
-    this.#spec = spec
-    this.#held = value
+    this.spec = spec
+    this.objectId = value.object?.id ?? PACKED
+    this.#value = value
+    this.#catchUp = undefined
   }
 
-  /** Drops the value, damaged or not; without loading it where its type can. */
+  promoted(): void {
+    this.slot.promoted(this, this.#value!)
+  }
+
+  /** Drops the rows of the value, damaged or not; without loading it where its type can. */
   dropValue(): void {
     this.#assertNotClosed()
-    if (this.quarantined) {
-      this.slot.quarantined?.delete(this)
-      this.release()
-    }
-    if (typeof this.#held === 'number' && this.#spec.dropUnloaded !== undefined) {
-      this.#spec.dropUnloaded(this.slot.rows, this.#held)
+    if (this.slot.quarantined?.delete(this) === true) this.release()
+    if (this.isPacked) return
+    if (!this.loaded && this.spec.dropUnloaded !== undefined) {
+      this.spec.dropUnloaded(this.slot.rows, this.objectId)
     } else {
       // Of a value whose head is damaged no tree is known: its pages stay behind, and `millrace check` tells of them.
       const value = unlessDamaged(() => this.value, undefined)
@@ -173,14 +161,15 @@ export class KeyEntry extends Row {
     }
   }
 
-  /** For a removed entry, which stays in the dirty list until a checkpoint and would keep its dropped value alive. */
+  /** For a removed entry, whose row stays in the dirty list until a checkpoint and would keep the value alive. */
   forgetValue(): void {
-    this.#held = FORGOTTEN
+    this.#value = undefined
+    this.objectId = FORGOTTEN
   }
 
   /** See KeyValue.dropPieces. Loads the value unless its type can do without. */
   get dropPieces(): number {
-    if (!this.loaded && this.#spec.dropUnloaded !== undefined) return 1
+    if (this.isPacked || (!this.loaded && this.spec.dropUnloaded !== undefined)) return 1
     return unlessDamaged(() => this.value, undefined)?.dropPieces ?? 1
   }
 
@@ -196,12 +185,27 @@ export class KeyEntry extends Row {
     assert(this.isOpen || this.removed, 'a closed entry is not used')
   }
 
-  #load(objectId: number): KeyValue {
+  #load(): KeyValue {
+    if (this.#catchUp !== undefined) {
+      this.#catchUp(this)
+      return this.value
+    }
     this.#assertNotClosed()
-    assert(objectId !== FORGOTTEN, 'a dropped value is not used')
-    const value = this.#spec.load(this.slot.rows, objectId, this.reloadHint)
-    this.#held = value
-    return value
+    assert(this.objectId !== FORGOTTEN, 'a dropped value is not used')
+    const { slot, spec, reloadHint } = this
+    if (!this.isPacked) return (this.#value = spec.load(slot.rows, this.objectId, reloadHint))
+    assert(this.isOpen, 'the record of a removed key is not used')
+    return (this.#value = spec.unpack!(slot.rows, slot.packed.open(this), reloadHint))
+  }
+}
+
+/** The row of a key in the directory table. */
+export class KeyRow extends Row {
+  readonly #entry: KeyEntry
+
+  constructor(entry: KeyEntry) {
+    super()
+    this.#entry = entry
   }
 
   override get table(): Table {
@@ -214,21 +218,16 @@ export class KeyEntry extends Row {
   }
 
   override rowKey(): Buffer {
-    return encodeDirectoryKey(this.slot.number, this.name)
+    return encodeDirectoryKey(this.#entry.slot.number, this.#entry.name)
   }
 
   override encodeRow(): Buffer {
-    return encodeDirectoryValue({
-      name: this.name,
-      typeCode: this.#spec.code,
-      objectId: this.objectId,
-      expireAtMs: this.expireAtMs,
-      fieldsExpireAtMs: this.fieldDeadline ?? 0,
-      quarantined: this.quarantined,
-    })
+    const { name, spec, objectId, expireAtMs, fieldDeadline = 0, quarantined } = this.#entry
+    const fieldsExpireAtMs = fieldDeadline
+    return encodeDirectoryValue({ name, typeCode: spec.code, objectId, expireAtMs, fieldsExpireAtMs, quarantined })
   }
 
   override rowBytes(): number {
-    return entryBytes(this.name.length)
+    return entryBytes(this.#entry.name.length)
   }
 }

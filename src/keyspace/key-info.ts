@@ -3,22 +3,25 @@
 import { assert } from '../base/assert.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
 import { typeByCode } from '../types/types.js'
+import { PACKED } from './key-entry.js'
 import type { KeyEntry } from './key-entry.js'
-import { Field } from './key-records.js'
+import { Field, Mark, NO_RECORD } from './key-records.js'
 import type { RecordRef } from './key-records.js'
 import type { Slot } from './slot.js'
 
 export class KeyInfo {
   readonly name: string
   readonly type: TypeName
+  /** 0 for a packed key. */
   readonly objectId: number
   /** Unix ms, or 0 for none. */
   readonly expireAtMs: number
+  /** See access.ts. */
+  readonly stamp: number
   readonly #slot: Slot
   readonly #hash: number
-  readonly #recordStamp: number
-  /** What reading `value` has brought into memory. */
-  #acquired: 'entry' | 'value' | undefined = undefined
+  /** What reading `value` has brought into memory; each includes those after it. */
+  #acquired: 'record' | 'entry' | 'value' | undefined = undefined
 
   constructor(slot: Slot, ref: RecordRef) {
     const { records, expiries } = slot.directory
@@ -26,14 +29,13 @@ export class KeyInfo {
     this.type = typeByCode(records.typeCode(ref))!.name
     this.objectId = records.objectId(ref)
     this.expireAtMs = expiries.get(ref)
+    this.stamp = slot.openEntry(ref)?.stamp ?? records.get(ref, Field.Stamp)
     this.#slot = slot
     this.#hash = records.get(ref, Field.Hash)
-    this.#recordStamp = records.get(ref, Field.Stamp)
   }
 
-  /** See access.ts. */
-  get stamp(): number {
-    return this.#openEntry?.stamp ?? this.#recordStamp
+  get isPacked(): boolean {
+    return this.objectId === PACKED
   }
 
   /** See KeyEntry.loaded. */
@@ -41,24 +43,35 @@ export class KeyInfo {
     return this.#openEntry?.loaded ?? false
   }
 
+  /** Reading `value` has read its packed record from the store. */
+  get wasCold(): boolean {
+    return this.#acquired === 'record'
+  }
+
   /** Opens the key, which must still exist. */
   get value(): KeyValue {
-    const open = this.#openEntry
-    if (open?.loaded !== true) this.#acquired ??= open === undefined ? 'entry' : 'value'
-    const entry = open ?? this.#slot.keys.find(this.name)
-    assert(entry !== undefined, 'the key still exists')
-    return entry.value
+    const slot = this.#slot
+    const ref = slot.directory.find(this.#hash, this.name)
+    assert(ref !== NO_RECORD, 'the key still exists')
+    const { records } = slot.directory
+    const open = slot.openEntry(ref)
+    if (open !== undefined) this.#acquired ??= open.loaded ? undefined : 'value'
+    else this.#acquired ??= records.has(ref, Mark.Packed) && !records.has(ref, Mark.Resident) ? 'record' : 'entry'
+    return (open ?? slot.open(ref, this.name, this.#hash)).value
   }
 
   /** Unloads what reading `value` has loaded. Safe inside a command, provided nobody else has used the key since. */
   release(): void {
-    const entry = this.#acquired === undefined ? undefined : this.#openEntry
-    if (entry !== undefined && this.#acquired === 'entry') this.#slot.close(entry)
-    else entry?.unloadValue()
+    const acquired = this.#acquired
+    const entry = acquired === undefined ? undefined : this.#openEntry
     this.#acquired = undefined
+    if (entry === undefined) return
+    if (acquired === 'value') entry.unloadValue()
+    else if (this.#slot.close(entry) && acquired === 'record' && entry.isPacked) this.#slot.packed.evict(entry.ref)
   }
 
   get #openEntry(): KeyEntry | undefined {
-    return this.#slot.keys.findOpen(this.#hash, this.name)
+    const ref = this.#slot.directory.find(this.#hash, this.name)
+    return ref === NO_RECORD ? undefined : this.#slot.openEntry(ref)
   }
 }

@@ -1,7 +1,11 @@
 // The off-heap records of one database's keys: a fixed header, then the name. Records of equal size share a dense
 // array, and the last one fills the gap that a removal leaves, so there is no fragmentation and no compaction pass.
 
+import { sameBytes } from '../base/copy-bytes.js'
 import { hashSlotOfBytes } from '../base/hash-slot.js'
+import type { ListedKey } from '../storage/packed/block-builder.js'
+import type { Cell } from '../storage/packed/cell-arena.js'
+import type { StoredPlace } from '../storage/packed/packed-store.js'
 import { CellArray } from './cell-array.js'
 import type { DirectoryMemory } from './directory-memory.js'
 
@@ -14,27 +18,44 @@ export const enum Field {
   Hash = 0,
   /** The next record in the hash bucket. */
   Next = 4,
-  /** See access.ts. */
+  /** See access.ts. While the key is open its entry has the stamp, and this says where the entry is. */
   Stamp = 8,
   /** Positions in the two expiry heaps, or NOT_IN_HEAP. */
   KeyExpiry = 12,
   FieldExpiry = 16,
+  /** Of a packed key: its cell while it is resident, else its block. */
+  Address = 20,
+  /** Of a packed key that is not resident: see placeOf(). */
+  Place = 28,
 }
+
+/** Bits beside the type code. */
+export const enum Mark {
+  /** Its value is a packed record, and it has no object. */
+  Packed = 32,
+  /** That record is in the arena. */
+  Resident = 64,
+  /** It has a KeyEntry. */
+  Open = 128,
+}
+
 export const NOT_IN_HEAP = -1
 /** An item of an expiry heap: a double (Unix ms) and a reference. */
 export const DEADLINE_BYTES = 12
 
 const OBJECT_LOW = 20
+/** Or the length of a packed record that is not resident. */
 const OBJECT_HIGH = 24
-/** The type code, and above it the reload hint. */
+/** The type code, above it the reload hint, and then the marks. */
 const TYPE = 26
-const TYPE_BITS = 6
+const TYPE_BITS = 3
+const TYPE_MASK = (1 << TYPE_BITS) - 1
+const HINT_MASK = 3 << TYPE_BITS
 /** The number of bytes after the name, including the trailer. */
 const PADDING = 27
-const NAME = 28
+const NAME = 32
 
 /** A chunk holds at most 2^CELL_BITS records of the smallest size. */
-const RECORD_BYTES_MIN = 32
 const CELL_BITS = 11
 const CELL_MASK = (1 << CELL_BITS) - 1
 /** Up to this length a loop is faster than a call into Node. */
@@ -93,21 +114,59 @@ export class KeyRecords {
 
   typeCode(ref: RecordRef): number {
     const chunk = this.#chunkOf(ref)
-    return chunk.view.getUint8(offsetOf(chunk, ref) + TYPE) & ((1 << TYPE_BITS) - 1)
+    return chunk.view.getUint8(offsetOf(chunk, ref) + TYPE) & TYPE_MASK
   }
 
   /** See KeyValue.reloadHint. */
   reloadHint(ref: RecordRef): number {
     const chunk = this.#chunkOf(ref)
-    return chunk.view.getUint8(offsetOf(chunk, ref) + TYPE) >>> TYPE_BITS
+    return (chunk.view.getUint8(offsetOf(chunk, ref) + TYPE) & HINT_MASK) >>> TYPE_BITS
   }
 
   setReloadHint(ref: RecordRef, hint: number): void {
-    const chunk = this.#chunkOf(ref)
-    chunk.view.setUint8(offsetOf(chunk, ref) + TYPE, this.typeCode(ref) | (hint << TYPE_BITS))
+    this.#setBits(ref, HINT_MASK, hint << TYPE_BITS)
   }
 
+  has(ref: RecordRef, mark: Mark): boolean {
+    const chunk = this.#chunkOf(ref)
+    return (chunk.view.getUint8(offsetOf(chunk, ref) + TYPE) & mark) !== 0
+  }
+
+  setOpen(ref: RecordRef, isOpen: boolean): void {
+    this.#setBits(ref, Mark.Open, isOpen ? Mark.Open : 0)
+  }
+
+  /** Makes it a key whose record is in the arena. */
+  setCell(ref: RecordRef, typeCode: number, cell: Cell): void {
+    this.#setBits(ref, TYPE_MASK | Mark.Packed | Mark.Resident, typeCode | Mark.Packed | Mark.Resident)
+    this.set(ref, Field.Address, cell)
+  }
+
+  /** Makes it a key whose record is in a block only. */
+  setStored(ref: RecordRef, typeCode: number, block: number, place: number, length: number): void {
+    this.#setBits(ref, TYPE_MASK | Mark.Packed | Mark.Resident, typeCode | Mark.Packed)
+    const chunk = this.#chunkOf(ref)
+    const at = offsetOf(chunk, ref)
+    chunk.view.setInt32(at + Field.Address, block, true)
+    chunk.view.setInt32(at + Field.Place, place, true)
+    chunk.view.setUint16(at + OBJECT_HIGH, length, true)
+  }
+
+  /** What setStored() was given. */
+  stored(ref: RecordRef): StoredPlace {
+    const chunk = this.#chunkOf(ref)
+    const { view } = chunk
+    const at = offsetOf(chunk, ref)
+    return {
+      block: view.getInt32(at + Field.Address, true),
+      place: view.getInt32(at + Field.Place, true),
+      length: view.getUint16(at + OBJECT_HIGH, true),
+    }
+  }
+
+  /** 0 for a packed key. */
   objectId(ref: RecordRef): number {
+    if (this.has(ref, Mark.Packed)) return 0
     const chunk = this.#chunkOf(ref)
     const at = offsetOf(chunk, ref)
     const low = chunk.view.getUint32(at + OBJECT_LOW, true)
@@ -120,13 +179,26 @@ export class KeyRecords {
     const at = offsetOf(chunk, ref)
     chunk.view.setUint32(at + OBJECT_LOW, objectId >>> 0, true)
     chunk.view.setUint16(at + OBJECT_HIGH, Math.floor(objectId / 2 ** 32), true)
-    chunk.view.setUint8(at + TYPE, typeCode)
+    this.#setBits(ref, ~Mark.Open, typeCode)
   }
 
   name(ref: RecordRef): string {
     const chunk = this.#chunkOf(ref)
     const at = offsetOf(chunk, ref)
     return chunk.bytes.latin1Slice(at + NAME, at + chunk.recordBytes - chunk.bytes[at + PADDING])
+  }
+
+  nameBytes(ref: RecordRef): number {
+    const chunk = this.#chunkOf(ref)
+    return chunk.recordBytes - NAME - chunk.view.getUint8(offsetOf(chunk, ref) + PADDING)
+  }
+
+  /** Points `key` at the name, which stays where it is until the next record is added or removed. */
+  lendName(ref: RecordRef, key: ListedKey): void {
+    const chunk = this.#chunkOf(ref)
+    key.bytes = chunk.bytes
+    key.nameAt = offsetOf(chunk, ref) + NAME
+    key.nameBytes = this.nameBytes(ref)
   }
 
   hashSlot(ref: RecordRef): number {
@@ -142,6 +214,14 @@ export class KeyRecords {
     if (chunk.recordBytes - NAME - view.getUint8(at + PADDING) !== name.length) return false
     for (let i = 0; i < name.length; i++) if (view.getUint8(at + NAME + i) !== name.charCodeAt(i)) return false
     return true
+  }
+
+  /** As hasName(), with the name in source[from, from + length). */
+  hasNameBytes(ref: RecordRef, source: Buffer, from: number, length: number): boolean {
+    const chunk = this.#chunkOf(ref)
+    const at = offsetOf(chunk, ref)
+    if (chunk.recordBytes - NAME - chunk.view.getUint8(at + PADDING) !== length) return false
+    return sameBytes(source, from, from + length, chunk.view, at + NAME)
   }
 
   /** A record without deadlines. The caller sets its object, stamp and link. */
@@ -239,14 +319,21 @@ export class KeyRecords {
     return this.#chunks[ref >>> CELL_BITS]!
   }
 
+  #setBits(ref: RecordRef, mask: number, bits: number): void {
+    const chunk = this.#chunkOf(ref)
+    const at = offsetOf(chunk, ref) + TYPE
+    chunk.view.setUint8(at, (chunk.view.getUint8(at) & ~mask) | bits)
+  }
+
   #allocate(hash: number, nameBytes: number): RecordRef {
-    const recordBytes = Math.max(RECORD_BYTES_MIN, (NAME + nameBytes + this.#trailerBytes + 3) & ~3)
+    const recordBytes = (NAME + nameBytes + this.#trailerBytes + 3) & ~3
     const ref = (this.#newest = this.#cellAfterNewest(recordBytes) || this.#appendCell(recordBytes))
     const { view } = this.#chunkOf(ref)
     const at = (ref & CELL_MASK) * recordBytes
     view.setInt32(at + Field.Hash, hash, true)
     view.setInt32(at + Field.KeyExpiry, NOT_IN_HEAP, true)
     view.setInt32(at + Field.FieldExpiry, NOT_IN_HEAP, true)
+    view.setUint8(at + TYPE, 0)
     view.setUint8(at + PADDING, recordBytes - NAME - nameBytes)
     this.size++
     this.#memory.promisedBytes += 2 * DEADLINE_BYTES

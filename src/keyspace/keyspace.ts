@@ -1,20 +1,17 @@
-// The key directory: every key of every database, in memory, with its type, expiry and object; persisted row by row in
-// Table.Directory. Used by: exec, commands. Uses: database (keys of one number), slot (what SWAPDB and FLUSHDB move),
-// database-map (the row that says which slot is whose), lazy-free (what is left of flushed databases, and of values
-// that take long to drop).
+// The key directory: every key of every database, in memory, with its type, its expiry and where its value is. A packed
+// key is stored in the key list of its block, and any other as a row of Table.Directory.
 
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
-import { CorruptionError } from '../base/errors.js'
 import { hashSlot } from '../base/hash-slot.js'
-import { Table } from '../storage/row.js'
 import type { Rows } from '../storage/rows.js'
 import { stampOf } from './access.js'
 import type { Frequencies, Stamped } from './access.js'
+import { BlockCleaner } from './block-cleaner.js'
 import { DatabaseMap } from './database-map.js'
 import { Database } from './database.js'
 import type { DirectoryMemory } from './directory-memory.js'
-import { DIRECTORY_KEY, directoryPrefix } from './directory-row.js'
+import { DirectoryLoader } from './directory-loader.js'
 import type { KeyEntry } from './key-entry.js'
 import type { KeyScope } from './key-scope.js'
 import type { KeyValue } from '../types/key-value.js'
@@ -22,8 +19,8 @@ import { TimerIndex } from '../types/stream/policy/timer-index.js'
 import { LazyFree } from './lazy-free.js'
 import { Libraries } from './libraries.js'
 import { Slot, SlotContext } from './slot.js'
-import { SlotLoader } from './slot-loader.js'
 
+export { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
 export { Database } from './database.js'
 export { KeyEntry } from './key-entry.js'
 export type { KeyInfo } from './key-info.js'
@@ -68,12 +65,14 @@ export class Keyspace {
   hits = 0
   misses = 0
 
-  /** Where values are made: `StringValue.create(keyspace.rows, …)`. */
+  /** Where values are made: `HashValue.create(keyspace.rows)`. */
   readonly rows: Rows
   /** The function libraries, which belong to no database. */
   readonly libraries: Libraries
   readonly timers: TimerIndex
   readonly directoryMemory: DirectoryMemory
+  /** Undefined where nothing is packed. */
+  readonly cleaner: BlockCleaner | undefined
   /** The last stamp of an access and its time: making one is a division. */
   #stamp = 0
   #stampedMs = NaN
@@ -89,6 +88,7 @@ export class Keyspace {
     this.rows = options.rows
     this.#context = new SlotContext(options.rows, options.clock)
     this.directoryMemory = this.#context.memory
+    this.cleaner = options.rows.packed && new BlockCleaner(this.#context, options.rows.packed)
     this.libraries = new Libraries(options.rows)
     this.timers = TimerIndex.attach(options.rows)
     this.nowMs = options.clock.nowMs()
@@ -117,17 +117,39 @@ export class Keyspace {
   }
 
   /**
-   * Closes clean keys that were not used recently, until `bytes` are free or a bounded number were visited. Between
+   * Unloads clean keys that were not used recently, until `bytes` are free or a bounded number were visited. Between
    * commands only. Returns the bytes freed from `cache.heldBytes + cache.bytesUsed`, but at least 1 while keys are left
    * to visit: 0 means that nothing can be unloaded now.
    */
   unloadSome(bytes: number): number {
-    return this.#context.openKeys.closeSome(bytes)
+    const { openKeys } = this.#context
+    const { packed, cache } = this.rows
+    if (packed === undefined || packed.cleanBytes === 0) return openKeys.closeSome(bytes)
+    // The larger of the two gives way, so that neither crowds the other out.
+    const freed = cache.heldBytes > 2 * packed.arena.usedBytes ? openKeys.closeSome(bytes) : 0
+    if (freed > 0) return freed
+    openKeys.closePacked()
+    return packed.evictSome(bytes)
   }
 
-  /** Closes every key that can be closed. Between commands only. */
+  /** Unloads every key that can be unloaded. Between commands only. */
   unloadAll(): void {
     this.#context.openKeys.closeAll()
+    while ((this.rows.packed?.evictSome(Infinity) ?? 0) > 0);
+  }
+
+  /** Call before a command, also one of a transaction or script: no value that was looked up is used afterwards. */
+  releaseCursors(): void {
+    if (this.#context.openKeys.hasManyPacked) this.#context.openKeys.closePacked()
+  }
+
+  /** Gives some unused memory of the arena back; true while there is more. Between commands only. */
+  compactSome(): boolean {
+    const { packed } = this.rows
+    if (packed?.arena.isFragmented !== true) return false
+    this.#context.openKeys.closePacked()
+    packed.compactSome()
+    return packed.arena.isFragmented
   }
 
   /** Whether a command may name this database. Replay may name any: the journal does not depend on `databases`. */
@@ -203,33 +225,34 @@ export class Keyspace {
     this.#map.load(this.databases.length)
     this.libraries.load()
     this.timers.load()
-    let keys = 0
-    const occupied = occupiedSlots(this.rows)
-    const databaseOf = this.#map.reverseLookup()
-    for (const slot of occupied) {
-      const index = databaseOf(slot)
-      if (index !== undefined && index >= this.databases.length && index < PLAUSIBLE_DATABASES) this.#addHidden(index)
-    }
-    for (const db of this.allDatabases()) {
-      const slot = new Slot(this.#map.slotOf(db.index), this.#context, this.#indexesHashSlots)
-      db.reset(slot, occupied.has(slot.number) ? yield* this.#loadSlot(slot, keys) : [])
-      keys += db.size
-    }
-    for (const number of this.#map.deadSlots) {
-      const slot = new Slot(number, this.#context)
-      yield* this.#loadSlot(slot, keys)
-      keys += slot.directory.size
-      this.#lazyFree.add(slot)
-    }
-  }
-
-  /** Returns the names of the quarantined keys. */
-  *#loadSlot(slot: Slot, keysBefore: number): Generator<number, string[], undefined> {
     const created = { stamp: 0 }
     this.noteCreation(created)
-    const loader = new SlotLoader(slot, created.stamp)
-    for (const _ of loader.steps()) yield keysBefore + slot.directory.size
-    return loader.quarantined
+    const databaseOf = this.#map.reverseLookup()
+    const dead = new Set(this.#map.deadSlots)
+    const slotOf = (number: number): Slot | undefined => {
+      const index = databaseOf(number)
+      if (index === undefined) return dead.has(number) ? new Slot(number, this.#context) : undefined
+      if (index >= PLAUSIBLE_DATABASES) return undefined
+      if (index >= this.databases.length) this.#addHidden(index)
+      return new Slot(number, this.#context, this.#indexesHashSlots)
+    }
+    const loader = new DirectoryLoader(this.rows, slotOf, created.stamp)
+    yield* loader.steps()
+    const { slots } = this.#context
+    for (const db of this.allDatabases()) {
+      const number = this.#map.slotOf(db.index)
+      const slot = slots.get(number) ?? new Slot(number, this.#context, this.#indexesHashSlots)
+      db.reset(slot, loader.quarantined.get(number) ?? [])
+    }
+    for (const number of dead) {
+      const slot = slots.get(number) ?? new Slot(number, this.#context)
+      // The row that marks a packed key goes with it.
+      for (const name of loader.quarantined.get(number) ?? []) {
+        const entry = slot.keys.find(name)
+        if (entry?.isPacked === true) slot.quarantine(entry, true)
+      }
+      this.#lazyFree.add(slot)
+    }
   }
 
   /** For Database.flush: a fresh slot for the database; the old one is worked off by lazyFreeSome. */
@@ -242,7 +265,7 @@ export class Keyspace {
   /** What becomes of a value that no key names any more and that takes long to drop: a dead slot of its own. */
   bury(value: KeyValue): void {
     const slot = new Slot(this.#map.grave(), this.#context)
-    this.rows.touch(slot.create(String(value.object.id), value))
+    slot.create(String(value.object!.id), value)
     this.#lazyFree.add(slot)
   }
 
@@ -255,19 +278,4 @@ export class Keyspace {
   lazyFreeSome(max: number): boolean {
     return this.#lazyFree.some(max)
   }
-}
-
-/** The slots that have directory rows; one seek for each. */
-function occupiedSlots(rows: Rows): Set<number> {
-  const slots = new Set<number>()
-  for (let next = 0; next <= 0xffffffff; next++) {
-    const [row] = rows.scan(Table.Directory, Buffer.alloc(0), directoryPrefix(next))
-    if (row === undefined) break
-    if (row.key.length < DIRECTORY_KEY.NAME || row.key.readUInt32BE(DIRECTORY_KEY.SLOT) < next) {
-      throw new CorruptionError(`directory row ${row.key.toString('hex')}: its key is corrupt`)
-    }
-    next = row.key.readUInt32BE(DIRECTORY_KEY.SLOT)
-    slots.add(next)
-  }
-  return slots
 }

@@ -42,10 +42,9 @@ export class LazyFree {
   #freeNext(slot: Slot, max: number): number {
     const entry = slot.entryAt(slot.directory.records.tail())
     const pieces = entry.dropPieces
-    // Dropping ends a quarantine, which is part of the row.
-    slot.rows.touch(entry)
+    if (pieces > max && entry.dropSome(max)) return max
+    slot.vacate(entry)
     if (pieces <= max) entry.dropValue()
-    else if (entry.dropSome(max)) return max
     slot.remove(entry)
     entry.forgetValue()
     this.#pending--

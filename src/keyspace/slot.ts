@@ -1,30 +1,36 @@
-// A slot: the keys of one database under a number that stands in their directory rows. Databases point to slots, so
+// A slot: the keys of one database under a number that is stored with each of them. Databases point to slots, so
 // SWAPDB exchanges two numbers, and FLUSHDB gives the database a fresh slot and leaves the old one to the lazy-free
-// queue: rows of a dead slot can never be mistaken for those of a key made later.
+// queue: keys of a dead slot can never be mistaken for those made later.
 //
 // Every key has a record in the directory, and an open key also has a KeyEntry. The slot keeps the two in step: changes
-// are written through, but access stamp and reload hint only on close. Callers mark the entry dirty first.
+// are written through, but access stamp and reload hint only on close. A key is stored either as a packed record or as
+// a row of the directory table, and the slot moves it between the two. Callers call touch() before they change a
+// deadline.
 
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
+import { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
 import type { Rows } from '../storage/rows.js'
 import type { KeyValue } from '../types/key-value.js'
 import { specOf, typeByCode } from '../types/types.js'
 import { DirectoryMemory } from './directory-memory.js'
 import { KeyDirectory } from './key-directory.js'
-import { entryBytes, KeyEntry } from './key-entry.js'
-import { Field, NO_RECORD } from './key-records.js'
+import { KeyEntry, KeyRow, PACKED } from './key-entry.js'
+import { KeyLookup } from './key-lookup.js'
+import type { LookupHost } from './key-lookup.js'
+import { Field, Mark } from './key-records.js'
 import type { RecordRef } from './key-records.js'
-import { KeyTable } from './key-table.js'
 import { OpenKeys } from './open-keys.js'
+import { PackedKeys } from './packed-keys.js'
 
 /** What the slots of a keyspace share. */
 export class SlotContext {
   readonly memory: DirectoryMemory
   readonly openKeys: OpenKeys
-  /** Stand-ins for slots that never had a key, so that an unused database costs two small objects. */
-  readonly emptyTable = new KeyTable(() => undefined)
+  /** Stands in for slots that never had a key, so that an unused database costs a few small objects. */
   readonly emptyDirectory: KeyDirectory
+  /** The slots that have had keys, by number, until they are disposed. */
+  readonly slots = new Map<number, Slot>()
 
   constructor(
     readonly rows: Rows,
@@ -36,13 +42,13 @@ export class SlotContext {
   }
 }
 
-export class Slot {
-  /** The open keys. Its find() opens a closed one. */
-  keys: KeyTable
+export class Slot implements LookupHost {
+  readonly keys = new KeyLookup(this)
   directory: KeyDirectory
   quarantined: Set<KeyEntry> | undefined = undefined
   readonly rows: Rows
   readonly #context: SlotContext
+  #packed: PackedKeys | undefined = undefined
 
   constructor(
     /** Unsigned 32-bit; never used twice in a data folder. */
@@ -52,84 +58,37 @@ export class Slot {
   ) {
     this.#context = context
     this.rows = context.rows
-    this.keys = context.emptyTable
     this.directory = context.emptyDirectory
+  }
+
+  /** Only of a slot that has keys, in a store that packs. */
+  get packed(): PackedKeys {
+    return (this.#packed ??= new PackedKeys(this.rows.packed!, this.directory, this.number))
   }
 
   /** The directory, for adding records. */
   writableDirectory(): KeyDirectory {
     if (this.directory === this.#context.emptyDirectory) {
       this.directory = new KeyDirectory(this.#context.memory, this.indexesHashSlots)
-      this.keys = new KeyTable((hash, name) => this.#open(hash, name))
+      this.#context.slots.set(this.number, this)
     }
     return this.directory
   }
 
+  openEntry(ref: RecordRef): KeyEntry | undefined {
+    const { records } = this.directory
+    return records.has(ref, Mark.Open) ? this.#context.openKeys.at(records.get(ref, Field.Stamp)) : undefined
+  }
+
   /** The entry of a record, opened if necessary. */
   entryAt(ref: RecordRef): KeyEntry {
-    return this.keys.find(this.directory.records.name(ref))!
+    const { records } = this.directory
+    return this.openEntry(ref) ?? this.open(ref, records.name(ref), records.get(ref, Field.Hash))
   }
 
-  /** Adds an absent key. */
-  create(name: string, value: KeyValue): KeyEntry {
-    const directory = this.writableDirectory()
-    const spec = specOf(value)
-    const hash = this.keys.hashOf(name)
-    directory.records.setObject(directory.insert(hash, name), spec.code, value.object.id)
-    return this.#register(new KeyEntry(this, name, hash, spec, value))
-  }
-
-  replaceValue(entry: KeyEntry, value: KeyValue): void {
-    const spec = specOf(value)
-    this.directory.records.setObject(this.#recordOf(entry), spec.code, value.object.id)
-    entry.replace(spec, value)
-  }
-
-  /** @param atMs 0 for none */
-  setDeadline(entry: KeyEntry, atMs: number): void {
-    if (atMs === (entry.deadline ?? 0)) return
-    this.directory.expiries.set(this.#recordOf(entry), atMs)
-    entry.deadline = atMs || undefined
-  }
-
-  /** @param atMs 0 for none */
-  setFieldDeadline(entry: KeyEntry, atMs: number): void {
-    if (atMs === (entry.fieldDeadline ?? 0)) return
-    this.directory.fieldExpiries.set(this.#recordOf(entry), atMs)
-    entry.fieldDeadline = atMs || undefined
-  }
-
-  /** Removes the key. The entry keeps its value, which the caller drops or moves. */
-  remove(entry: KeyEntry): void {
-    this.directory.remove(this.#recordOf(entry))
-    this.#unregister(entry)
-    entry.deadline = entry.fieldDeadline = undefined
-    entry.removed = true
-  }
-
-  /** Unloads the value and discards the entry. False while either is dirty, pinned or withheld. */
-  close(entry: KeyEntry): boolean {
-    if (entry.dirtyEpoch !== 0 || !entry.unloadValue()) return false
-    const ref = this.#recordOf(entry)
-    this.directory.records.set(ref, Field.Stamp, entry.stamp)
-    this.directory.records.setReloadHint(ref, entry.reloadHint)
-    this.#unregister(entry)
-    return true
-  }
-
-  /** Frees what an emptied slot still holds. */
-  dispose(): void {
-    assert(this.directory.size === 0, 'only an empty slot is disposed')
-    this.directory.dispose()
-    this.directory = this.#context.emptyDirectory
-    this.keys = this.#context.emptyTable
-  }
-
-  #open(hash: number, name: string): KeyEntry | undefined {
-    const ref = this.directory.find(hash, name)
-    if (ref === NO_RECORD) return undefined
+  open(ref: RecordRef, name: string, hash: number): KeyEntry {
     const { records, expiries, fieldExpiries } = this.directory
-    const entry = new KeyEntry(this, name, hash, typeByCode(records.typeCode(ref))!, records.objectId(ref))
+    const entry = new KeyEntry(this, name, hash, ref, typeByCode(records.typeCode(ref))!, records.objectId(ref))
     entry.stamp = records.get(ref, Field.Stamp)
     entry.reloadHint = records.reloadHint(ref)
     entry.deadline = expiries.get(ref) || undefined
@@ -137,21 +96,148 @@ export class Slot {
     return this.#register(entry)
   }
 
-  #recordOf(entry: KeyEntry): RecordRef {
+  /** Adds an absent key. */
+  create(name: string, value: KeyValue): KeyEntry {
+    const hash = this.keys.hashOf(name)
+    const entry = new KeyEntry(this, name, hash, this.writableDirectory().insert(hash, name), specOf(value), PACKED)
+    this.#store(entry, value)
+    this.keys.created(entry)
+    return this.#register(entry)
+  }
+
+  /** Marks the key dirty. @throws PageMiss, CorruptionError when it is packed */
+  touch(entry: KeyEntry): void {
     assert(entry.isOpen, 'a closed or removed entry is not changed')
-    return this.directory.find(entry.hash, entry.name)
+    if (entry.isPacked) this.packed.touch(entry.ref)
+    else this.#touchRow(entry)
+  }
+
+  /**
+   * Ends the key's stored state, before remove() or replaceValue(). Rows of its value are the caller's to drop.
+   * @param keepsValue a packed value that is loaded stays usable, without a key
+   */
+  vacate(entry: KeyEntry, keepsValue = false): void {
+    assert(entry.isOpen, 'a closed or removed entry is not changed')
+    if (!entry.isPacked || entry.quarantined) this.#deleteRow(entry)
+    if (!entry.isPacked) return
+    const record = entry.openValue?.record
+    if (keepsValue) record?.detach(false)
+    else record?.close()
+    this.packed.discard(entry.ref)
+  }
+
+  /** After vacate(). */
+  replaceValue(entry: KeyEntry, value: KeyValue): void {
+    this.#context.openKeys.remove(entry)
+    this.#store(entry, value)
+    this.#context.openKeys.add(entry)
+  }
+
+  /** Gives the key the same value in its other form. The caller drops the rows of the former one. */
+  reform(entry: KeyEntry, value: KeyValue): void {
+    // Clients see no change, so the running command can still be retried.
+    this.rows.misses.suspended(() => {
+      this.vacate(entry)
+      this.replaceValue(entry, value)
+    })
+  }
+
+  /** A packed value has got rows of its own, and keeps the bytes of its record. */
+  promoted(entry: KeyEntry, value: KeyValue): void {
+    this.packed.discard(entry.ref)
+    this.replaceValue(entry, value)
+  }
+
+  /** @param isStored the store has it in quarantine already */
+  quarantine(entry: KeyEntry, isStored: boolean): void {
+    if (!isStored) this.#touchRow(entry)
+    // The record of a packed key may be unreadable, and keeps its deadlines. Its row says that they are void.
+    if (entry.isPacked && entry.openValue !== undefined) this.touch(entry)
+    this.setDeadline(entry, 0)
+    this.setFieldDeadline(entry, 0)
+    this.#context.openKeys.remove(entry)
+    entry.quarantine()
+    this.#context.openKeys.add(entry)
+  }
+
+  /** @param atMs 0 for none */
+  setDeadline(entry: KeyEntry, atMs: number): void {
+    if (atMs === (entry.deadline ?? 0)) return
+    this.directory.expiries.set(entry.ref, atMs)
+    entry.deadline = atMs || undefined
+  }
+
+  /** @param atMs 0 for none */
+  setFieldDeadline(entry: KeyEntry, atMs: number): void {
+    if (atMs === (entry.fieldDeadline ?? 0)) return
+    this.directory.fieldExpiries.set(entry.ref, atMs)
+    entry.fieldDeadline = atMs || undefined
+  }
+
+  /** After vacate(). The entry keeps its value, which the caller drops or moves. */
+  remove(entry: KeyEntry): void {
+    const { ref } = entry
+    this.#unregister(entry)
+    if (this.directory.remove(ref)) {
+      const moved = this.openEntry(ref)
+      if (moved !== undefined) moved.ref = ref
+      this.#packed?.relocated(ref)
+    }
+    entry.deadline = entry.fieldDeadline = undefined
+    entry.removed = true
+  }
+
+  /** Unloads the value and discards the entry. False while it has rows that are dirty or pinned, or is withheld. */
+  close(entry: KeyEntry): boolean {
+    if ((entry.row !== undefined && entry.row.dirtyEpoch !== 0) || !entry.unloadValue()) return false
+    this.#unregister(entry)
+    const { records } = this.directory
+    records.setOpen(entry.ref, false)
+    records.set(entry.ref, Field.Stamp, entry.stamp)
+    records.setReloadHint(entry.ref, entry.reloadHint)
+    return true
+  }
+
+  /** Frees what an emptied slot still holds. */
+  dispose(): void {
+    assert(this.directory.size === 0, 'only an empty slot is disposed')
+    if (this.directory === this.#context.emptyDirectory) return
+    this.directory.dispose()
+    this.directory = this.#context.emptyDirectory
+    this.#packed?.dispose()
+    this.#packed = undefined
+    this.#context.slots.delete(this.number)
+  }
+
+  #store(entry: KeyEntry, given: KeyValue): void {
+    const value = given.record !== undefined && entry.name.length > PACKED_NAME_BYTES_MAX ? given.paged!() : given
+    entry.replace(specOf(value), value)
+    if (value.record !== undefined) return this.packed.attach(entry, value.record)
+    this.directory.records.setObject(entry.ref, entry.spec.code, entry.objectId)
+    this.rows.touchNew((entry.row = new KeyRow(entry)))
+  }
+
+  #touchRow(entry: KeyEntry): void {
+    this.rows.touch((entry.row ??= new KeyRow(entry)))
+  }
+
+  /** A later row of the same name follows it in the dirty list, and wins. */
+  #deleteRow(entry: KeyEntry): void {
+    const row = entry.row ?? new KeyRow(entry)
+    if (!this.rows.withdraw(row)) this.rows.touch(row)
+    row.removed = true
+    entry.row = undefined
   }
 
   #register(entry: KeyEntry): KeyEntry {
-    this.keys.insert(entry)
+    this.directory.records.setOpen(entry.ref, true)
     this.#context.openKeys.add(entry)
-    this.rows.cache.heldBytes += entryBytes(entry.name.length)
     return entry
   }
 
   #unregister(entry: KeyEntry): void {
-    this.keys.remove(entry)
+    this.keys.forget(entry)
     this.#context.openKeys.remove(entry)
-    this.rows.cache.heldBytes -= entryBytes(entry.name.length)
+    entry.isOpen = false
   }
 }

@@ -11,6 +11,7 @@ import { ReadRows } from '../storage/read-rows.js'
 import type { Rows } from '../storage/rows.js'
 import type { KeyInfo, Keyspace } from '../keyspace/keyspace.js'
 import { Stream } from '../types/stream/stream.js'
+import type { StreamValue } from '../types/stream/stream-value.js'
 import type { StreamCapacity } from '../types/stream/stream-capacity.js'
 
 export interface SurveyHost {
@@ -132,8 +133,11 @@ export class CapacitySurvey {
 
 function add(walk: Walk, entry: KeyInfo, cold: ReadRows): void {
   walk.streams++
-  const stream = () => (entry.loaded ? (entry.value as Stream) : Stream.load(cold, entry.objectId))
+  const isCold = !entry.loaded && !entry.isPacked
+  const stream = (): StreamValue => (isCold ? Stream.load(cold, entry.objectId) : (entry.value as StreamValue))
   const capacity = unlessDamaged(() => stream().capacity(), undefined)
+  if (capacity !== undefined && entry.wasCold) walk.sums.payloadBytesCached -= capacity.payloadBytesCached
+  entry.release()
   if (capacity === undefined) walk.unreadable++
   else for (const field of FIELDS) walk.sums[field] += capacity[field]
 }

@@ -8,7 +8,7 @@
 import { unlessDamaged } from '../base/errors.js'
 import { stampMs } from '../keyspace/access.js'
 import type { Database, KeyInfo, Keyspace } from '../keyspace/keyspace.js'
-import { Stream } from '../types/stream/stream.js'
+import type { StreamValue } from '../types/stream/stream-value.js'
 
 export type EvictionPolicy =
   | 'noeviction'
@@ -71,7 +71,7 @@ export class Eviction {
     if (!db.mayChange(entry.name)) return false
     if (this.groupedStreams || entry.type !== 'stream') return true
     const value = unlessDamaged(() => entry.value, undefined)
-    const ungrouped = value instanceof Stream && value.groupCount === 0
+    const ungrouped = (value as StreamValue | undefined)?.groupCount === 0
     entry.release()
     return ungrouped
   }
@@ -104,7 +104,7 @@ export class Eviction {
       for (let best = this.#pool.pop(); best !== undefined; best = this.#pool.pop()) {
         // The pool outlives commands: the key may be gone, or be another one under the same name.
         const entry = best.db.info(best.entry.name)
-        if (entry?.objectId !== best.entry.objectId) continue
+        if (entry?.objectId !== best.entry.objectId || (entry.isPacked && entry.stamp !== best.entry.stamp)) continue
         if ((!this.#volatile || entry.expireAtMs !== 0) && this.#mayGo(best.db, entry)) return { ...best, entry }
       }
     }
@@ -117,7 +117,8 @@ export class Eviction {
     const pool = this.#pool
     const score = this.#scoreOf(entry, keyspace)
     if (pool.length === POOL_MAX && score <= pool[0].score) return
-    if (pool.some(candidate => candidate.entry.objectId === entry.objectId) || !this.#mayGo(db, entry)) return
+    if (pool.some(candidate => candidate.db === db && candidate.entry.name === entry.name) || !this.#mayGo(db, entry))
+      return
     let at = pool.length
     while (at > 0 && pool[at - 1].score > score) at--
     pool.splice(at, 0, { db, entry, score })

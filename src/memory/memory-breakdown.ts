@@ -13,6 +13,7 @@ export interface AccountedMemory {
   readonly directory: number
   readonly cache: number
   readonly openValues: number
+  readonly packed: number
   readonly clients: number
   readonly lua: number
   /** V8 may keep the pages of its largest heap for reuse. */
@@ -30,12 +31,12 @@ export class MemoryBreakdown {
   }
 
   /** INFO fields: the measured figure, then its parts. */
-  fields({ directory, cache, openValues, clients, lua, peakHeap }: AccountedMemory): Record<string, number> {
+  fields({ directory, cache, openValues, packed, clients, lua, peakHeap }: AccountedMemory): Record<string, number> {
     const anonymous = anonymousBytes()
     const { arrayBuffers } = process.memoryUsage()
     const heap = getHeapStatistics().total_physical_size
     this.#askAllocator(arrayBuffers)
-    const objects = directory + cache + openValues + clients
+    const objects = directory + cache + openValues + packed + clients
     let rest = Math.max(anonymous - lua - objects, 0)
     // Memory that is allocated but was never written is not resident.
     const take = (bytes: number): number => {
@@ -48,6 +49,7 @@ export class MemoryBreakdown {
       anon_key_directory: directory,
       anon_page_cache: cache,
       anon_open_values: openValues,
+      anon_packed_records: packed,
       anon_clients: clients,
       anon_lua: lua,
       anon_javascript: take(heap + arrayBuffers - objects),

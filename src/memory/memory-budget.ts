@@ -7,6 +7,7 @@ import { availableMemory } from '../base/process-limits.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { limitGarbage } from '../runtime/garbage-limit.js'
 import { anonymousBytes, heapLimitBytes, heapUsedBytes } from '../runtime/process-memory.js'
+import { ARENA_BYTES_MAX } from '../storage/packed/cell-arena.js'
 import type { Store } from '../storage/store.js'
 import { BudgetFeedback } from './budget-feedback.js'
 import { initialScale, planBudget } from './budget-plan.js'
@@ -137,12 +138,15 @@ export class MemoryBudget {
     const nowMs = this.#host.clock.monotonicUs() / 1000
     if (nowMs >= this.#sampleAtMs) this.#sample(nowMs)
     const store = this.#host.store()
+    const keyspace = this.#host.keyspace()
+    keyspace.releaseCursors()
     const isStuck = this.#excessBytes > 0 && !this.#unload()
+    const isFragmented = keyspace.compactSome()
     this.#lastDataBytes = this.#dataBytes
     const plan = this.#writersPlan
     const roomBytes = Math.min(plan.dataBytes, plan.openBytes) * OVERFLOW_SHARE
     store.checkMemory(isStuck ? Math.max(this.#excessOver(plan), 0) / roomBytes : 0)
-    return !isStuck && this.#excessBytes > 0
+    return isFragmented || (!isStuck && this.#excessBytes > 0)
   }
 
   get #dataBytes(): number {
@@ -155,8 +159,11 @@ export class MemoryBudget {
   }
 
   #excessOver(plan: BudgetPlan): number {
-    const { bytesUsed, heldBytes } = this.#host.store().cache
-    return Math.max(bytesUsed + heldBytes - plan.dataBytes, heldBytes - plan.openBytes)
+    const { cache, packed } = this.#host.store()
+    const { bytesUsed, heldBytes } = cache
+    const arenaBytes = packed.arena.usedBytes
+    const overHeap = heldBytes - arenaBytes - plan.openBytes
+    return Math.max(bytesUsed + heldBytes - plan.dataBytes, overHeap, arenaBytes - ARENA_BYTES_MAX)
   }
 
   /** False when too little could go. */

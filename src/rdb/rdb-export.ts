@@ -10,7 +10,7 @@ import { ReadRows } from '../storage/read-rows.js'
 import type { Rows } from '../storage/rows.js'
 import type { HashValue } from '../types/hash/hash-value.js'
 import type { KeyValue } from '../types/key-value.js'
-import { Stream } from '../types/stream/stream.js'
+import type { StreamValue } from '../types/stream/stream-value.js'
 import { CRC64_BYTES } from './crc64.js'
 import { writeValue } from './dump-payload.js'
 import { RDB_VERSION } from './rdb-dialect.js'
@@ -82,7 +82,7 @@ function versionFor(keys: Iterable<StoredKey>, dialect: Dialect): number {
   for (const key of keys) {
     if (key.type !== 'stream' && key.fieldsExpireAtMs === 0) continue
     withValue(key, value => {
-      if (value instanceof Stream) version = Math.max(version, streamVersion(value, dialect))
+      if (value.type === 'stream') version = Math.max(version, streamVersion(value as StreamValue, dialect))
       else if ((value as HashValue).soonestExpiryMs > 0) version = Math.max(version, RDB_VERSION.FIELD_EXPIRY)
     })
     if (version === dialect.version) break

@@ -151,6 +151,7 @@ export class RdbLoader {
   *#readValue(key: string, codec: ValueCodec, code: number): Steps {
     const { rows, packing, nowMs } = this.#target
     const db = this.#db
+    db.releaseCursors()
     if (db.held(key) !== undefined) throw new PayloadError('duplicate key')
     this.#reader.spend(key.length)
     try {

@@ -1,21 +1,19 @@
 // Writes a consumer group to a dump. The layout is in stream-rdb.ts.
 
 import type { Count } from '../types/stream/count.js'
-import type { Consumer } from '../types/stream/groups/consumer.js'
-import type { ConsumerGroup } from '../types/stream/groups/group.js'
 import { filtered, PendingLists } from '../types/stream/groups/pending-lists.js'
 import type { CountedList } from '../types/stream/groups/pending-lists.js'
-import type { Stream } from '../types/stream/stream.js'
+import type { GroupConsumer, StreamGroup, StreamValue } from '../types/stream/stream-value.js'
 import { RDB_VERSION, RELEASED_OWNER } from './rdb-dialect.js'
 import type { RdbWriter } from './rdb-writer.js'
 
 /** An export holds one group at a time. DUMP loads them all: it sorts them by name, and they may have to catch up. */
-export function visitGroups(stream: Stream, visit: (group: ConsumerGroup) => void): void {
+export function visitGroups(stream: StreamValue, visit: (group: StreamGroup) => void): void {
   if (stream.rows.readOnly === true) stream.inspectGroups(visit)
   else for (const group of stream.groups()) visit(group)
 }
 
-export function writeGroups(writer: RdbWriter, stream: Stream, version: number): void {
+export function writeGroups(writer: RdbWriter, stream: StreamValue, version: number): void {
   const lists = new PendingLists(stream)
   writer.length(stream.groupCount)
   visitGroups(stream, group => {
@@ -34,8 +32,8 @@ export function writeGroups(writer: RdbWriter, stream: Stream, version: number):
   })
 }
 
-function writeConsumers(writer: RdbWriter, group: ConsumerGroup, version: number, lists: PendingLists): void {
-  const write = (consumer: Pick<Consumer, 'name' | 'seenMs' | 'activeMs'>, owned: CountedList): void => {
+function writeConsumers(writer: RdbWriter, group: StreamGroup, version: number, lists: PendingLists): void {
+  const write = (consumer: Pick<GroupConsumer, 'name' | 'seenMs' | 'activeMs'>, owned: CountedList): void => {
     writer.text(consumer.name)
     writer.int64(consumer.seenMs)
     if (version >= RDB_VERSION.ACTIVE_TIMES) writer.int64(consumer.activeMs ?? -1)
@@ -48,7 +46,7 @@ function writeConsumers(writer: RdbWriter, group: ConsumerGroup, version: number
     const owned = filtered(lists.all(group).entries, ({ ownerName }) => ownerName === RELEASED_OWNER)
     write({ name: RELEASED_OWNER, seenMs: 0, activeMs: undefined }, owned)
   }
-  const visit = (consumer: Consumer): void => {
+  const visit = (consumer: GroupConsumer): void => {
     if (!needsOwner || consumer.name !== RELEASED_OWNER) write(consumer, lists.ownedBy(consumer))
   }
   if (group.rows.readOnly === true) group.inspectConsumers(visit)

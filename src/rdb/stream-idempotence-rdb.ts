@@ -12,6 +12,7 @@ import { digestOfId } from '../types/stream/idempotence.js'
 import { DIGEST_BYTES } from '../types/stream/producer.js'
 import type { Producer } from '../types/stream/producer.js'
 import type { Stream } from '../types/stream/stream.js'
+import type { StreamValue } from '../types/stream/stream-value.js'
 import { PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
@@ -30,12 +31,12 @@ const ENTRY_BYTES_MIN = 4
 const PRODUCER_BYTES = 400
 const ENTRY_BYTES = 220
 
-export function writeIdempotence(writer: RdbWriter, stream: Stream): void {
-  const used = stream.usesIdempotence
-  const { durationS, sizeMax, added, duplicates } = used ? stream.idempotence.figures(0, UNTOUCHED) : NOTHING
+export function writeIdempotence(writer: RdbWriter, stream: StreamValue): void {
+  const idempotence = stream.usesIdempotence ? (stream as Stream).idempotence : undefined
+  const { durationS, sizeMax, added, duplicates } = idempotence?.figures(0, UNTOUCHED) ?? NOTHING
   writer.length(durationS)
   writer.length(sizeMax)
-  writer.length(used ? stream.idempotence.producerCount : 0)
+  writer.length(idempotence?.producerCount ?? 0)
   const write = (producer: Producer): void => {
     writer.text(producer.name)
     writer.length(producer.size)
@@ -44,8 +45,8 @@ export function writeIdempotence(writer: RdbWriter, stream: Stream): void {
       writer.id(id)
     }
   }
-  if (used && stream.rows.readOnly === true) stream.idempotence.inspectProducers(write)
-  else if (used) stream.idempotence.producers().forEach(write)
+  if (stream.rows.readOnly === true) idempotence?.inspectProducers(write)
+  else idempotence?.producers().forEach(write)
   writer.length(added)
   writer.length(duplicates)
 }

@@ -10,8 +10,9 @@ import { allocate } from '../base/allocation.js'
 import { parseId } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
 import { NODE_INDEX, NODE_RESULT, unpackStreamNode } from '../native/rdb.js'
-import type { MacroNode } from '../types/stream/trim/macro-nodes.js'
+import type { MacroNode } from '../types/stream/trim/node-rules.js'
 import type { Stream } from '../types/stream/stream.js'
+import type { StreamValue } from '../types/stream/stream-value.js'
 import type { ListpackWriter } from './listpack.js'
 import { PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
@@ -75,7 +76,7 @@ function idAt(index: Uint32Array, at: number): StreamId {
 }
 
 /** Packs the live entries of `node`, whose IDs are `endId` at most. It has one at least. */
-export function writeNode(listpack: ListpackWriter, stream: Stream, node: MacroNode, endId: StreamId): Buffer {
+export function writeNode(listpack: ListpackWriter, stream: StreamValue, node: MacroNode, endId: StreamId): Buffer {
   const { firstId, live } = node
   let master: Buffer | undefined = node.masterFields ? Buffer.from(node.masterFields, 'latin1') : undefined
   listpack.clear()

@@ -12,11 +12,13 @@
 
 import { compareIds, getId, ID_MAX, ID_MIN, previousId, STREAM_ID_BYTES } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
+import { packedIfSmall } from '../types/key-value.js'
 import type { Count } from '../types/stream/count.js'
 import type { ConsumerGroup } from '../types/stream/groups/group.js'
-import type { MacroNode } from '../types/stream/trim/macro-nodes.js'
+import type { MacroNode } from '../types/stream/trim/node-rules.js'
 import { entriesAddedUpTo } from '../types/stream/groups/read-progress.js'
 import { Stream } from '../types/stream/stream.js'
+import type { StreamGroup, StreamValue } from '../types/stream/stream-value.js'
 import { ListpackWriter } from './listpack.js'
 import { PayloadError } from './payload-error.js'
 import { RDB_VERSION } from './rdb-dialect.js'
@@ -58,7 +60,7 @@ export const streamCodec: ValueCodec = {
   codes: [LISTPACKS, LISTPACKS_2, LISTPACKS_3, LISTPACKS_4, LISTPACKS_5],
 
   write(writer, value) {
-    const stream = value as Stream
+    const stream = value as StreamValue
     const version = streamVersion(stream, writer.dialect, writer.key === undefined)
     writer.type(CODE_BY_VERSION[version])
     writer.needsVersion(version)
@@ -84,7 +86,7 @@ export const streamCodec: ValueCodec = {
       stream.drop()
       throw error
     }
-    return stream
+    return packedIfSmall(stream)
   },
 }
 
@@ -92,9 +94,9 @@ export const streamCodec: ValueCodec = {
  * The oldest RDB version that holds as much of the stream as the dialect allows.
  * @param isDump its reader is unknown, so entries that a policy holds must not raise the version
  */
-export function streamVersion(stream: Stream, dialect: Dialect, isDump = false): number {
+export function streamVersion(stream: StreamValue, dialect: Dialect, isDump = false): number {
   let released = 0
-  const count = (group: ConsumerGroup): void => {
+  const count = (group: StreamGroup): void => {
     released += group.releasedCount - (isDump ? (group.delivery?.index.heldCount ?? 0) : 0)
   }
   if (dialect.releasedEntries) visitGroups(stream, count)
@@ -103,7 +105,7 @@ export function streamVersion(stream: Stream, dialect: Dialect, isDump = false):
   return dialect.activeTimes ? RDB_VERSION.ACTIVE_TIMES : RDB_VERSION.BASE
 }
 
-function writeNodes(writer: RdbWriter, stream: Stream): void {
+function writeNodes(writer: RdbWriter, stream: StreamValue): void {
   let nodes = 0
   for (const node of stream.macroNodes()) if (node.live > 0) nodes++
   writer.length(nodes)
@@ -188,7 +190,7 @@ function readConsumer(reader: RdbReader, code: number, group: ConsumerGroup): st
 }
 
 /** The kinds of entries that the stream has only in its policies, which the RDB format cannot carry. */
-export function entriesLeftOut(stream: Stream): string[] {
+export function entriesLeftOut(stream: StreamValue): string[] {
   if (stream.policy === undefined) return []
   const kinds = stream.policy.schedule.count > 0 ? ['scheduled entries'] : []
   let hasRedriven = false

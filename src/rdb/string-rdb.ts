@@ -2,7 +2,8 @@
 
 import { PIECE_BYTES } from '../base/allocation.js'
 import { PiecedString } from '../types/string/pieced-string.js'
-import { StringValue } from '../types/string/string-value.js'
+import { createString } from '../types/string/string-value.js'
+import type { StringValue } from '../types/string/string-value.js'
 import { ownContent } from './own-content.js'
 import { PayloadError } from './payload-error.js'
 import type { ValueCodec } from './value-codec.js'
@@ -29,7 +30,7 @@ export const stringCodec: ValueCodec = {
     const length = reader.peekStringLength()
     if (length <= stringRowBytesMax) {
       reader.spend(length)
-      return StringValue.create(rows, ownContent(reader.string()))
+      return createString(rows, ownContent(reader.string()))
     }
     if (length > STRING_BYTES_MAX) throw new PayloadError('string too long')
     const string = PiecedString.create(rows, [], PIECE_BYTES)

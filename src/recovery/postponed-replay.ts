@@ -1,4 +1,4 @@
-// Appends and trims that a start finds in the journal are not run then: they are noted by their streams and run when
+// Appends and trims of a stream in pages that a start finds in the journal are not run then: they are noted by their streams and run when
 // somebody first asks for the stream, or between the turns that follow. They change nothing but their stream, and
 // nobody can see a stream before they have run. Used by: recovery-steps. Why: docs/design/recovery.md.
 //
@@ -125,7 +125,7 @@ export class PostponedReplay {
       return undefined
     }
     const entry = this.#parts.keyspace.databases[database]?.held(request.text(1))
-    if (entry?.type !== 'stream' || entry.quarantined) return undefined
+    if (entry?.type !== 'stream' || entry.isPacked || entry.quarantined) return undefined
     let runs = this.#runs.get(entry)
     if (runs === undefined) {
       this.#runs.set(entry, (runs = []))

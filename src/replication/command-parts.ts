@@ -6,7 +6,7 @@ import { putHeader } from '../base/decimal.js'
 import type { Database } from '../keyspace/keyspace.js'
 import type { Dialect } from '../rdb/rdb-dialect.js'
 import type { Request } from '../resp/request.js'
-import type { Stream } from '../types/stream/stream.js'
+import type { StreamValue } from '../types/stream/stream-api.js'
 
 const STAR = 42
 const HEADER_BYTES_MAX = 16
@@ -76,7 +76,7 @@ export function encodeCommand(command: Command): Buffer {
 }
 
 /** The stream that the first argument names, whether or not it has expired. */
-export function streamOf(request: Request, db: Database): Stream | undefined {
+export function streamOf(request: Request, db: Database): StreamValue | undefined {
   const entry = db.held(request.text(1))
-  return entry?.type === 'stream' ? (entry.value as Stream) : undefined
+  return entry?.type === 'stream' ? (entry.value as StreamValue) : undefined
 }

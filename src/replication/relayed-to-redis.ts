@@ -6,7 +6,7 @@ import { wholeMs } from '../commands/shared/expire-time.js'
 import type { Dialect } from '../rdb/rdb-dialect.js'
 import type { Request } from '../resp/request.js'
 import type { HashValue } from '../types/hash/hash-value.js'
-import type { Stream } from '../types/stream/stream.js'
+import type { StreamValue } from '../types/stream/stream-api.js'
 import { argumentsOf, keywordAt } from './command-parts.js'
 import type { Command, Effect } from './command-parts.js'
 
@@ -23,7 +23,7 @@ elseif free then length = length - redis.call('XDEL', key, id) end
 end`
 
 /** The trim with ACKED that has left `stream` as it is. */
-export function acknowledgedTrim(key: Buffer, stream: Stream, dialect: Dialect): Command {
+export function acknowledgedTrim(key: Buffer, stream: StreamValue, dialect: Dialect): Command {
   // ACKED is older than idempotence.
   if (dialect.idempotence) return ['XTRIM', key, 'MAXLEN', stream.length, 'ACKED']
   let limit = stream.lastId

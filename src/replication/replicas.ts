@@ -6,7 +6,7 @@ import type { Handshake, SyncRequest } from '../commands/table/replication.js'
 import type { ClientSession } from '../exec/clients/session.js'
 import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
-import { FOLDER_VERSION } from '../storage/data-folder.js'
+import { FOLDER_VERSION, JOURNAL_SINCE_VERSION } from '../storage/data-folder.js'
 import { CommandSender } from './command-sender.js'
 import { CommandStream } from './command-stream.js'
 import { encodeFrame, FrameType } from './frames.js'
@@ -166,13 +166,14 @@ export class Replicas {
   }
 
   #newJournalSender(parts: SenderParts, request: SyncRequest): Sender {
-    if (parts.handshake.format! < FOLDER_VERSION) {
-      throw new ReplyError(`ERR The primary writes format version ${FOLDER_VERSION}. Upgrade the replica first.`)
-    }
     const { archive, sink } = parts.dataset.store
     archive.enable()
     const isPrefix = isPrefixOf(sink.journal, { id: request.id, sequence: request.offset })
-    const resumes = this.#decide(parts, request, isPrefix, request.offset >= this.firstSequence)
+    const isRetained = request.offset >= this.firstSequence
+    if (parts.handshake.format! < (isPrefix && isRetained ? JOURNAL_SINCE_VERSION : FOLDER_VERSION)) {
+      throw new ReplyError(`ERR The primary writes format version ${FOLDER_VERSION}. Upgrade the replica first.`)
+    }
+    const resumes = this.#decide(parts, request, isPrefix, isRetained)
     return new JournalSender(parts, resumes ? request.offset : undefined)
   }
 

@@ -18,6 +18,7 @@ import { IdleMemory } from '../memory/idle-memory.js'
 import type { Latency } from '../metrics/latency.js'
 import { MemoryBudget } from '../memory/memory-budget.js'
 import { MemoryBreakdown } from '../memory/memory-breakdown.js'
+import { PackingCycle } from '../memory/packing-cycle.js'
 import { collectAndFree, collectAndShrink } from '../runtime/collector.js'
 import { trimHeap } from '../runtime/heap-trim.js'
 import { MemoryGuard } from '../memory/memory-guard.js'
@@ -57,6 +58,7 @@ export class MemoryControl {
   readonly #eviction = new Eviction(randomPart)
   readonly #frequencies = new Frequencies(randomPart)
   readonly #collections: GcWatch
+  readonly #packing: PackingCycle
   readonly #idle: IdleMemory
   readonly #breakdown: MemoryBreakdown
 
@@ -82,6 +84,14 @@ export class MemoryControl {
     })
     const { values } = host.config
     this.budget = this.#newBudget()
+    this.#packing = new PackingCycle({
+      clock: host.clock,
+      store: () => host.store(),
+      keyspace: () => host.executor().keyspace,
+      pinnedBytesMax: () => this.budget.plan.pinnedBytes,
+      background: work => host.executor().runner.background(work),
+      mayRun: () => !host.executor().loading && this.#isBetweenCommands,
+    })
     this.#breakdown = new MemoryBreakdown(host.clock)
     this.guard = new MemoryGuard({
       clock: host.clock,
@@ -107,7 +117,7 @@ export class MemoryControl {
       store: () => host.store(),
       keyspace: () => host.executor().keyspace,
       exemptBytes: () => this.#clientBytes() + host.scripts().memoryBytes,
-      mayUnload: () => !host.executor().held && !host.executor().runner.running && !host.executor().runner.dead,
+      mayUnload: () => this.#isBetweenCommands,
       trim: () => this.#idle.trimSoon(),
       collect: shrinkHeap => {
         if (shrinkHeap) collectAndShrink()
@@ -115,6 +125,11 @@ export class MemoryControl {
         trimHeap()
       },
     })
+  }
+
+  get #isBetweenCommands(): boolean {
+    const { held, runner } = this.#host.executor()
+    return !held && !runner.running && !runner.dead
   }
 
   #clientBytes(): number {
@@ -131,6 +146,8 @@ export class MemoryControl {
     this.#followTuning()
     this.#idle.start()
     this.budget.start()
+    this.#packing.start()
+    config.onChange('packed-max-bytes', bytes => this.#packing.setBytesMax(bytes))
     for (const name of ['memory-budget', 'page-cache-bytes', 'checkpoint-dirty-bytes', 'maxmemory'] as const) {
       config.onChange(name, () => this.budget.configure())
     }
@@ -198,7 +215,7 @@ export class MemoryControl {
 
   breakdown(): Record<string, number> {
     const host = this.#host
-    const { cache } = host.store()
+    const { cache, packed } = host.store()
     const { keyspace } = host.executor()
     const { plan, forcedCollections } = this.budget
     return {
@@ -211,7 +228,8 @@ export class MemoryControl {
         directory: keyspace.directoryBytes,
         cache: cache.bytesUsed,
         peakHeap: this.budget.peakHeapBytes,
-        openValues: cache.heldBytes,
+        openValues: cache.heldBytes - packed.arena.usedBytes,
+        packed: packed.arena.allocatedBytes,
         clients: this.#clientBytes(),
         lua: host.scripts().memoryBytes,
       }),
@@ -226,6 +244,7 @@ export class MemoryControl {
     this.capacity.stop()
     this.guard.stop()
     this.budget.stop()
+    this.#packing.stop()
     this.#idle.stop()
     this.#collections.on = false
   }

@@ -12,7 +12,7 @@ import { assert } from '../base/assert.js'
 export const enum Table {
   /** Format version, checkpoint position, counters, database map. */
   Meta = 0,
-  /** One row per key of every database. */
+  /** One row per key that is not packed. */
   Directory = 1,
   /** One row per object: the head of a collection, or the value of a large string. Key: object id. */
   Heads = 2,
@@ -24,8 +24,14 @@ export const enum Table {
   Parts = 5,
   /** Objects and trees that were dropped and whose rows are still to be deleted. Key: id. */
   Retired = 6,
+  /** Shared blocks of packed records. Key: block number. Each record has its own checksum. */
+  Records = 7,
+  /** The keys of each shared block. Key: block number. */
+  KeyLists = 8,
+  /** Which records of the shared blocks are live. Key: copy, group number. */
+  Live = 9,
 }
-export const TABLE_COUNT = 7
+export const TABLE_COUNT = 10
 /** Of a new store's file; a transaction copies each one that it changes. */
 export const LMDB_PAGE_BYTES = 4096
 /** Precedes a value that takes whole pages. It is 16 in upstream LMDB; lmdb's fork adds a transaction id. */
@@ -59,6 +65,11 @@ export class StoreObject {
   /** The store holds all of it, and nothing relies on this copy. */
   get unloadable(): boolean {
     return this.#dirtyRows === 0 && this.#pins === 0 && this.droppedEpoch === 0
+  }
+
+  /** Somebody relies on this copy between commands. */
+  get held(): boolean {
+    return this.#pins > 0
   }
 
   get unloaded(): boolean {

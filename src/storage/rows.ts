@@ -3,6 +3,7 @@
 
 import type { PageArena } from './cache/page-arena.js'
 import type { PageMisses, RowRef } from './cache/page-misses.js'
+import type { PackedStore } from './packed/packed-store.js'
 import type { Row, StoreObject, Table } from './row.js'
 import type { WriteBuffers } from './checkpoint/write-buffers.js'
 
@@ -13,6 +14,8 @@ export interface Rows {
   readonly snapshotPending?: boolean
   /** Without it, every change goes straight to its record. */
   readonly writeBuffers?: WriteBuffers
+  /** Without it, every value has rows of its own. */
+  readonly packed?: PackedStore | undefined
   /** A new id for an object or a tree; never given out twice in a data folder. */
   newId(): number
   /** Says that `row` is about to change. Cheap when the row is already dirty in this epoch. */

@@ -6,6 +6,7 @@
 
 import type { Clock } from '../base/clock.js'
 import { assert } from '../base/assert.js'
+import { unlessDamaged } from '../base/errors.js'
 import type { Log } from '../base/log.js'
 import type { Done } from './wal/acknowledgements.js'
 import type { CheckpointTriggers } from './checkpoint/checkpoint-triggers.js'
@@ -14,7 +15,7 @@ import { DataFolder, syncPath, upgradeFormat } from './data-folder.js'
 import { DirtyRows } from './checkpoint/dirty-rows.js'
 import { DiskSpace } from './disk/disk-space.js'
 import { trackedWriter } from './disk/tracked-writer.js'
-import type { Environment } from './lmdb/environment.js'
+import type { Environment, ReadMode } from './lmdb/environment.js'
 import { firstFreeId } from './lmdb/first-free-id.js'
 import { CheckpointThread } from './checkpoint/checkpoint-thread.js'
 import { Journal } from './wal/journal.js'
@@ -42,6 +43,8 @@ import { ObjectIds } from './checkpoint/object-ids.js'
 import { SegmentArchive } from './wal/segment-archive.js'
 import { StoreSnapshot } from './lmdb/store-snapshot.js'
 import { JournalSink } from './wal/journal-sink.js'
+import { readSummary } from './packed/block-table.js'
+import { PackedStore } from './packed/packed-store.js'
 import { WatchedEnvironment } from './watched-environment.js'
 
 export interface StoreOptions extends CheckpointEvents {
@@ -65,6 +68,7 @@ export interface StoreOptions extends CheckpointEvents {
 export class Store implements Rows {
   readonly cache: ClockCache
   readonly arena: PageArena
+  readonly packed: PackedStore
   readonly misses = new PageMisses()
   readonly sink = new JournalSink()
   readonly disk: DiskSpace
@@ -109,7 +113,10 @@ export class Store implements Rows {
     this.cache = new ClockCache(options.cacheBytesMax)
     this.arena = new PageArena(this.cache)
     this.#views = new ReadViews(environment)
-    const { sink, cache, arena } = this
+    const { sink, cache, arena, misses } = this
+    const borrowBlock = (key: Buffer, isIntact: ReadMode): Buffer | undefined =>
+      this.#read(Table.Records, key, isIntact)
+    const packed = (this.packed = new PackedStore({ cache, misses, borrowBlock }))
     const { pageBytes } = environment
     const refreshReaders = (): void => {
       environment.refresh()
@@ -121,7 +128,19 @@ export class Store implements Rows {
       disk,
     )
     this.#coordinator = new CheckpointCoordinator(
-      { ...options, writer, disk, pageBytes, sink, cache, arena, dirty: this.#dirty, ids: this.#ids, refreshReaders },
+      {
+        ...options,
+        writer,
+        disk,
+        pageBytes,
+        sink,
+        cache,
+        arena,
+        packed,
+        dirty: this.#dirty,
+        ids: this.#ids,
+        refreshReaders,
+      },
       position,
     )
     this.#checkpoints = this.#coordinator.checkpoints
@@ -137,12 +156,13 @@ export class Store implements Rows {
     }
   }
 
-  /** What a start reads: rows and bytes of the key directory, bytes of the journal. */
+  /** What a start reads: keys and bytes of the key directory, bytes of the journal. */
   get loadSizes(): { directoryRows: number; directoryBytes: number; journalBytes: number } {
     const environment = this.#environment
+    const { tables } = environment.space()
     return {
-      directoryRows: environment.countOf(Table.Directory),
-      directoryBytes: environment.space().tables[Table.Directory].bytes,
+      directoryRows: environment.countOf(Table.Directory) + unlessDamaged(() => readSummary(environment).keys, 0),
+      directoryBytes: tables[Table.Directory].bytes + tables[Table.KeyLists].bytes,
       journalBytes: recoveryBytes(this.#folder.journal, this.#coordinator.position.sequence),
     }
   }
@@ -255,6 +275,10 @@ export class Store implements Rows {
   }
 
   read(table: Table, key: Buffer, mode?: 'pooled'): Buffer | undefined {
+    return this.#read(table, key, mode)
+  }
+
+  #read(table: Table, key: Buffer, mode?: ReadMode): Buffer | undefined {
     const { misses } = this
     if (!misses.armed) return this.#environment.read(table, key, mode)
     misses.check(table, key)
@@ -348,7 +372,8 @@ export class Store implements Rows {
 
   /** Asks for a checkpoint without waiting for it; after one that failed the next try keeps its own time. */
   wantCheckpoint(): void {
-    if (this.#checkpoints.lastOk && this.#dirty.count > 0 && !this.#checkpoints.running) this.#checkpoints.wantSoon()
+    const isDirty = this.#dirty.count > 0 || this.packed.hasChanges
+    if (this.#checkpoints.lastOk && isDirty && !this.#checkpoints.running) this.#checkpoints.wantSoon()
   }
 
   /** Starts a checkpoint, or joins the running one. Rejects with the reason when it fails. */
@@ -399,7 +424,7 @@ export class Store implements Rows {
   figures(): Record<string, number> {
     return {
       dirtyRows: this.#dirty.count,
-      dirtyBytes: this.#dirty.bytes + this.#checkpoints.bytesHeld,
+      dirtyBytes: this.#dirty.bytes + this.packed.dirtyBytes + this.#checkpoints.bytesHeld,
       journalBytes: this.sink.opened?.bytes ?? 0,
       journalSegments: this.sink.opened?.segmentCount ?? 0,
       journalSyncs: this.sink.opened?.syncs ?? 0,
@@ -408,6 +433,10 @@ export class Store implements Rows {
       cacheLimitBytes: this.cache.bytesMax,
       writesThrottledMs: Math.floor(this.#coordinator.throttle.totalUs / 1000),
       cachedItems: this.cache.count,
+      packedKeys: this.packed.table.liveKeys,
+      packedBlocks: this.packed.table.count,
+      packedLiveBytes: this.packed.table.liveWeight,
+      packedDeadBytes: this.packed.table.weight - this.packed.table.liveWeight,
       coldReadsFetched: this.misses.thrown,
       coldReadsAtOnce: this.misses.readAtOnce,
       fileBytes: this.#folder.fileBytes,

@@ -3,13 +3,13 @@
 
 import { CorruptionError } from '../base/errors.js'
 import { Environment } from './lmdb/environment.js'
-import type { ReadTransaction } from './lmdb/environment.js'
+import type { ReadMode } from './lmdb/environment.js'
 import type { Table } from './row.js'
 
 export class WatchedEnvironment extends Environment {
   onCorruption: ((what: string) => void) | undefined
 
-  override read(table: Table, key: Buffer, mode?: ReadTransaction | 'pooled'): Buffer | undefined {
+  override read(table: Table, key: Buffer, mode?: ReadMode): Buffer | undefined {
     try {
       return super.read(table, key, mode)
     } catch (error) {

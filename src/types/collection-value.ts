@@ -1,6 +1,7 @@
-// A collection behind a key: one head row that holds all of it while it is small, and the roots of trees of pages
-// afterwards. Small contents are evictable like strings: resident while dirty, read again on demand; of trees the head
-// stays. Extended by: hashed/fields-value, zset/zset-value.
+// A collection behind a key. While it is small it is packed: a cursor over its record, which is discarded with its
+// key's entry. From packed-max-bytes on it has an object and a head row, which holds the same bytes for as long as
+// Redis keeps such a value compact, and the roots of trees of pages afterwards. Compact contents of a head row are
+// evictable: resident while dirty, read again on demand; of trees the head stays.
 // Invariants: (1) the head is touched before any change; (2) contents are resident while the row is dirty; (3) the
 // cache is told of every change of `cachedBytes`; (4) no value is empty between commands: its key goes with its last
 // item.
@@ -8,15 +9,17 @@
 import { assert } from '../base/assert.js'
 import { CorruptionError, unlessDamaged } from '../base/errors.js'
 import type { Inspection } from '../storage/btree/inspection.js'
+import type { PackedRecord } from '../storage/packed/packed-record.js'
 import { idKey, Row, StoreObject, Table } from '../storage/row.js'
 import type { Evictable, Rows } from '../storage/rows.js'
+import { COLLECTION, COLLECTION_VERSION, recordOf } from './compact-record.js'
+import { packedBytesMax } from './key-value.js'
 import type { KeyValue, TypeName } from './key-value.js'
 
-/** Row: version, form, then what the form's encode() gives. */
-const VERSION = 1
-const HEADER_BYTES = 2
-/** Objects around the contents in memory, as measured. */
-const VALUE_BYTES = 300
+/** Objects around the contents of a head row in memory, as measured. */
+const VALUE_BYTES = 700
+/** What a packed value takes beside its record. */
+export const PACKED_VALUE_BYTES = 48
 
 /** What a collection holds, in one of the forms of its type. */
 export interface Contents {
@@ -25,8 +28,12 @@ export interface Contents {
   readonly count: number
   /** Bytes it holds in memory, or for trees in their pages; an estimate. */
   readonly memoryBytes: number
-  /** The trees it is kept in; of a form that is all in the head row, undefined. */
+  /** The trees it is kept in; of a compact form, undefined. */
   readonly trees?: Trees
+  /** The bytes that it changes in place, if it is a cursor. */
+  readonly record?: PackedRecord
+  /** Moves compact contents to memory that outlives the command, unless they are in `record` alone. */
+  keep?(): void
   /** What follows the form in the head row. */
   encode(): Buffer
 }
@@ -39,37 +46,61 @@ export interface Trees {
   check(inspection: Inspection): boolean
 }
 
+/** Where the trees of a collection are made. */
+export interface TreeHome {
+  readonly rows: Rows
+  readonly object: StoreObject
+  /** Called before a change of their roots. */
+  readonly touchHead: () => void
+}
+
 export abstract class CollectionValue<C extends Contents> extends Row implements KeyValue, Evictable {
   abstract readonly type: TypeName
   usedTick = 0
   cacheSlot = -1
   cachedBytes = VALUE_BYTES
-  readonly object: StoreObject
-  #contents: C | undefined
+  object: StoreObject | undefined = undefined
+  record: PackedRecord | undefined = undefined
+  #contents: C | undefined = undefined
   #admitted = false
   /** What of it the cache counts as held. */
   #heldBytes = 0
 
-  /** @param contents undefined for a stored value, which is read when it is used */
-  protected constructor(
-    readonly rows: Rows,
-    objectId: number,
-    contents: C | undefined,
-  ) {
+  /** Use one of asNew(), asPacked() and asStored() next. */
+  constructor(readonly rows: Rows) {
     super()
-    this.object = new StoreObject(objectId)
+  }
+
+  /** @param contents compact, and no other value's */
+  asNew(contents: C): this {
     this.#contents = contents
+    this.record = contents.record ?? recordOf(contents.form, contents.encode())
+    return this.record.length > packedBytesMax(this.rows) ? this.paged() : this
+  }
+
+  asPacked(record: PackedRecord): this {
+    this.record = record
+    return this
+  }
+
+  /** It is read when it is used. */
+  asStored(objectId: number): this {
+    this.object = new StoreObject(objectId)
     this.#hold(VALUE_BYTES)
+    return this
   }
 
   abstract get encoding(): string
-  abstract copy(): KeyValue
   abstract salvaged(step: () => void): KeyValue | undefined
   abstract digest(feed: (bytes: Uint8Array) => void): void
-  /** @param bytes what encode() gave. @throws CorruptionError */
+  /** Another value of this type, for asNew(). */
+  protected abstract blank(): CollectionValue<C>
+  /** @param bytes what encode() gave; they are copied. @throws CorruptionError */
   protected abstract decode(form: number, bytes: Buffer, what: string): C
+  /** As decode(), of a record that is known to be well formed. */
+  protected abstract cursorOver(record: PackedRecord): C
   /** New trees with what `trees` holds. */
-  protected abstract copyOfTrees(trees: C): C
+  protected abstract copyOfTrees(trees: C, home: TreeHome): C
 
   get count(): number {
     return this.contents.count
@@ -86,50 +117,110 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
   }
 
   protected get contents(): C {
+    const { record } = this
+    if (record !== undefined) {
+      assert(!record.isClosed, 'a closed cursor is not read')
+      return (this.#contents ??= this.cursorOver(record))
+    }
     this.usedTick = this.rows.cache.tick
     return this.#contents ?? this.#read()
   }
 
-  /** Before a change of `contents`, which are those of this value. */
-  protected willChange(contents: C): void {
+  /** Gives the value rows of its own if it has none. */
+  protected get home(): TreeHome {
+    return { rows: this.rows, object: this.paged().object!, touchHead: () => this.rows.touch(this) }
+  }
+
+  /**
+   * Before a change of `contents`, which are those of this value.
+   * @param growth bytes that it may add, about
+   */
+  protected willChange(contents: C, growth = 0): void {
+    if (growth > 0 && this.record !== undefined && this.record.length + growth > packedBytesMax(this.rows)) this.paged()
+    if (this.record !== undefined) return this.record.willChange()
     this.rows.touch(this)
     this.#contents = contents // a full cache may have taken them back before they were dirty
   }
 
   /** After a change: `contents` are those of the value from now on, in this form or another. */
   protected didChange(contents: C): void {
+    const isOther = contents !== this.#contents
     this.#contents = contents
+    if (this.record !== undefined) {
+      if (contents.record !== this.record) this.#writeBack(contents, this.record)
+      return
+    }
     if (contents.trees !== undefined) return this.#leaveCache()
+    if (isOther) keep(contents)
     const bytes = VALUE_BYTES + contents.memoryBytes
     if (this.#admitted) this.rows.cache.resized(this, bytes - this.cachedBytes)
     else this.#hold(bytes)
     this.cachedBytes = bytes
   }
 
-  /** The contents of another value copied into this new one. */
-  protected copyFrom(other: CollectionValue<C>): void {
-    const source = other.contents
-    this.rows.touch(this)
-    this.didChange(
-      source.trees === undefined ? this.decode(source.form, source.encode(), 'a copy') : this.copyOfTrees(source),
-    )
+  #writeBack(contents: C, record: PackedRecord): void {
+    const body = contents.encode()
+    if (COLLECTION.BODY + body.length > Math.max(packedBytesMax(this.rows), record.length)) return void this.paged()
+    const at = record.splice(COLLECTION.BODY, record.length - COLLECTION.BODY, body.length)
+    record.bytes[record.at + COLLECTION.FORM] = contents.form
+    record.bytes.set(body, at)
+    // A form that can be a cursor goes on as one.
+    if (contents.record !== undefined) this.#contents = undefined
   }
 
-  /** For trees: called before a change of their roots. */
-  protected get touchHead(): () => void {
-    return () => this.rows.touch(this)
+  paged(): this {
+    const { record } = this
+    if (record === undefined) return this
+    const { contents } = this
+    const { owner } = record
+    if (contents.record !== record) record.close()
+    keep(contents)
+    this.record = undefined
+    this.object = new StoreObject(this.rows.newId())
+    this.didChange(contents)
+    this.rows.touchNew(this)
+    owner?.promoted()
+    return this
+  }
+
+  packed(): KeyValue | undefined {
+    if (this.record !== undefined || packedBytesMax(this.rows) === 0) return undefined
+    const { contents } = this
+    if (contents.trees !== undefined) return undefined
+    const record = recordOf(contents.form, contents.encode())
+    return record.length > packedBytesMax(this.rows) ? undefined : this.blank().asPacked(record)
+  }
+
+  copy(): this {
+    const source = this.contents
+    const twin = this.blank()
+    if (source.trees === undefined) return twin.asNew(this.cursorOver(recordOf(source.form, source.encode()))) as this
+    twin.asStored(this.rows.newId())
+    this.rows.touchNew(twin)
+    twin.didChange(this.copyOfTrees(source, twin.home))
+    return twin as this
+  }
+
+  #decodeRow(row: Buffer | undefined, what: string): C {
+    if (row === undefined) throw new CorruptionError(`${what} is missing`)
+    if (row.length < COLLECTION.BODY) throw new CorruptionError(`${what} is cut off`)
+    const version = row[COLLECTION.VERSION]
+    if (version !== COLLECTION_VERSION) {
+      throw new CorruptionError(`${what} has version ${version}, not ${COLLECTION_VERSION}`)
+    }
+    return this.decode(row[COLLECTION.FORM], row.subarray(COLLECTION.BODY), what)
+  }
+
+  get #what(): string {
+    return this.object === undefined ? `packed ${this.type}` : `head of ${this.type} ${this.object.id}`
   }
 
   #read(): C {
-    assert(!this.object.unloaded, 'an unloaded value is not read')
-    const what = `head of ${this.type} ${this.object.id}`
-    const row = this.rows.read(Table.Heads, this.rowKey())
-    if (row === undefined) throw new CorruptionError(`${what} is missing`)
-    if (row.length < HEADER_BYTES) throw new CorruptionError(`${what} is cut off`)
-    if (row[0] !== VERSION) throw new CorruptionError(`${what} has version ${row[0]}, not ${VERSION}`)
-    const contents = this.decode(row[1], row.subarray(HEADER_BYTES), what)
+    assert(!this.owner.unloaded, 'an unloaded value is not read')
+    const contents = this.#decodeRow(this.rows.read(Table.Heads, this.rowKey()), this.#what)
     this.#contents = contents
     if (contents.trees === undefined) {
+      keep(contents)
       this.cachedBytes = VALUE_BYTES + contents.memoryBytes
       this.#admit()
     }
@@ -156,10 +247,11 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
   }
 
   preload(): void {
-    void this.contents
+    if (this.record === undefined) void this.contents
   }
 
   unload(): boolean {
+    if (this.object === undefined) return true
     if (!this.object.tryUnload()) return false
     this.#leaveCache()
     this.#hold(0)
@@ -169,25 +261,28 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
   }
 
   drop(): void {
+    const { object } = this
+    if (object === undefined) return
     const trees = unlessDamaged(() => this.contents.trees, undefined)
     this.#leaveCache()
     trees?.release()
     this.#hold(0)
     this.rows.withdraw(this)
-    this.rows.drop(this.object, trees?.ids ?? [])
+    this.rows.drop(object, trees?.ids ?? [])
     // As for strings: what no running checkpoint has to write is free at once.
-    if (this.dirtyEpoch === 0 || this.dirtyEpoch === this.object.droppedEpoch) this.#contents = undefined
+    if (this.dirtyEpoch === 0 || this.dirtyEpoch === object.droppedEpoch) this.#contents = undefined
   }
 
   check(inspection: Inspection): void {
-    inspection.owns(this.object.id)
-    const { count, trees } = this.contents
-    if (count === 0) inspection.found(`head of ${this.type} ${this.object.id} is empty`)
+    if (this.object !== undefined) inspection.owns(this.object.id)
+    const { count, trees } =
+      this.record === undefined ? this.contents : this.#decodeRow(this.record.slice(), this.#what)
+    if (count === 0) inspection.found(`${this.#what} is empty`)
     trees?.check(inspection)
   }
 
   memoryUsage(): number {
-    return VALUE_BYTES + this.contents.memoryBytes
+    return (this.record === undefined ? VALUE_BYTES : PACKED_VALUE_BYTES) + this.contents.memoryBytes
   }
 
   evict(): boolean {
@@ -202,17 +297,18 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
     return Table.Heads
   }
 
+  /** Only a value with an object is a row. */
   override get owner(): StoreObject {
-    return this.object
+    return this.object!
   }
 
   override rowKey(): Buffer {
-    return idKey(this.object.id)
+    return idKey(this.owner.id)
   }
 
   override encodeRow(): Buffer {
     const contents = this.contents
-    return Buffer.concat([Buffer.from([VERSION, contents.form]), contents.encode()])
+    return Buffer.concat([Buffer.from([COLLECTION_VERSION, contents.form]), contents.encode()])
   }
 
   override rowBytes(): number {
@@ -221,6 +317,11 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
 
   override onClean(): void {
     const contents = this.#contents
-    if (contents !== undefined && contents.trees === undefined && this.object.droppedEpoch === 0) this.#admit()
+    if (contents !== undefined && contents.trees === undefined && this.owner.droppedEpoch === 0) this.#admit()
   }
+}
+
+function keep(contents: Contents): void {
+  contents.record?.detach(true)
+  contents.keep?.()
 }

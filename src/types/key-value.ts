@@ -1,18 +1,23 @@
 // What every value of a key has in common.
 
 import type { Inspection } from '../storage/btree/inspection.js'
+import type { PackedRecord } from '../storage/packed/packed-record.js'
 import type { Rows } from '../storage/rows.js'
 import type { StoreObject } from '../storage/row.js'
 
 export type TypeName = 'string' | 'list' | 'set' | 'zset' | 'hash' | 'stream'
 
-export const PREFETCH_DEPTHS = 3
-
 export interface KeyValue {
   readonly type: TypeName
   /** As OBJECT ENCODING says it. */
   readonly encoding: string
-  readonly object: StoreObject
+  /** A value is either packed, and has a record, or has an object that owns its rows. */
+  readonly object: StoreObject | undefined
+  readonly record?: PackedRecord | undefined
+  /** Of a packed value: the same with rows of its own. That may be this very object; otherwise this one is spent. */
+  paged?(): KeyValue
+  /** Of a value with rows: a packed copy, if it is small enough. @throws PageMiss, CorruptionError */
+  packed?(): KeyValue | undefined
   /** How it comes back from the store, unless as its type's name says. */
   readonly spec?: TypeSpec
   /** Drops everything the value owns in the store, as far as it is not damaged. O(trees). */
@@ -31,11 +36,6 @@ export interface KeyValue {
    * nobody uses it otherwise any more.
    */
   dropSome?(max: number): boolean
-  /**
-   * Reads a number of each object in memory that its commonest command needs, the farther ones at a greater `depth`
-   * (below PREFETCH_DEPTHS), and returns any mix of them. Loads and changes nothing. See exec/key-prefetch.
-   */
-  prefetch?(depth: number): number
   /** Reads the records that most commands on the value need. Changes nothing. @throws PageMiss, CorruptionError */
   preload?(): void
   /** A deep copy under a new object id, for COPY. */
@@ -66,6 +66,20 @@ export interface TypeSpec {
   readonly code: number
   /** @param objectId key of its row in Heads */
   load(rows: Rows, objectId: number, reloadHint?: number): KeyValue
+  /** A cursor over a packed value. Absent for a form that is never packed. */
+  unpack?(rows: Rows, record: PackedRecord, reloadHint?: number): KeyValue
   /** Drops a value that was never loaded. Given by types whose objects own nothing but their row in Heads. */
   dropUnloaded?(rows: Rows, objectId: number): void
+}
+
+/** The longest record that a value may have and be packed; 0 when none is. */
+export function packedBytesMax(rows: Rows): number {
+  return rows.packed?.bytesMax ?? 0
+}
+
+/** The packed copy of a value that no key has yet, if it is small; it replaces the value. */
+export function packedIfSmall(value: KeyValue): KeyValue {
+  const packed = value.packed?.()
+  if (packed !== undefined) value.drop()
+  return packed ?? value
 }

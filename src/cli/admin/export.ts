@@ -17,7 +17,7 @@ import { openOffline } from '../../server/import/import-files.js'
 import { placesIn } from '../../storage/data-folder.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { DATA_FILE } from '../../storage/lmdb/store-files.js'
-import { Table } from '../../storage/row.js'
+import { countStoredKeys } from '../../keyspace/stored-keys.js'
 import { copyFolder, positionOf } from './folder-copy.js'
 import { checkJournal } from './journal-check.js'
 import { Progress } from './progress.js'
@@ -100,7 +100,7 @@ async function write(store: string, file: string, options: Options, output: Tool
   const omitted = new Set<string>()
   let bytes = 0
   try {
-    const progress = new Progress(output, systemClock, 'exported % keys', environment.countOf(Table.Directory))
+    const progress = new Progress(output, systemClock, 'exported % keys', countStoredKeys(environment))
     return withFile(file, 'wx', fd => {
       const report = exportRdb(environment, {
         dialect: options.target === undefined ? LOSSLESS : DIALECTS[options.target],

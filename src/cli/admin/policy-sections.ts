@@ -13,7 +13,7 @@ import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.j
 import { PendingLists } from '../../types/stream/groups/pending-lists.js'
 import { tokenOf } from '../../types/stream/policy/schedule.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
-import type { ConsumerGroup, Stream } from '../../types/stream/stream-api.js'
+import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { SECTION } from './stream-file.js'
 import type { SectionKind, StreamFileWriter } from './stream-file.js'
 
@@ -23,7 +23,7 @@ const SECTION_BYTES = 1 << 16
 type Arguments = readonly (Buffer | string | number)[]
 
 /** The order is that of loading: no timer has work before the state that it acts on is complete. */
-export function writePolicies(file: StreamFileWriter, stream: Stream, onSection: () => void): void {
+export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSection: () => void): void {
   const { policy } = stream
   if (policy === undefined) return
   const write = (kind: SectionKind, commands: Iterable<Arguments>): void => {
@@ -84,7 +84,7 @@ function* scheduledEntries(policy: StreamPolicy): Generator<Arguments> {
   }
 }
 
-function* groupState(group: ConsumerGroup, delivery: GroupDelivery, lists: PendingLists): Generator<Arguments> {
+function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: PendingLists): Generator<Arguments> {
   const prefix = ['GROUP', group.name]
   for (const name of COUNTERS) yield [...prefix, 'COUNTER', name, delivery.record.counter(name)]
   for (const origin of originsOf(delivery)) yield [...prefix, 'ORIGIN', origin]
@@ -98,7 +98,7 @@ function* groupState(group: ConsumerGroup, delivery: GroupDelivery, lists: Pendi
 }
 
 /** Except for BACKOFF, a setting has the name of its option. */
-function groupOptions({ name, delivery }: ConsumerGroup): Arguments {
+function groupOptions({ name, delivery }: StreamGroup): Arguments {
   const { backoffMin, backoffMax = 0, ...others } = delivery!.policy
   const backoff = backoffMin === undefined ? [] : ['BACKOFF', backoffMin, backoffMax]
   return ['GROUP', name, ...Object.entries(others).flat(), ...backoff]

@@ -20,6 +20,7 @@ import { recoverJournal } from '../../storage/wal/recovery.js'
 import { RetiredKind } from '../../storage/lmdb/retirement.js'
 import { getU48, Table } from '../../storage/row.js'
 import { decodeDirectoryRow, encodeDirectoryKey, encodeDirectoryValue } from '../../keyspace/directory-row.js'
+import { PACKED } from '../../keyspace/key-entry.js'
 import type { KeyValue } from '../../types/key-value.js'
 import { Stream } from '../../types/stream/stream.js'
 import { TimerIndex } from '../../types/stream/policy/timer-index.js'
@@ -27,6 +28,7 @@ import { typeByCode } from '../../types/types.js'
 import { findingText, quoted } from '../../integrity/finding-text.js'
 import { copyEvidence, copyOthers, copyStore, makeFolder } from './folder-copy.js'
 import { LostEffects } from './lost-effects.js'
+import { BlockRepair } from './repair-blocks.js'
 import { RepairRows } from './repair-rows.js'
 import { checkStore } from '../../integrity/store-check.js'
 import type { StoreReport } from '../../integrity/store-check.js'
@@ -70,6 +72,7 @@ class Repair {
   readonly #environment: Environment
   readonly #report: StoreReport
   readonly #rows: RepairRows
+  readonly #blocks: BlockRepair
   readonly #done: string[]
 
   constructor(environment: Environment, report: StoreReport, done: string[]) {
@@ -77,6 +80,7 @@ class Repair {
     this.#report = report
     this.#done = done
     this.#rows = new RepairRows(environment, report.position)
+    this.#blocks = new BlockRepair(environment, this.#rows, done)
   }
 
   /** Returns the names of the damaged keys. */
@@ -84,10 +88,11 @@ class Repair {
     const damaged = new Set<string>()
     const directoryKeys = new Set<string>()
     for (const { key, directoryKey, recoverable } of this.#report.findings) {
-      if (key === undefined || directoryKey === undefined || recoverable === true) continue
+      if (key === undefined || recoverable === true) continue
       damaged.add(key)
-      directoryKeys.add(directoryKey.toString('latin1'))
+      if (directoryKey !== undefined) directoryKeys.add(directoryKey.toString('latin1'))
     }
+    this.#blocks.run(this.#report.findings.filter(({ recoverable }) => recoverable !== true))
     for (const directoryKey of directoryKeys) this.#key(Buffer.from(directoryKey, 'latin1'))
     // Salvaged streams have new ids, so the next server rebuilds the index.
     const timers = new TimerIndex(this.#rows)
@@ -104,10 +109,12 @@ class Repair {
       const value = rows.read(Table.Directory, directoryKey)
       if (value === undefined) return
       const row = decodeDirectoryRow(directoryKey, value)
-      const spec = typeByCode(row.typeCode)
-      const before = spec?.load(rows, row.objectId)
-      const twin = before?.salvaged(() => rows.flushIfLarge())
       const slot = directoryKey.readUInt32BE(0)
+      const salvaged = (): KeyValue | undefined =>
+        typeByCode(row.typeCode)
+          ?.load(rows, row.objectId)
+          .salvaged(() => rows.flushIfLarge())
+      const twin = row.objectId === PACKED ? this.#blocks.take(slot, row.name) : salvaged()
       if (twin === undefined || isNothing(twin)) {
         twin?.drop()
         return this.#lose(directoryKey, row.name)
@@ -115,7 +122,7 @@ class Repair {
       rows.put(
         Table.Directory,
         encodeDirectoryKey(slot, row.name),
-        encodeDirectoryValue({ ...row, objectId: twin.object.id, quarantined: false }),
+        encodeDirectoryValue({ ...row, objectId: twin.object!.id, quarantined: false }),
       )
       this.#done.push(`key ${quoted(row.name)}: what is whole was saved (${twin.type})`)
     } catch (error) {

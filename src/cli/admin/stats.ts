@@ -10,7 +10,7 @@ import { placesIn } from '../../storage/data-folder.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
 import { TABLE_NAMES } from '../../storage/lmdb/table-name.js'
-import type { Stream } from '../../types/stream/stream.js'
+import type { StreamValue } from '../../types/stream/stream-api.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { STORE_FILE } from './folder-check.js'
 import { ReadRows } from '../../storage/read-rows.js'
@@ -101,7 +101,7 @@ function largest(streams: StreamStats[], top: number): StreamStats[] {
 /** Undefined when its head or groups are damaged. */
 function streamStats({ database, name: key, load }: StoredKey): StreamStats | undefined {
   try {
-    const stream = load() as Stream
+    const stream = load() as StreamValue
     let pending = 0
     for (const group of stream.groups()) pending += group.pendingCount
     return { database, key, entries: stream.length, groups: stream.groupCount, pending, bytes: stream.memoryUsage() }

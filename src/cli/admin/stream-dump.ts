@@ -17,10 +17,9 @@ import { Environment } from '../../storage/lmdb/environment.js'
 import { recoverJournal } from '../../storage/wal/recovery.js'
 import { Table } from '../../storage/row.js'
 import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb/store-position.js'
-import type { ConsumerGroup } from '../../types/stream/groups/group.js'
 import { PendingLists } from '../../types/stream/groups/pending-lists.js'
 import type { Pending } from '../../types/stream/pel/pending.js'
-import type { Stream } from '../../types/stream/stream.js'
+import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { STORE_FILE } from './folder-check.js'
 import { writePolicies } from './policy-sections.js'
@@ -122,7 +121,7 @@ function dumpStream(environment: Environment, db: number, name: string, path: st
   if (key === undefined) throw new UsageError(`Database ${db} has no key ${quoted(name)}.`)
   if (key.quarantined) throw new UsageError(`The key ${quoted(name)} is quarantined: repair the folder first.`)
   if (key.type !== 'stream') throw new UsageError(`The key ${quoted(name)} is not a stream.`)
-  const stream = key.load() as Stream
+  const stream = key.load() as StreamValue
   const file = new StreamFileWriter(path, stream.policy !== undefined)
   try {
     const dump = new Dump(stream, file, rows, new Progress(output, systemClock, 'dumped % entries', stream.length))
@@ -137,7 +136,7 @@ function dumpStream(environment: Environment, db: number, name: string, path: st
 }
 
 class Dump {
-  readonly #stream: Stream
+  readonly #stream: StreamValue
   readonly #file: StreamFileWriter
   readonly #rows: ReadRows
   readonly #progress: Progress
@@ -145,7 +144,7 @@ class Dump {
   #entries = 0
   #pending = 0
 
-  constructor(stream: Stream, file: StreamFileWriter, rows: ReadRows, progress: Progress) {
+  constructor(stream: StreamValue, file: StreamFileWriter, rows: ReadRows, progress: Progress) {
     this.#stream = stream
     this.#file = file
     this.#rows = rows
@@ -173,7 +172,7 @@ class Dump {
   }
 
   /** Who loads the file must know them before the entries: only an entry that exists can be made pending. */
-  #deleted(groups: readonly ConsumerGroup[]): void {
+  #deleted(groups: readonly StreamGroup[]): void {
     const deleted = new Map<string, StreamId>()
     for (const group of groups) {
       for (const { id } of this.#lists.all(group).entries()) {
@@ -216,7 +215,7 @@ class Dump {
     flush()
   }
 
-  #group(group: ConsumerGroup): void {
+  #group(group: StreamGroup): void {
     const consumers = group.consumers()
     const pending = this.#lists.all(group)
     this.#file.section(SECTION.group, writer => {

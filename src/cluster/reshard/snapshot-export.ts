@@ -6,6 +6,7 @@ import { formatDouble } from '../../base/numbers.js'
 import { wholeMs } from '../../commands/shared/expire-time.js'
 import { journaledLimits, NODE_LIMITS_COMMAND } from '../../commands/stream/node-limits.js'
 import type { WriteSettings } from '../../commands/table/settings.js'
+import { PACKED } from '../../keyspace/key-entry.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
 import type { StoredKey } from '../../keyspace/stored-keys.js'
 import { quotedName } from '../../rdb/rdb-loader.js'
@@ -16,12 +17,13 @@ import type { Content } from '../../types/hashed/fields.js'
 import type { KeyValue } from '../../types/key-value.js'
 import { ListValue } from '../../types/list/list-value.js'
 import { SetValue } from '../../types/set/set-value.js'
+import { PackedStream } from '../../types/stream/stream-api.js'
 import { PiecedString } from '../../types/string/pieced-string.js'
 import type { StringValue } from '../../types/string/string-value.js'
 import { ZsetValue } from '../../types/zset/zset-value.js'
 import { batched, EFFECT_BYTES } from './effect-batches.js'
 import type { Effect } from './effect-batches.js'
-import { exportStream } from './stream-export.js'
+import { exportPackedStream, exportStream } from './stream-export.js'
 
 const CACHE_BYTES = 2 * 1024 * 1024
 
@@ -55,7 +57,7 @@ export function* exportSlots(
 
 function* exportKey(rows: Rows, key: StoredKey, settings: WriteSettings): Generator<Effect | undefined> {
   if (key.quarantined) throw new CorruptionError('it is quarantined')
-  if (key.type === 'stream') yield* exportStream(rows, key.name, key.objectId)
+  if (key.type === 'stream' && key.objectId !== PACKED) yield* exportStream(rows, key.name, key.objectId)
   else {
     const value = key.load()
     yield* exportValue(key.name, value, settings)
@@ -65,6 +67,7 @@ function* exportKey(rows: Rows, key: StoredKey, settings: WriteSettings): Genera
 }
 
 function exportValue(key: string, value: KeyValue, settings: WriteSettings): Iterable<Effect | undefined> {
+  if (value instanceof PackedStream) return exportPackedStream(key, value)
   if (value instanceof HashValue) return exportHash(key, value)
   if (value instanceof SetValue) return batched(['SADD', key], members(value))
   if (value instanceof ListValue) return batched(['RPUSH', key], elements(value))

@@ -2,7 +2,7 @@
 // grow with the number of entries, groups, consumers or producers.
 
 import { CorruptionError } from '../../base/errors.js'
-import { formatId } from '../../base/stream-id.js'
+import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import { IMPORT_COMMAND } from '../../commands/stream/stream-import.js'
 import { OrderedPages } from '../../storage/btree/ordered-pages.js'
 import type { Page, PageCodec } from '../../storage/pages/page.js'
@@ -14,6 +14,7 @@ import { Consumer } from '../../types/stream/groups/consumer.js'
 import { DroppedReferences } from '../../types/stream/groups/dropped-references.js'
 import { decodeGroupRow } from '../../types/stream/groups/group-row.js'
 import type { GroupRow } from '../../types/stream/groups/group-row.js'
+import type { GroupCounters } from '../../types/stream/groups/read-progress.js'
 import { IDEMPOTENCE } from '../../types/stream/idempotence.js'
 import { PART, PART_PREFIX_BYTES, partPrefix } from '../../types/stream/part-key.js'
 import { pelCodec } from '../../types/stream/pel/pel-record.js'
@@ -21,6 +22,7 @@ import { ItemTree } from '../../types/stream/policy/item-tree.js'
 import type { TreeOwner } from '../../types/stream/policy/item-tree.js'
 import { decodePolicy, encodePolicy } from '../../types/stream/policy/policy-codec.js'
 import { Producer } from '../../types/stream/producer.js'
+import type { GroupConsumer, PackedStream, StreamValue } from '../../types/stream/stream-api.js'
 import { decodeHead } from '../../types/stream/stream-head.js'
 import { batched } from './effect-batches.js'
 import type { Effect } from './effect-batches.js'
@@ -28,6 +30,34 @@ import type { Effect } from './effect-batches.js'
 /** @throws CorruptionError */
 export function* exportStream(rows: Rows, key: string, objectId: number): Generator<Effect> {
   for (const part of streamParts(ownerOf(rows, objectId))) yield [IMPORT_COMMAND, key, ...part]
+}
+
+export function* exportPackedStream(key: string, stream: PackedStream): Generator<Effect> {
+  for (const part of packedParts(stream)) yield [IMPORT_COMMAND, key, ...part]
+}
+
+function* packedParts(stream: PackedStream): Generator<Effect> {
+  yield ['CREATE']
+  for (const { bytes, from, to } of stream.range(ID_MIN, ID_MAX, Infinity)) yield ['ENTRIES', bytes.subarray(from, to)]
+  yield countersPart(stream)
+  for (const group of stream.groups()) {
+    yield groupPart(group)
+    for (const consumer of group.consumers()) yield consumerPart(group.name, consumer)
+    if (group.pendingCount > 0) yield ['PENDING', group.name, group.pendingRecords()]
+  }
+}
+
+function countersPart(head: Pick<StreamValue, 'lastId' | 'entriesAdded' | 'maxDeletedId'>): Effect {
+  return ['COUNTERS', formatId(head.lastId), head.entriesAdded, formatId(head.maxDeletedId)]
+}
+
+function groupPart(group: Pick<GroupRow, 'name' | 'lastDeliveredId' | 'entriesRead' | keyof GroupCounters>): Effect {
+  const { name, entriesRead = '', position = '' } = group
+  return ['GROUP', name, formatId(group.lastDeliveredId), entriesRead, position, group.nextConsumer, group.nextRelease]
+}
+
+function consumerPart(group: string, { number, name, seenMs, activeMs }: GroupConsumer): Effect {
+  return ['CONSUMER', group, number, name, seenMs, activeMs ?? '']
 }
 
 function ownerOf(rows: Rows, objectId: number): TreeOwner {
@@ -42,7 +72,7 @@ function* streamParts(stream: TreeOwner): Generator<Effect> {
   const head = decodeHead(record, what)
   yield ['CREATE']
   for (const entries of pageBodies(stream, wireCodec, head.entriesRoot)) yield ['ENTRIES', entries]
-  yield ['COUNTERS', formatId(head.lastId), head.entriesAdded, formatId(head.maxDeletedId)]
+  yield countersPart(head)
   if (head.policy !== undefined) yield* policyParts(stream, [], head.policy)
   for (const { key, value } of records(stream, 'group', head.groupCount)) {
     yield* groupParts(ownerOf(rows, getU48(key, PART_PREFIX_BYTES)), decodeGroupRow(value, `a group of ${what}`))
@@ -56,11 +86,10 @@ function* streamParts(stream: TreeOwner): Generator<Effect> {
 }
 
 function* groupParts(group: TreeOwner, row: GroupRow): Generator<Effect> {
-  const { name, entriesRead = '', position = '' } = row
-  yield ['GROUP', name, formatId(row.lastDeliveredId), entriesRead, position, row.nextConsumer, row.nextRelease]
+  const { name } = row
+  yield groupPart(row)
   for (const { key, value } of records(group, 'consumer', row.consumers)) {
-    const consumer = Consumer.decode(group, key, value)
-    yield ['CONSUMER', name, consumer.number, consumer.name, consumer.seenMs, consumer.activeMs ?? '']
+    yield consumerPart(name, Consumer.decode(group, key, value))
   }
   for (const pending of pageBodies(group, pelCodec, row.pelRoot)) yield ['PENDING', name, pending]
   if (row.policy !== undefined) yield* policyParts(group, ['GROUP', name], row.policy)

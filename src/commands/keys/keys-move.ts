@@ -2,7 +2,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
-import type { Stream } from '../../types/stream/stream-api.js'
+import type { StreamValue } from '../../types/stream/stream-api.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -115,7 +115,7 @@ const move = defineCommand({
 })
 
 /** The owner of a copy can write through its groups to their dead-letter streams. @throws ReplyError */
-function requireDeadLetterAccess(ctx: CommandContext, stream: Stream): void {
+function requireDeadLetterAccess(ctx: CommandContext, stream: StreamValue): void {
   if (stream.policy === undefined) return
   for (const group of stream.groups()) {
     const key = group.delivery?.policy.deadLetter
@@ -154,7 +154,7 @@ const copy = defineCommand({
     const source = ctx.db.find(from)
     if (source === undefined) return ctx.reply.integer(0)
     if (target.findToWrite(to) !== undefined && !replace) return ctx.reply.integer(0)
-    if (source.type === 'stream') requireDeadLetterAccess(ctx, source.value as Stream)
+    if (source.type === 'stream') requireDeadLetterAccess(ctx, source.value as StreamValue)
     const entry = target.put(to, source.value.copy())
     if (source.expireAtMs !== 0) target.setExpiry(entry, source.expireAtMs)
     ctx.changed()

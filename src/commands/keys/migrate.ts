@@ -7,7 +7,7 @@ import { requestOf } from '../../resp/request.js'
 import type { Request } from '../../resp/request.js'
 import { dumpOf } from '../../rdb/dump-payload.js'
 import { entriesLeftOut } from '../../rdb/stream-rdb.js'
-import type { Stream } from '../../types/stream/stream-api.js'
+import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag } from '../table/spec.js'
@@ -107,7 +107,7 @@ function leavingKeys(ctx: CommandContext, { keys, replace, copy }: MigrateOption
   for (const key of keys) {
     const entry = ctx.db.find(key)
     if (entry === undefined) continue
-    const lost = !copy && entry.type === 'stream' ? entriesLeftOut(entry.value as Stream).at(0) : undefined
+    const lost = !copy && entry.type === 'stream' ? entriesLeftOut(entry.value as StreamValue).at(0) : undefined
     if (lost !== undefined) throw new ReplyError(`ERR MIGRATE would lose ${lost}: use COPY, or millrace dump-stream`)
     const ttlMs = entry.expireAtMs === 0 ? 0 : Math.max(1, entry.expireAtMs - ctx.nowMs)
     const payload = dumpOf(entry.value, ctx.server.config.values.protoMaxBulkLen)

@@ -1,7 +1,7 @@
 // OBJECT: what is known about the value of a key.
 
 import { ReplyError } from '../../base/errors.js'
-import { StringValue } from '../../types/string/string-value.js'
+import type { StringValue } from '../../types/string/string-value.js'
 import type { KeyEntry } from '../../keyspace/keyspace.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -67,8 +67,8 @@ function refcountOf({ server }: CommandContext, entry: KeyEntry): number {
   const { maxmemory, maxmemoryPolicy } = server.config.values
   // Redis shares no integers while it keeps the time or number of accesses in them.
   if (maxmemory > 0 && /-l[rf]u$/.test(maxmemoryPolicy)) return 1
-  const value = entry.value
-  if (!(value instanceof StringValue) || value.encoding !== 'int') return 1
+  const value = entry.value as StringValue
+  if (value.encoding !== 'int') return 1
   const integer = value.int64()!
   return integer >= 0 && integer < SHARED_INTEGERS ? SHARED_REFCOUNT : 1
 }

@@ -3,7 +3,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { parseMemory } from '../../config/config-types.js'
-import { StringValue } from '../../types/string/string-value.js'
+import { createString } from '../../types/string/string-value.js'
 import type { CommandContext } from '../table/context.js'
 import { digestOfAll, digestOfKey } from './debug-digest.js'
 import { writeSample } from './debug-protocol.js'
@@ -156,7 +156,7 @@ function describeObject({ reply, db, nowMs }: CommandContext, [key]: readonly st
   const lru = Math.floor(accessMs / 1000) & LRU_CLOCK_MASK
   const idleS = Math.max(0, Math.floor((nowMs - accessMs) / 1000))
   reply.status(
-    `Value at:0x${value.object.id.toString(16)} refcount:1 encoding:${value.encoding} ` +
+    `Value at:0x${entry.objectId.toString(16)} refcount:1 encoding:${value.encoding} ` +
       `serializedlength:${Math.ceil(value.memoryUsage())} lru:${lru} lru_seconds_idle:${idleS}`,
   )
 }
@@ -180,7 +180,7 @@ function populate(ctx: CommandContext, [count, prefix = 'key', size]: readonly s
     if (ctx.db.peek(key) !== undefined) continue
     const text = `value:${i}`
     const content = bytes === undefined ? text : text.slice(0, bytes).padEnd(bytes, '\0')
-    ctx.db.put(key, StringValue.create(ctx.keyspace.rows, content))
+    ctx.db.put(key, createString(ctx.keyspace.rows, content))
     ctx.touched(key)
     ctx.effect('SET', key, content)
   }

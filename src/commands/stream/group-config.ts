@@ -12,7 +12,7 @@ import type { KeySpec } from '../table/spec.js'
 import { LAST_REFUSAL } from './delivery/dead-letters.js'
 import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
 import { reindexLanes } from './group-timer.js'
-import { attempt, groupAt, groupToWrite } from './stream-arguments.js'
+import { attempt, groupAt, pagedGroup } from './stream-arguments.js'
 
 /** About 317 years: a due time still fits in 48 bits. */
 const NUMBER_MAX = 10 ** 13
@@ -96,7 +96,7 @@ export const DEAD_LETTER_KEY: KeySpec = {
 export function setGroupConfig(ctx: CommandContext, key: string, { group, changes }: GroupConfig): void {
   // Whoever chooses the target can read the stream's entries there.
   if (changes.deadLetter !== undefined) requireKeyAccess(ctx, 'XCFGSET', key, 'R')
-  const target = { key, ...groupToWrite(ctx, key, group) }
+  const target = { key, ...pagedGroup(ctx, key, group) }
   const merged = { ...target.group.delivery?.policy, ...changes }
   if (changes.deadLetter === key) throw new ReplyError('ERR DEADLETTER must name another stream')
   if (merged.orderBy === undefined) {

@@ -1,5 +1,5 @@
 // What the stream commands share: reading IDs, intervals and lists of IDs from arguments, finding the stream of a key,
-// and writing stored entries. Used by: stream-*.ts. Uses: base/stream-id, types/stream.
+// and writing stored entries.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
@@ -8,12 +8,18 @@ import type { StreamId } from '../../base/stream-id.js'
 import { StreamIdList } from '../../base/stream-id-list.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
-import type { ConsumerGroup, NodeLimits, Stream, WireSlice } from '../../types/stream/stream-api.js'
+import { createStream, PackedStream, Stream } from '../../types/stream/stream-api.js'
+import type { ConsumerGroup, NodeLimits, StreamGroup, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 
 /** More entries than any stream has: "no COUNT". */
 export const COUNT_ALL = Number.MAX_SAFE_INTEGER
+
+export interface FoundGroup {
+  readonly stream: StreamValue
+  readonly group: StreamGroup
+}
 
 /** Argument `i` as '<ms>' or '<ms>-<seq>'; undefined when it is neither. '-' and '+' are none. */
 export function idAt(request: Request, i: number): StreamId | undefined {
@@ -112,32 +118,68 @@ export function granted<T>(result: T | ReplyError): T {
 }
 
 /** The stream of a key, looked up as Redis' reading commands do. @throws ReplyError WRONGTYPE */
-export function streamAt(ctx: CommandContext, key: string): Stream | undefined {
-  return ctx.db.typed<Stream>(key, 'stream')
+export function streamAt(ctx: CommandContext, key: string): StreamValue | undefined {
+  return ctx.db.typed<StreamValue>(key, 'stream')
 }
 
 /** As streamAt(), for commands that Redis counts as neither hit nor miss. */
-export function streamToWrite(ctx: CommandContext, key: string): Stream | undefined {
-  return ctx.db.typedToWrite<Stream>(key, 'stream')
+export function streamToWrite(ctx: CommandContext, key: string): StreamValue | undefined {
+  return ctx.db.typedToWrite<StreamValue>(key, 'stream')
+}
+
+/** As streamToWrite(), in pages: for what only that form has. */
+export function pagedStream(ctx: CommandContext, key: string): Stream | undefined {
+  const stream = streamToWrite(ctx, key)
+  return stream && inPages(ctx, key, stream)
+}
+
+/** The stream of `key`, promoted if it is packed. Its groups and consumers must be looked up afterwards. */
+export function inPages(ctx: CommandContext, key: string, stream: StreamValue): Stream {
+  return stream instanceof Stream ? stream : (ctx.db.promote(ctx.db.held(key)!) as Stream)
+}
+
+/**
+ * As inPages(), only if a packed stream has no room for `bytes`. Call before a command that may add an entry, a group,
+ * a consumer or pending entries.
+ */
+export function withRoom<S extends StreamValue | undefined>(
+  ctx: CommandContext,
+  key: string,
+  stream: S,
+  bytes: number,
+): S | Stream {
+  return stream instanceof PackedStream && !stream.hasRoom(bytes) ? inPages(ctx, key, stream) : stream
+}
+
+/** A new, empty stream behind the key, with room for `bytes`. */
+export function putStream(ctx: CommandContext, key: string, bytes: number): StreamValue {
+  return ctx.db.put(key, createStream(ctx.keyspace.rows, bytes)).value as StreamValue
 }
 
 /** The stream of a key if it is one now: for somebody who waits no other type is an error, and no look-up counts. */
-export function streamIfAny(ctx: CommandContext, key: string): Stream | undefined {
+export function streamIfAny(ctx: CommandContext, key: string): StreamValue | undefined {
   const entry = ctx.db.peek(key)
-  return entry?.type === 'stream' ? (entry.value as Stream) : undefined
+  return entry?.type === 'stream' ? (entry.value as StreamValue) : undefined
 }
 
 /** Both, or the error of XPENDING, XCLAIM and XAUTOCLAIM. @throws ReplyError NOGROUP, WRONGTYPE */
-export function groupAt(ctx: CommandContext, key: string, name: string): { stream: Stream; group: ConsumerGroup } {
-  const stream = streamAt(ctx, key)
-  const group = stream?.group(name)
-  if (stream === undefined || group === undefined) throw new ReplyError(streamErrors.noKeyOrGroup(key, name))
-  return { stream, group }
+export function groupAt(ctx: CommandContext, key: string, name: string): FoundGroup {
+  return groupOf(streamAt(ctx, key), key, name)
 }
 
 /** As groupAt(), for commands that Redis counts as neither hit nor miss. */
-export function groupToWrite(ctx: CommandContext, key: string, name: string): { stream: Stream; group: ConsumerGroup } {
-  const stream = streamToWrite(ctx, key)
+export function groupToWrite(ctx: CommandContext, key: string, name: string): FoundGroup {
+  return groupOf(streamToWrite(ctx, key), key, name)
+}
+
+/** As groupToWrite(), with the stream in pages: for what only that form has. */
+export function pagedGroup(ctx: CommandContext, key: string, name: string): { stream: Stream; group: ConsumerGroup } {
+  const stream = inPages(ctx, key, groupToWrite(ctx, key, name).stream)
+  return { stream, group: stream.group(name)! }
+}
+
+/** @throws ReplyError NOGROUP */
+export function groupOf(stream: StreamValue | undefined, key: string, name: string): FoundGroup {
   const group = stream?.group(name)
   if (stream === undefined || group === undefined) throw new ReplyError(streamErrors.noKeyOrGroup(key, name))
   return { stream, group }

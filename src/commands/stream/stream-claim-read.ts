@@ -5,7 +5,7 @@
 
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
-import type { Claimable, Consumer, ConsumerGroup, Stream, WireSlice } from '../../types/stream/stream-api.js'
+import type { Claimable, GroupConsumer, StreamGroup, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import type { ClaimOutcome } from './stream-outcomes.js'
 import type { ReadBudget } from './stream-read-budget.js'
@@ -26,7 +26,7 @@ type Claimed = Claimable<WireSlice>
  * were: claim() moves them.
  */
 export function claimable(
-  group: ConsumerGroup,
+  group: StreamGroup,
   query: { nowMs: number; idleMsMin: number; max: number },
   budget?: ReadBudget,
 ): Claimed[] {
@@ -43,8 +43,8 @@ export function claimable(
 
 /** Makes `consumer` the owner of what claimable() found. */
 export function claim(
-  group: ConsumerGroup,
-  consumer: Consumer,
+  group: StreamGroup,
+  consumer: GroupConsumer,
   claimed: readonly Claimed[],
   nowMs: number,
   outcome: ClaimOutcome,
@@ -61,7 +61,12 @@ export function claim(
  * Milliseconds until something may be idle long enough that is not so now. What is delivered meanwhile cannot be due
  * before a whole `idleMsMin` has passed, so it need not be heard of.
  */
-export function nextClaimMs(stream: Stream | undefined, groupName: string, nowMs: number, idleMsMin: number): number {
+export function nextClaimMs(
+  stream: StreamValue | undefined,
+  groupName: string,
+  nowMs: number,
+  idleMsMin: number,
+): number {
   const laterMs = Math.max(idleMsMin, RETRY_MS_MIN)
   const group = stream?.group(groupName)
   if (group === undefined) return laterMs
@@ -103,6 +108,6 @@ function writeDelivery(reply: Reply, slice: WireSlice, idleMs: number, deliverie
 }
 
 /** True when a client that waits for so idle entries would get one now. */
-export function hasClaimable(ctx: CommandContext, group: ConsumerGroup, idleMsMin: number): boolean {
+export function hasClaimable(ctx: CommandContext, group: StreamGroup, idleMsMin: number): boolean {
   return claimable(group, { nowMs: ctx.nowMs, idleMsMin, max: 1 }).length > 0
 }

@@ -14,10 +14,10 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { ClaimRules } from './delivery/claim-rules.js'
 import { requireConsumerRoom } from './delivery/disk-limits.js'
-import { attempt, granted, groupAt, idAt, startAt, takeId } from './stream-arguments.js'
+import { attempt, granted, groupOf, idAt, startAt, streamAt, takeId, withRoom } from './stream-arguments.js'
 import { ClaimOutcome } from './stream-outcomes.js'
 import { openGroup, preloadEntriesOf } from './stream-preload.js'
-import type { StreamGroup } from './stream-preload.js'
+import type { FoundGroup } from './stream-arguments.js'
 import { useConsumer } from './stream-readgroup.js'
 import { requireClaimFits } from './stream-reply-size.js'
 
@@ -90,7 +90,11 @@ function deliveryTimeMs(claim: Claim, nowMs: number): number {
   return asked === undefined || asked < 0 || asked > nowMs ? nowMs : asked
 }
 
-function preloadClaim({ stream, group }: StreamGroup, { consumer, claim }: ClaimOptions): void {
+function groupToClaim(ctx: CommandContext, { key, group, consumer }: ClaimOptions | AutoClaimOptions): FoundGroup {
+  return groupOf(withRoom(ctx, key, streamAt(ctx, key), consumer.length), key, group)
+}
+
+function preloadClaim({ stream, group }: FoundGroup, { consumer, claim }: ClaimOptions): void {
   const { ids } = granted(claim)
   preloadPending(group, ids, group.consumer(consumer))
   preloadEntries(stream, ids)
@@ -98,7 +102,7 @@ function preloadClaim({ stream, group }: StreamGroup, { consumer, claim }: Claim
 
 function runClaim(ctx: CommandContext, options: ClaimOptions): void {
   const { key } = options
-  const { stream, group } = groupAt(ctx, key, options.group)
+  const { stream, group } = groupToClaim(ctx, options)
   const claim = granted(options.claim)
   if (!ctx.replaying) requireClaimFits(stream, claim.ids.length, () => claim.ids)
   preloadClaim({ stream, group }, options)
@@ -220,7 +224,7 @@ function parseAutoClaim(a: Args): AutoClaimOptions {
 }
 
 /** What an XAUTOCLAIM will do is found before anything changes, since changes would disturb the search. */
-function lookFor({ stream, group }: StreamGroup, options: AutoClaimOptions, nowMs: number): Look {
+function lookFor({ stream, group }: FoundGroup, options: AutoClaimOptions, nowMs: number): Look {
   const { minIdleMs, start, count } = options
   const { misses } = stream.rows
   if (misses.retrying) misses.gather(1, () => preloadSearch({ stream, group }, options, nowMs))
@@ -241,7 +245,7 @@ function lookFor({ stream, group }: StreamGroup, options: AutoClaimOptions, nowM
 
 /** The search reads the entries of idle rows, and of the first rows on the way to them. */
 function preloadSearch(
-  { stream, group }: StreamGroup,
+  { stream, group }: FoundGroup,
   { minIdleMs, start, count }: AutoClaimOptions,
   nowMs: number,
 ): void {
@@ -249,13 +253,13 @@ function preloadSearch(
   preloadEntriesOf(stream, group.pendingRange(start, idle[count - 1] ?? ID_MAX), count * ROWS_PER_ENTRY)
 }
 
-function requireFits({ stream, group }: StreamGroup, options: AutoClaimOptions, nowMs: number): void {
+function requireFits({ stream, group }: FoundGroup, options: AutoClaimOptions, nowMs: number): void {
   const count = Math.min(options.count, group.pendingCount)
   requireClaimFits(stream, count, () => group.pendingIdleRange(options.start, ID_MAX, nowMs - options.minIdleMs))
 }
 
 function runAutoClaim(ctx: CommandContext, options: AutoClaimOptions): void {
-  const { stream, group } = groupAt(ctx, options.key, options.group)
+  const { stream, group } = groupToClaim(ctx, options)
   if (!ctx.replaying) requireFits({ stream, group }, options, ctx.nowMs)
   const look = lookFor({ stream, group }, options, ctx.nowMs)
   const outcome = new ClaimOutcome(ctx, options.key, options, look.claims.length + look.deletedIds.length)

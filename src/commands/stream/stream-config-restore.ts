@@ -11,7 +11,7 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { addOrigin } from './delivery/dead-letters.js'
 import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
-import { groupToWrite, takeId } from './stream-arguments.js'
+import { pagedGroup, takeId } from './stream-arguments.js'
 import { streamNeeded } from './stream-idempotence.js'
 import { ensureGroupPolicy, ensureStreamPolicy, STREAM_COUNTERS, takeInRange } from './stream-policy.js'
 import { putScheduled, takeScheduledFields, takeToken } from './stream-schedule.js'
@@ -51,7 +51,7 @@ function parseStreamState(a: Args): Restore {
 function parseGroupState(a: Args): Restore {
   const group = a.text()
   const restore = parseGroupPiece(a)
-  return (ctx, key) => PolicyOutcome.record(ctx, { key, ...groupToWrite(ctx, key, group) }, restore)
+  return (ctx, key) => PolicyOutcome.record(ctx, { key, ...pagedGroup(ctx, key, group) }, restore)
 }
 
 function parseGroupPiece(a: Args): GroupRestore {

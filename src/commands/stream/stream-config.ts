@@ -2,7 +2,8 @@
 
 import { quoting, ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
-import type { IdempotenceLimits, Stream } from '../../types/stream/stream-api.js'
+import { Stream } from '../../types/stream/stream-api.js'
+import type { IdempotenceLimits } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -101,7 +102,7 @@ function replyStreamConfig(ctx: CommandContext, key: string): void {
   if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
   const { policy } = stream
   const limits = policy?.limits ?? {}
-  const idempotence = stream.idempotence.limits ?? idempotenceDefaults(ctx)
+  const idempotence = (stream instanceof Stream ? stream.idempotence.limits : undefined) ?? idempotenceDefaults(ctx)
   const slowest = slowestGroup(stream)
   const dueMs = policy === undefined ? Infinity : nextDueMs(policy)
   const fields: (readonly [string, Value])[] = [

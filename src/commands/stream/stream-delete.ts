@@ -5,8 +5,8 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import { formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { dropReferences, eachOnce, referencedAmong } from '../../types/stream/stream-api.js'
-import type { ReferencePolicy, Stream } from '../../types/stream/stream-api.js'
+import { ascending, dropReferences, eachAmong, eachOnce, referencedAmong } from '../../types/stream/stream-api.js'
+import type { ReferencePolicy, StreamValue } from '../../types/stream/stream-api.js'
 import { preloadDeletion, preloadPending } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -14,7 +14,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
 import { attempt, granted, streamToWrite } from './stream-arguments.js'
 import { openGroup } from './stream-preload.js'
-import type { StreamGroup } from './stream-preload.js'
+import type { FoundGroup } from './stream-arguments.js'
 import { idsOfBlock, takeIdBlock, takePolicy } from './stream-reference-policy.js'
 import type { IdBlock } from './stream-reference-policy.js'
 
@@ -54,7 +54,7 @@ class Changes {
 
   /** Deletes `ids` as `policy` says; the answer for each. Groups are asked about all of them at once. */
   deleteAll(
-    stream: Stream,
+    stream: StreamValue,
     ids: readonly StreamId[],
     policy: ReferencePolicy,
     // An entry that is gone but pending somewhere is still referred to, so this is asked first.
@@ -73,7 +73,7 @@ class Changes {
     })
   }
 
-  settle(ctx: CommandContext, key: string, stream: Stream | undefined): void {
+  settle(ctx: CommandContext, key: string, stream: StreamValue | undefined): void {
     if (this.deleted + this.references > 0) ctx.changed(this.deleted + this.references)
     // Under a policy, readers may be waiting for pending entries to go.
     if (this.references > 0 && stream?.policy !== undefined) ctx.wake(key)
@@ -123,7 +123,7 @@ interface AckDeleteOptions extends DeleteOptions {
   readonly group: string
 }
 
-function preloadAckDelete({ stream, group }: StreamGroup, { ids, policy }: Deletion): void {
+function preloadAckDelete({ stream, group }: FoundGroup, { ids, policy }: Deletion): void {
   preloadPending(group, granted(ids))
   preloadDeletion(stream, granted(ids), policy)
 }
@@ -154,11 +154,11 @@ export const xackdel = defineCommand<AckDeleteOptions>({
       const ids = granted(given)
       preloadAckDelete({ stream, group }, granted(deletion))
       // Before anything is changed: among very many groups the command comes back for it.
-      const isPending = eachOnce(ids, some => group.pendingEach(some))
+      const isPending = eachOnce(ids, some => eachAmong(some, group.pendingAmong(some)))
       const acked = [...ids.keys()].filter(i => isPending[i])
       const ackedIds = acked.map(i => ids[i])
       const referenced = policy === 'acked' ? referencedAmong(stream, ackedIds, group) : NONE
-      eachOnce(ackedIds, some => group.ackEach(some))
+      group.ackAll(group.pendingAmong(ascending(ackedIds)))
       changes.references += acked.length
       const deleted = changes.deleteAll(stream, ackedIds, policy, referenced)
       for (const [k, i] of acked.entries()) {

@@ -4,15 +4,23 @@ import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import { formatId, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { Stream } from '../../types/stream/stream-api.js'
-import type { ConsumerGroup, Count } from '../../types/stream/stream-api.js'
+import type { Count, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { helpRow } from '../shared/help.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { requireConsumerRoom, requireGroupRoom } from './delivery/disk-limits.js'
 import { wakeLimitedReaders } from './delivery/failures.js'
-import { attempt, granted, idAt, rangeIdAt, streamToWrite, subcommandSyntax } from './stream-arguments.js'
+import {
+  attempt,
+  granted,
+  idAt,
+  putStream,
+  rangeIdAt,
+  streamToWrite,
+  subcommandSyntax,
+  withRoom,
+} from './stream-arguments.js'
 
 const CREATE_ARGC_MAX = 8
 const SETID_ARGC_MAX = 7
@@ -66,15 +74,16 @@ function rangeId(a: Args): StreamId {
 }
 
 /** @throws ReplyError when the key does not exist or is no stream */
-function streamNeeded(ctx: CommandContext, key: string): Stream {
+function streamNeeded(ctx: CommandContext, key: string): StreamValue {
   const stream = streamToWrite(ctx, key)
   if (stream === undefined) throw new ReplyError(streamErrors.groupNeedsKey)
   return stream
 }
 
-/** @throws ReplyError also when the group does not exist */
-function groupNeeded(ctx: CommandContext, key: string, name: string): ConsumerGroup {
-  const group = streamNeeded(ctx, key).group(name)
+/** @param addedBytes see withRoom() @throws ReplyError also when the group does not exist */
+function groupNeeded(ctx: CommandContext, key: string, name: string, addedBytes?: number): StreamGroup {
+  const stream = streamNeeded(ctx, key)
+  const group = (addedBytes === undefined ? stream : withRoom(ctx, key, stream, addedBytes)).group(name)
   if (group === undefined) throw new ReplyError(streamErrors.noGroup(key, name))
   return group
 }
@@ -86,11 +95,8 @@ function runCreate(ctx: CommandContext, options: GroupOptions): void {
   const id = options.id === DOLLAR ? (known?.lastId ?? ID_MIN) : granted(options.id)
   if (known?.group(group) !== undefined) throw new ReplyError(streamErrors.groupExists)
   requireGroupRoom(ctx)
-  const stream = known ?? Stream.create(ctx.keyspace.rows)
-  if (known === undefined) {
-    ctx.db.put(key, stream)
-    ctx.touched(key)
-  }
+  const stream = withRoom(ctx, key, known, group.length) ?? putStream(ctx, key, group.length)
+  if (known === undefined) ctx.touched(key)
   stream.createGroup(group, id, options.entriesRead)
   ctx.reply.ok()
   const made = options.makeStream ? ['MKSTREAM'] : []
@@ -188,7 +194,7 @@ const createConsumer = defineCommand<ConsumerOptions>({
   complexity: 'O(log C) in the consumers',
   parse: parseConsumer,
   run(ctx, { key, group, consumer }) {
-    const found = groupNeeded(ctx, key, group)
+    const found = groupNeeded(ctx, key, group, consumer.length)
     requireConsumerRoom(ctx, found, consumer)
     const { created } = found.ensureConsumer(consumer, ctx.nowMs)
     ctx.reply.integer(created ? 1 : 0)

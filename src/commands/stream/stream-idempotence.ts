@@ -13,7 +13,7 @@ import type { IdempotenceLimits, Stream } from '../../types/stream/stream-api.js
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { streamToWrite, takeId } from './stream-arguments.js'
+import { pagedStream, takeId } from './stream-arguments.js'
 
 export interface IdempotentAdd {
   readonly producer: string
@@ -75,7 +75,7 @@ function takeWithin(a: Args, max: number, error: string): number {
 
 /** @throws ReplyError when the key does not exist or is no stream */
 export function streamNeeded(ctx: CommandContext, key: string): Stream {
-  const stream = streamToWrite(ctx, key)
+  const stream = pagedStream(ctx, key)
   if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
   return stream
 }

@@ -2,17 +2,11 @@
 // valid after each part, so a checkpoint may fall anywhere. See docs/format/resharding.md.
 
 import { ReplyError } from '../../base/errors.js'
-import { compareIds, getId, parseId, STREAM_ID_BYTES } from '../../base/stream-id.js'
+import { compareIds, parseId } from '../../base/stream-id.js'
 import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
 import type { Count } from '../../types/stream/count.js'
-import {
-  consumerAt,
-  deliveredMsAt,
-  deliveriesAt,
-  PEL_RECORD_BYTES,
-  RELEASED,
-} from '../../types/stream/pel/pel-record.js'
+import { PEL_RECORD_BYTES, RELEASED } from '../../types/stream/pel/pel-record.js'
 import { decodePolicy, TREES_MAX } from '../../types/stream/policy/policy-codec.js'
 import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
 import { DIGEST_BYTES } from '../../types/stream/producer.js'
@@ -20,7 +14,7 @@ import { Stream } from '../../types/stream/stream.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { groupToWrite, nodeLimits, takeId } from './stream-arguments.js'
+import { pagedGroup, nodeLimits, takeId } from './stream-arguments.js'
 import { streamNeeded } from './stream-idempotence.js'
 import { ensureGroupPolicy, ensureStreamPolicy, takeInRange } from './stream-policy.js'
 
@@ -44,13 +38,14 @@ const takeOptionalCount = (a: Args): Count | undefined => (a.take('') ? undefine
 
 function takePolicy(ctx: CommandContext, key: string, a: Args): PolicyRecord {
   if (!a.take('GROUP')) return ensureStreamPolicy(ctx, key, streamNeeded(ctx, key))
-  const { stream, group } = groupToWrite(ctx, key, a.text())
+  const { stream, group } = pagedGroup(ctx, key, a.text())
   return ensureGroupPolicy(ctx, key, stream, group)
 }
 
 const PARTS: Readonly<Record<string, Part>> = {
   CREATE(ctx, key) {
     ctx.db.put(key, Stream.create(ctx.keyspace.rows))
+    ctx.db.packLater(key)
   },
 
   ENTRIES(ctx, key, a) {
@@ -85,7 +80,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
 
   CONSUMER(ctx, key, a) {
-    const { group } = groupToWrite(ctx, key, a.text())
+    const { group } = pagedGroup(ctx, key, a.text())
     const [number, name, seenMs, activeMs] = [takeUint32(a), a.text(), takeUnsigned(a), takeOptionalCount(a)]
     const consumers = group.contentsToRestore().consumers()
     check(number !== RELEASED && consumers.withId(number) === undefined && consumers.get(name) === undefined)
@@ -94,15 +89,10 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
 
   PENDING(ctx, key, a) {
-    const contents = groupToWrite(ctx, key, a.text()).group.contentsToRestore()
+    const contents = pagedGroup(ctx, key, a.text()).group.contentsToRestore()
     const records = a.bytes()
     check(records.length % PEL_RECORD_BYTES === 0)
-    for (let at = 0; at < records.length; at += PEL_RECORD_BYTES) {
-      const payloadAt = at + STREAM_ID_BYTES
-      const number = consumerAt(records, payloadAt)
-      const owner = number === RELEASED ? undefined : contents.consumers().numbered(number)
-      contents.pel().set(getId(records, at), owner, deliveredMsAt(records, payloadAt), deliveriesAt(records, payloadAt))
-    }
+    contents.restorePending(records)
   },
 
   DROPPED(ctx, key, a) {

@@ -3,9 +3,11 @@
 // time, each as it is when its turn comes, with its pending entries of that moment. A group that was dropped meanwhile
 // has its figures, and neither consumers nor pending entries.
 
+import { assert } from '../../base/assert.js'
 import { ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { Reply } from '../../resp/reply.js'
-import type { Consumer, ConsumerGroup, Pending, Stream } from '../../types/stream/stream-api.js'
+import { ConsumerGroup } from '../../types/stream/stream-api.js'
+import type { Consumer, GroupConsumer, StreamGroup, Pending, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { JoinedReply, ReadReply, ShortReply, SteppedReply } from '../shared/long-reply.js'
 import type { LongReply, WritePart } from '../shared/long-reply.js'
@@ -19,7 +21,8 @@ import { requireRangeFits } from './stream-reply-size.js'
 export const LISTED_AT_ONCE = 1000
 
 /** `reply` holds groups or consumers of `stream`, which therefore stays loaded until the reply is closed. */
-export function pinning({ object }: Stream, reply: LongReply): LongReply {
+export function pinning({ object }: StreamValue, reply: LongReply): LongReply {
+  assert(object !== undefined, 'nothing of a packed stream is long')
   object.pin()
   return {
     fetch: () => reply.fetch(),
@@ -38,7 +41,12 @@ export function pinning({ object }: Stream, reply: LongReply): LongReply {
  * @param count entries, or pending entries, per list
  * @param between writes what stands between the entries and the groups
  */
-export function writeInFull(ctx: CommandContext, stream: Stream, count: number, between: (reply: Reply) => void): void {
+export function writeInFull(
+  ctx: CommandContext,
+  stream: StreamValue,
+  count: number,
+  between: (reply: Reply) => void,
+): void {
   const { reply } = ctx
   const groups = stream.groups()
   const rest: LongReply[] = []
@@ -58,7 +66,7 @@ export function writeInFull(ctx: CommandContext, stream: Stream, count: number, 
     out.latin1('groups')
     out.array(groups.length)
   }
-  const inPieces = rest.length > 0 || (ctx.mayStream && isMany(groups, count))
+  const inPieces = rest.length > 0 || (ctx.mayStream && stream.record === undefined && isMany(groups, count))
   const parts = partsOf(groups, factsOf(ctx), count, inPieces)
   if (inPieces) {
     rest.push(new ShortReply(writeHead), new SteppedReply(parts))
@@ -68,7 +76,7 @@ export function writeInFull(ctx: CommandContext, stream: Stream, count: number, 
   for (const part of parts) part(reply)
 }
 
-function isMany(groups: readonly ConsumerGroup[], count: number): boolean {
+function isMany(groups: readonly StreamGroup[], count: number): boolean {
   let listed = 0
   for (const group of groups) {
     // A pending entry is told of twice: with its group and with its owner.
@@ -79,7 +87,7 @@ function isMany(groups: readonly ConsumerGroup[], count: number): boolean {
 }
 
 function* partsOf(
-  groups: readonly ConsumerGroup[],
+  groups: readonly StreamGroup[],
   facts: InfoFacts,
   count: number,
   inPieces: boolean,
@@ -99,7 +107,7 @@ function* partsOf(
 /** @param many more rows than so many are left to be written a page at a time */
 function writeGroup(
   reply: Reply,
-  group: ConsumerGroup,
+  group: StreamGroup,
   facts: InfoFacts,
   count: number,
   many: number,
@@ -117,7 +125,9 @@ function writeGroup(
   reply.latin1('pending')
   const rows = group.dropped ? 0 : Math.min(group.pendingCount, count)
   reply.array(rows)
-  if (rows > many) return new ReadReply(group.pendingRead(rows), out => row => writeRow(out, row))
+  if (rows > many && group instanceof ConsumerGroup) {
+    return new ReadReply(group.pendingRead(rows), out => row => writeRow(out, row))
+  }
   for (const row of firstRows(group, rows)) writeRow(reply, row)
   return undefined
 }
@@ -132,8 +142,8 @@ function writeRow(reply: Reply, row: Pending): void {
 
 function writeConsumer(
   reply: Reply,
-  group: ConsumerGroup,
-  consumer: Consumer,
+  group: StreamGroup,
+  consumer: GroupConsumer,
   count: number,
   many: number,
 ): LongReply | undefined {
@@ -150,7 +160,9 @@ function writeConsumer(
   reply.latin1('pending')
   const rows = group.dropped ? 0 : Math.min(consumer.pendingCount, count)
   reply.array(rows)
-  if (rows > many) return new ReadReply(group.pendingRead(rows, consumer), out => row => writeOwnRow(out, row))
+  if (rows > many && group instanceof ConsumerGroup) {
+    return new ReadReply(group.pendingRead(rows, consumer as Consumer), out => row => writeOwnRow(out, row))
+  }
   for (const row of firstRows(group, rows, consumer)) writeOwnRow(reply, row)
   return undefined
 }
@@ -163,7 +175,7 @@ function writeOwnRow(reply: Reply, row: Pending): void {
 }
 
 /** The first `count`, which are there. */
-function firstRows(group: ConsumerGroup, count: number, consumer?: Consumer): Pending[] {
+function firstRows(group: StreamGroup, count: number, consumer?: GroupConsumer): Pending[] {
   const rows: Pending[] = []
   if (count === 0) return rows
   for (const row of group.pendingRange(ID_MIN, ID_MAX, consumer)) {

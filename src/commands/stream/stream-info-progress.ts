@@ -1,7 +1,7 @@
 // How far a group has read, as XINFO GROUPS and XINFO STREAM FULL tell it. Used by: stream-info, stream-info-full.
 
 import type { Reply } from '../../resp/reply.js'
-import type { ConsumerGroup, Count } from '../../types/stream/stream-api.js'
+import type { StreamGroup, Count } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 
 /** Of a consumer that was never active. */
@@ -19,7 +19,7 @@ export function factsOf({ nowMs, server }: CommandContext): InfoFacts {
 }
 
 /** The lag of a group that was dropped in the middle of a long reply is null. */
-export function writeProgress(reply: Reply, group: ConsumerGroup, { exactLag }: InfoFacts): void {
+export function writeProgress(reply: Reply, group: StreamGroup, { exactLag }: InfoFacts): void {
   reply.latin1('entries-read')
   writeCount(reply, exactLag ? group.position : group.entriesRead)
   reply.latin1('lag')
@@ -28,8 +28,8 @@ export function writeProgress(reply: Reply, group: ConsumerGroup, { exactLag }: 
 }
 
 /** In milliseconds, null without such an entry: since a delivery the clock tells, since an addition the entry's ID. */
-export function writeAges(reply: Reply, group: ConsumerGroup, { nowMs }: InfoFacts): void {
-  const pendingSinceMs = group.dropped ? undefined : group.oldestDeliveryMs()
+export function writeAges(reply: Reply, group: StreamGroup, { nowMs }: InfoFacts): void {
+  const pendingSinceMs = group.dropped ? undefined : oldestDeliveryMs(group)
   const undelivered = group.dropped ? undefined : group.firstUndeliveredId()
   reply.latin1('oldest-pending-age')
   writeCount(reply, pendingSinceMs === undefined ? undefined : Math.max(nowMs - pendingSinceMs, 0))
@@ -38,6 +38,11 @@ export function writeAges(reply: Reply, group: ConsumerGroup, { nowMs }: InfoFac
     reply,
     undelivered === undefined ? undefined : Math.max(nowMs - (undelivered.msHi * TWO_32 + undelivered.msLo), 0),
   )
+}
+
+function oldestDeliveryMs(group: StreamGroup): number | undefined {
+  for (const row of group.oldestUnheld(Number.MAX_SAFE_INTEGER)) if (row.owner !== undefined) return row.deliveredMs
+  return undefined
 }
 
 function writeCount(reply: Reply, count: Count | undefined): void {

@@ -4,7 +4,7 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import type { Reply } from '../../resp/reply.js'
-import type { Consumer, ConsumerGroup, Stream } from '../../types/stream/stream-api.js'
+import type { GroupConsumer, Stream, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { helpRow } from '../shared/help.js'
@@ -19,7 +19,7 @@ import type { InfoFacts } from './stream-info-progress.js'
 const FULL_COUNT_DEFAULT = 10
 
 /** @throws ReplyError when the key does not exist or is no stream */
-function streamNeeded(ctx: CommandContext, key: string): Stream {
+function streamNeeded(ctx: CommandContext, key: string): StreamValue {
   const stream = streamAt(ctx, key)
   if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
   return stream
@@ -42,7 +42,7 @@ function parseFullCount(a: Args): number | undefined {
 }
 
 /** The fields that both forms of XINFO STREAM begin with; how many says streamFields(). */
-function writeStreamFields(ctx: CommandContext, stream: Stream): void {
+function writeStreamFields(ctx: CommandContext, stream: StreamValue): void {
   const { reply } = ctx
   reply.latin1('length')
   reply.integer(stream.length)
@@ -58,7 +58,7 @@ function writeStreamFields(ctx: CommandContext, stream: Stream): void {
   reply.integer(stream.entriesAdded)
   reply.latin1('recorded-first-entry-id')
   reply.streamId(stream.firstId)
-  if (stream.usesIdempotence) writeIdempotence(ctx, stream)
+  if (stream.usesIdempotence) writeIdempotence(ctx, stream as Stream)
 }
 
 /** Only where it is in use: clients of Redis 7 count the fields. */
@@ -82,9 +82,9 @@ function writeIdempotence(ctx: CommandContext, stream: Stream): void {
   reply.integer(duplicates)
 }
 
-const streamFields = (stream: Stream): number => (stream.usesIdempotence ? 13 : 7)
+const streamFields = (stream: StreamValue): number => (stream.usesIdempotence ? 13 : 7)
 
-function writeShort(ctx: CommandContext, stream: Stream): void {
+function writeShort(ctx: CommandContext, stream: StreamValue): void {
   const { reply } = ctx
   reply.map(streamFields(stream) + 3)
   writeStreamFields(ctx, stream)
@@ -96,7 +96,7 @@ function writeShort(ctx: CommandContext, stream: Stream): void {
   writeEntry(reply, stream.last())
 }
 
-function writeFull(ctx: CommandContext, stream: Stream, count: number): void {
+function writeFull(ctx: CommandContext, stream: StreamValue, count: number): void {
   const { reply } = ctx
   const { streamCapacity } = ctx.server.config.values
   reply.map(streamFields(stream) + (streamCapacity ? 3 : 2))
@@ -106,7 +106,7 @@ function writeFull(ctx: CommandContext, stream: Stream, count: number): void {
   })
 }
 
-function writeCapacity(reply: Reply, stream: Stream): void {
+function writeCapacity(reply: Reply, stream: StreamValue): void {
   const capacity = stream.capacity()
   const facts = [
     ['payload-entries', capacity.payloadEntries],
@@ -128,7 +128,7 @@ function writeCapacity(reply: Reply, stream: Stream): void {
 /** Many items are written as the client takes them, each as it is then. */
 function writeListed<T>(
   ctx: CommandContext,
-  stream: Stream,
+  stream: StreamValue,
   items: readonly T[],
   write: (reply: Reply, item: T) => void,
 ): void {
@@ -176,7 +176,7 @@ const groups = defineCommand<string>({
   },
 })
 
-function writeGroup(reply: Reply, group: ConsumerGroup, facts: InfoFacts, ages: boolean): void {
+function writeGroup(reply: Reply, group: StreamGroup, facts: InfoFacts, ages: boolean): void {
   reply.map(ages ? 8 : 6)
   reply.latin1('name')
   reply.latin1(group.name)
@@ -221,7 +221,7 @@ const consumers = defineCommand<ConsumersOptions>({
   },
 })
 
-function writeConsumer(reply: Reply, consumer: Consumer, nowMs: number): void {
+function writeConsumer(reply: Reply, consumer: GroupConsumer, nowMs: number): void {
   const { activeMs } = consumer
   reply.map(4)
   reply.latin1('name')

@@ -12,9 +12,9 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { nackWithPolicy } from './delivery/failures.js'
 import { takePolicyNumber } from './group-config.js'
-import { attempt, granted, groupToWrite } from './stream-arguments.js'
+import { attempt, granted, groupOf, groupToWrite, pagedGroup, withRoom } from './stream-arguments.js'
 import { openGroup } from './stream-preload.js'
-import type { StreamGroup } from './stream-preload.js'
+import type { FoundGroup } from './stream-arguments.js'
 import { idsOfBlock, takeIdBlock } from './stream-reference-policy.js'
 import type { IdBlock } from './stream-reference-policy.js'
 
@@ -80,22 +80,23 @@ function deliveriesAfter({ mode, deliveries }: Nack, before: Count | undefined):
   return mode === 'silent' && before > 0 ? addCounts(before, -1) : before
 }
 
-function preloadNack({ stream, group }: StreamGroup, { ids, force }: Nack): void {
+function preloadNack({ stream, group }: FoundGroup, { ids, force }: Nack): void {
   preloadPending(group, ids)
   if (force) preloadEntries(stream, ids)
 }
 
 function runNack(ctx: CommandContext, options: NackOptions): void {
   const { key } = options
-  const { stream, group } = groupToWrite(ctx, key, options.group)
+  const found = groupToWrite(ctx, key, options.group)
   const nack = granted(options.nack)
+  const { stream, group } = nack.force ? groupOf(withRoom(ctx, key, found.stream, 0), key, options.group) : found
   preloadNack({ stream, group }, nack)
   if (nack.delayMs !== undefined || (!ctx.replaying && group.delivery?.hasPolicy === true)) {
     const fatal = nack.mode === 'fatal'
     // A dead letter shows the true count.
     const counted: Nack = fatal ? { ...nack, mode: 'fail' } : nack
     const request = { ...nack, fatal, deliveriesAfter: (before?: Count) => deliveriesAfter(counted, before) }
-    return ctx.reply.integer(nackWithPolicy(ctx, { key, stream, group }, request))
+    return ctx.reply.integer(nackWithPolicy(ctx, { key, ...pagedGroup(ctx, key, options.group) }, request))
   }
   let released = 0
   for (const id of nack.ids) {

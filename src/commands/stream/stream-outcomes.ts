@@ -7,13 +7,13 @@ import { compareIds, equalIds, formatId, getId, ID_MIN, isZeroId, putId } from '
 import type { StreamId } from '../../base/stream-id.js'
 import type { Request } from '../../resp/request.js'
 import { getCount, putCount } from '../../types/stream/count.js'
-import type { Consumer, ConsumerGroup, Count } from '../../types/stream/stream-api.js'
+import type { GroupConsumer, StreamGroup, Count } from '../../types/stream/stream-api.js'
 import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { groupStateAsCommands, xgroupstate } from './delivery/policy-outcome.js'
-import { groupToWrite } from './stream-arguments.js'
+import { groupOf, streamToWrite, withRoom } from './stream-arguments.js'
 
 /** Offsets in the last argument of XDELIVERED. On disk, so frozen. */
 export const DELIVERED = { LAST_ID: 0, ENTRIES_READ: 16, COUNT: 24, NO_ACK: 32, BYTES: 33 } as const
@@ -51,7 +51,7 @@ export function journalDelivery(
   ctx: CommandContext,
   key: string,
   read: Names & { readonly noAck: boolean },
-  group: ConsumerGroup,
+  group: StreamGroup,
   count: number,
 ): void {
   putId(delivered, DELIVERED.LAST_ID, group.lastDeliveredId)
@@ -111,8 +111,8 @@ export class ClaimOutcome {
 
 /** Delivers up to `count` entries without keeping them in memory; returns how many. */
 export function deliverInBatches(
-  group: ConsumerGroup,
-  consumer: Consumer,
+  group: StreamGroup,
+  consumer: GroupConsumer,
   count: number,
   nowMs: number,
   noAck: boolean,
@@ -141,7 +141,7 @@ function deliveriesAt(bytes: Buffer, at: number): Count | undefined {
   return bytes[at + CLAIMED_ENTRY.REMOVED] === 1 ? undefined : getCount(bytes, at + CLAIMED_ENTRY.DELIVERIES)
 }
 
-function applyDelivery(group: ConsumerGroup, consumer: Consumer, bytes: Buffer, nowMs: number): void {
+function applyDelivery(group: StreamGroup, consumer: GroupConsumer, bytes: Buffer, nowMs: number): void {
   const lastId = getId(bytes, DELIVERED.LAST_ID)
   const count = Number(getCount(bytes, DELIVERED.COUNT))
   const noAck = bytes[DELIVERED.NO_ACK] === 1
@@ -155,7 +155,7 @@ function applyDelivery(group: ConsumerGroup, consumer: Consumer, bytes: Buffer, 
   if (!noAck) consumer.setActive(nowMs)
 }
 
-function applyClaim(group: ConsumerGroup, consumer: Consumer, bytes: Buffer, nowMs: number): void {
+function applyClaim(group: StreamGroup, consumer: GroupConsumer, bytes: Buffer, nowMs: number): void {
   const lastId = getId(bytes, CLAIMED.LAST_ID)
   if (compareIds(lastId, group.lastDeliveredId) > 0) group.raiseLastDeliveredId(lastId)
   const deliveredMs = Number(getCount(bytes, CLAIMED.TIME))
@@ -180,7 +180,12 @@ function outcomeCommand(name: string, summary: string, apply: typeof applyClaim)
     summary,
     parse: parseOutcome,
     run(ctx, outcome) {
-      const { group } = groupToWrite(ctx, outcome.key, outcome.group)
+      const { key } = outcome
+      const { group } = groupOf(
+        withRoom(ctx, key, streamToWrite(ctx, key), outcome.consumer.length),
+        key,
+        outcome.group,
+      )
       const { consumer } = group.ensureConsumer(outcome.consumer, ctx.nowMs)
       consumer.setSeen(ctx.nowMs)
       apply(group, consumer, outcome.bytes, ctx.nowMs)

@@ -5,7 +5,8 @@ import { ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Reply } from '../../resp/reply.js'
 import type { LongRead } from '../../types/long-read.js'
-import type { Consumer, ConsumerGroup, Pending } from '../../types/stream/stream-api.js'
+import { ConsumerGroup } from '../../types/stream/stream-api.js'
+import type { Consumer, StreamGroup, Pending } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { ListedReply, ReadReply } from '../shared/long-reply.js'
@@ -58,7 +59,7 @@ function parsePending(a: Args): PendingOptions {
   return options
 }
 
-function writeSummary(ctx: CommandContext, group: ConsumerGroup): void {
+function writeSummary(ctx: CommandContext, group: StreamGroup): void {
   const { reply } = ctx
   const first = group.firstPendingId()
   const last = group.lastPendingId()
@@ -91,7 +92,7 @@ function writeOwner(reply: Reply, { name, pendingCount }: Owner): void {
   reply.latin1(String(pendingCount))
 }
 
-function writeRows(ctx: CommandContext, group: ConsumerGroup, options: PendingOptions): void {
+function writeRows(ctx: CommandContext, group: StreamGroup, options: PendingOptions): void {
   const { start, end, count, minIdleMs } = options
   const { reply, nowMs } = ctx
   const owner = options.consumer === undefined ? undefined : group.consumer(options.consumer)
@@ -99,7 +100,8 @@ function writeRows(ctx: CommandContext, group: ConsumerGroup, options: PendingOp
     return reply.array(0)
   }
   const most = Math.min(count, owner?.pendingCount ?? group.pendingCount)
-  if (most > LISTED_AT_ONCE && ctx.mayStream && writeInPieces(ctx, group, options, owner)) return
+  const isLong = most > LISTED_AT_ONCE && ctx.mayStream && group instanceof ConsumerGroup
+  if (isLong && writeInPieces(ctx, group, options, owner as Consumer | undefined)) return
   const range =
     minIdleMs > 0 ? group.pendingIdleRange(start, end, nowMs - minIdleMs, owner) : group.pendingRange(start, end, owner)
   const rows: Pending[] = []

@@ -4,7 +4,7 @@ import { ReplyError } from '../../base/errors.js'
 import type { Request } from '../../resp/request.js'
 import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
-import type { ConsumerGroup, Stream } from '../../types/stream/stream-api.js'
+import type { ConsumerGroup, Stream, StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 
@@ -32,7 +32,7 @@ export function ensureGroupPolicy(
 }
 
 /** The group with the most unread and pending entries. @throws PageMiss */
-export function slowestGroup(stream: Stream): { name: string | undefined; backlog: number } {
+export function slowestGroup(stream: StreamValue): { name: string | undefined; backlog: number } {
   let name: string | undefined
   let backlog = 0
   for (const group of stream.groups()) {
@@ -45,7 +45,7 @@ export function slowestGroup(stream: Stream): { name: string | undefined; backlo
 }
 
 /** How many of `wanted` more entries MAXBACKLOG admits. @throws PageMiss */
-export function backlogRoom(stream: Stream, wanted: number): number {
+export function backlogRoom(stream: StreamValue, wanted: number): number {
   const { policy } = stream
   const limit = policy?.limits.maxbacklog
   if (policy === undefined || limit === undefined || stream.groupCount === 0) return wanted
@@ -54,7 +54,7 @@ export function backlogRoom(stream: Stream, wanted: number): number {
 }
 
 /** The error reply for adding an entry to a stream that is at MAXBACKLOG. @throws PageMiss */
-export function backlogRefusal(stream: Stream): string | undefined {
+export function backlogRefusal(stream: StreamValue): string | undefined {
   if (backlogRoom(stream, 1) > 0) return undefined
   const { name = '', backlog } = slowestGroup(stream)
   const limit = stream.policy?.limits.maxbacklog
@@ -63,7 +63,7 @@ export function backlogRefusal(stream: Stream): string | undefined {
 }
 
 /** Before XADD changes a stream with a policy. @throws ReplyError, PageMiss */
-export function checkBacklog(ctx: CommandContext, stream: Stream): void {
+export function checkBacklog(ctx: CommandContext, stream: StreamValue): void {
   const refusal = ctx.replaying ? undefined : backlogRefusal(stream)
   if (refusal === undefined) return
   ctx.server.timers?.count('backlog-refusals', 1)

@@ -4,32 +4,32 @@
 import { ID_MAX, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { preloadClaims, preloadDelivery, preloadEntries, preloadLimit } from '../../types/stream/preload.js'
-import type { ConsumerGroup, Pending, Stream } from '../../types/stream/stream-api.js'
+import { Stream } from '../../types/stream/stream-api.js'
+import type { ConsumerGroup, Pending, StreamValue } from '../../types/stream/stream-api.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { preloadHeld } from './delivery/policy-read.js'
+import type { FoundGroup } from './stream-arguments.js'
 import { claimable } from './stream-claim-read.js'
 import { ID_NEW } from './stream-read-options.js'
 import type { ReadOptions } from './stream-read-options.js'
-
-export interface StreamGroup {
-  readonly stream: Stream
-  readonly group: ConsumerGroup
-}
 
 /** Pending entries that are listed only to preload their stream entries. */
 const LISTED_MAX = 10_000
 
 /** Opens a group without counting a lookup or expiring the key. */
-export function openGroup(db: Database, key: string, name: string): StreamGroup | undefined {
+export function openGroup(db: Database, key: string, name: string): FoundGroup | undefined {
   const entry = db.held(key)
   if (entry?.type !== 'stream') return undefined
-  const stream = entry.value as Stream
+  const stream = entry.value as StreamValue
   const group = stream.group(name)
   return group && { stream, group }
 }
 
 /** For one stream of an XREADGROUP. @param id ID_NEW, or where the history begins */
-export function preloadRead({ stream, group }: StreamGroup, id: StreamId, options: ReadOptions, nowMs: number): void {
+export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOptions, nowMs: number): void {
+  const { stream } = found
+  if (!(stream instanceof Stream)) return
+  const group = found.group as ConsumerGroup
   const consumer = group.consumer(options.consumer)
   let count = likelyCount(stream, options)
   if (id !== ID_NEW) {
@@ -49,13 +49,13 @@ export function preloadRead({ stream, group }: StreamGroup, id: StreamId, option
 }
 
 /** COUNT, MAXCOUNT and MAXSIZE as a number of entries. */
-function likelyCount(stream: Stream, { count, countMax = count, sizeMax }: ReadOptions): number {
+function likelyCount(stream: StreamValue, { count, countMax = count, sizeMax }: ReadOptions): number {
   const fitting = sizeMax === undefined ? count : Math.ceil((sizeMax * stream.length) / (stream.entryBytes + 1)) + 1
   return Math.min(count, countMax, fitting)
 }
 
 /** Fetches the entries of the first `max` of `pending` together, rather than page by page. Returns their IDs. */
-export function preloadEntriesOf(stream: Stream, pending: Iterable<Pending>, max: number): StreamId[] {
+export function preloadEntriesOf(stream: StreamValue, pending: Iterable<Pending>, max: number): StreamId[] {
   const ids: StreamId[] = []
   for (const { id } of pending) if (ids.push(id) >= Math.min(max, LISTED_MAX)) break
   preloadEntries(stream, ids)

@@ -6,7 +6,8 @@ import { streamErrors } from '../../base/stream-errors.js'
 import { compareIds, ID_MAX, ID_MIN, nextId, parseId, previousId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Reply } from '../../resp/reply.js'
-import type { Stream, WireSlice } from '../../types/stream/stream-api.js'
+import { Stream } from '../../types/stream/stream-api.js'
+import type { StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext, Wait } from '../table/context.js'
 import { JoinedReply, LONG_REPLY_BYTES, ReadReply, ShortReply } from '../shared/long-reply.js'
@@ -42,17 +43,25 @@ interface RankRange {
 }
 
 /** False for what is answered at once; true when the ranks must be looked at. */
-export function mayBeLong(ctx: CommandContext, { entryBytes, length }: Stream, count: number): boolean {
-  return entryBytes > LONG_REPLY_BYTES && count * (entryBytes / length) > LONG_REPLY_BYTES && ctx.mayStream
+export function mayBeLong(ctx: CommandContext, stream: StreamValue, count: number): stream is Stream {
+  const { entryBytes } = stream
+  if (entryBytes <= LONG_REPLY_BYTES || count * (entryBytes / stream.length) <= LONG_REPLY_BYTES) return false
+  return ctx.mayStream && stream instanceof Stream
 }
 
 /** Judged by the mean entry: an exact sum would cost a pass over the descriptors. */
-export function isLong({ entryBytes, length }: Stream, { from, to }: RankRange): boolean {
+export function isLong({ entryBytes, length }: StreamValue, { from, to }: RankRange): boolean {
   return (to - from) * (entryBytes / length) > LONG_REPLY_BYTES
 }
 
 /** Ranks of the first `count` entries of [start, end], of the last ones with `reverse`. */
-export function rangeOf(stream: Stream, start: StreamId, end: StreamId, count: number, reverse: boolean): RankRange {
+export function rangeOf(
+  stream: StreamValue,
+  start: StreamId,
+  end: StreamId,
+  count: number,
+  reverse: boolean,
+): RankRange {
   const afterEnd = nextId(end)
   const from = stream.rank(start)
   const to = Math.max(from, afterEnd === undefined ? stream.length : stream.rank(afterEnd))
@@ -199,7 +208,7 @@ export class LongEntriesReply implements StreamReply {
 }
 
 /** The ID after which a stream is read, now that the stream is known. @throws ReplyError */
-function readAfter(stream: Stream | undefined, id: StreamId): StreamId {
+function readAfter(stream: StreamValue | undefined, id: StreamId): StreamId {
   if (id === ID_DOLLAR) return stream === undefined ? ID_MIN : stream.lastId
   if (id === ID_NEW) throw new ReplyError(streamErrors.newInRead)
   if (id === ID_MALFORMED) throw new ReplyError(streamErrors.invalidId)
@@ -220,12 +229,12 @@ const ENTRY_HEAD_BYTES = 5
 
 interface ReadSource {
   readonly key: string
-  readonly stream: Stream | undefined
+  readonly stream: StreamValue | undefined
   readonly after: StreamId
 }
 
 /** @throws ReplyError when `id` is none for XREAD */
-function sourceOf(key: string, stream: Stream | undefined, id: StreamId): ReadSource {
+function sourceOf(key: string, stream: StreamValue | undefined, id: StreamId): ReadSource {
   return { key, stream, after: readAfter(stream, id) }
 }
 
@@ -255,7 +264,7 @@ function serveRead(ctx: CommandContext, sources: readonly ReadSource[], options:
 
 function shortRead(
   key: string,
-  stream: Stream,
+  stream: StreamValue,
   after: StreamId,
   count: number,
   budget: ReadBudget | undefined,
@@ -269,7 +278,7 @@ function shortRead(
 export function longRead(
   ctx: CommandContext,
   key: string,
-  stream: Stream,
+  stream: StreamValue,
   after: StreamId,
   count: number,
 ): LongEntriesReply | undefined {

@@ -8,7 +8,15 @@ import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
-import type { Consumer, ConsumerGroup, Pending, Stream, WireSlice } from '../../types/stream/stream-api.js'
+import { Stream } from '../../types/stream/stream-api.js'
+import type {
+  Consumer,
+  GroupConsumer,
+  StreamGroup,
+  Pending,
+  StreamValue,
+  WireSlice,
+} from '../../types/stream/stream-api.js'
 import { preloadAcks } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext, Wait } from '../table/context.js'
@@ -18,7 +26,8 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { newEntriesMax, requireConsumerRoom, requireNothingWithheld } from './delivery/disk-limits.js'
 import { failExhausted, wakeLimitedReaders } from './delivery/failures.js'
 import { canProgress, needsPlan, nextLookMs, prepareTargets, readWithPolicy } from './delivery/policy-read.js'
-import { attempt, granted, listIds, streamAt, streamIfAny } from './stream-arguments.js'
+import { hasDelivery } from './delivery/policy-outcome.js'
+import { attempt, granted, listIds, pagedGroup, streamAt, streamIfAny, withRoom } from './stream-arguments.js'
 import { claim, claimable, DELIVERY_BYTES, DeliveriesReply, hasClaimable, nextClaimMs } from './stream-claim-read.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery, reserveOutcomes } from './stream-outcomes.js'
 import { openGroup, preloadRead } from './stream-preload.js'
@@ -51,8 +60,8 @@ function locateStreams(request: Request): number[] | undefined {
 /** One stream of the call, found. */
 interface Target {
   readonly key: string
-  readonly stream: Stream
-  readonly group: ConsumerGroup
+  readonly stream: StreamValue
+  readonly group: StreamGroup
   /** ID_NEW, or where history begins. */
   readonly id: StreamId
 }
@@ -65,7 +74,7 @@ function targetsOf(ctx: CommandContext, options: ReadOptions): Target[] {
   for (let i = 0; i < options.keys.length; i++) {
     const key = options.keys[i]
     const id = options.ids[i]
-    const stream = streamAt(ctx, key)
+    const stream = withRoom(ctx, key, streamAt(ctx, key), options.consumer.length)
     const group = stream?.group(options.group)
     if (stream === undefined || group === undefined) {
       throw new ReplyError(streamErrors.noGroupInRead(key, options.group))
@@ -76,11 +85,19 @@ function targetsOf(ctx: CommandContext, options: ReadOptions): Target[] {
     requireConsumerRoom(ctx, group, options.consumer)
     targets.push({ key, stream, group, id })
   }
-  return targets
+  return targets.length > 1 && targets.some(hasDelivery) ? withLettersInPages(ctx, targets) : targets
+}
+
+/** A dead letter promotes its stream, which must not happen while the read holds that. */
+function withLettersInPages(ctx: CommandContext, targets: readonly Target[]): Target[] {
+  const keys = new Set(targets.map(({ group }) => group.delivery?.policy.deadLetter))
+  return targets.map(target =>
+    keys.has(target.key) ? { ...target, ...pagedGroup(ctx, target.key, target.group.name) } : target,
+  )
 }
 
 /** The consumer, created on its first use. What was created and not delivered to is the caller's to journal. */
-export function useConsumer(ctx: CommandContext, key: string, group: ConsumerGroup, name: string): UsedConsumer {
+export function useConsumer(ctx: CommandContext, key: string, group: StreamGroup, name: string): UsedConsumer {
   const used = group.ensureConsumer(name, ctx.nowMs)
   if (used.created) ctx.notify('t', 'xgroup-createconsumer', key)
   used.consumer.setSeen(ctx.nowMs)
@@ -88,7 +105,7 @@ export function useConsumer(ctx: CommandContext, key: string, group: ConsumerGro
 }
 
 export interface UsedConsumer {
-  readonly consumer: Consumer
+  readonly consumer: GroupConsumer
   readonly created: boolean
 }
 
@@ -110,14 +127,14 @@ function take(
   if (target.id !== ID_NEW) {
     const exhausted: Pending[] = []
     const rows = historyOf(target, consumer, options.count, budget, exhausted)
-    failExhausted(ctx, target, exhausted)
+    if (hasDelivery(target)) failExhausted(ctx, target, exhausted)
     const outcome = new ClaimOutcome(ctx, key, options, rows.length)
     const history = new HistoryReply(target, rows, longHistory(ctx, target, rows))
     history.redeliver(ctx, consumer, outcome)
     outcome.journal(ctx.nowMs, false)
     reply = history
-  } else if (needsPlan(group, options, ctx.nowMs)) {
-    reply = readWithPolicy(ctx, options, target, consumer, budget)
+  } else if (hasDelivery(target) && needsPlan(target.group, options, ctx.nowMs)) {
+    reply = readWithPolicy(ctx, options, target, consumer as Consumer, budget)
   } else if (options.claimIdleMs !== undefined) {
     const deliveries = claimAndDeliver(ctx, options, target, consumer, budget)
     if (deliveries.count > 0) {
@@ -142,14 +159,14 @@ function deliver(
   ctx: CommandContext,
   options: ReadOptions,
   target: Target,
-  consumer: Consumer,
+  consumer: GroupConsumer,
   max: number,
 ): EntriesReply {
   return new EntriesReply(target.key, target.group.deliver(consumer, max, ctx.nowMs, options.noAck))
 }
 
 /** How many of the next `max` entries may be delivered. */
-function upcoming(group: ConsumerGroup, max: number, budget: ReadBudget, extraBytes = 0): number {
+function upcoming(group: StreamGroup, max: number, budget: ReadBudget, extraBytes = 0): number {
   let entries = 0
   for (const slice of budget.fitting(group.upcoming(max), extraBytes)) entries += slice.entries
   return entries
@@ -160,7 +177,7 @@ function claimAndDeliver(
   ctx: CommandContext,
   options: ReadOptions,
   { key, group }: Target,
-  consumer: Consumer,
+  consumer: GroupConsumer,
   budget: ReadBudget | undefined,
 ): DeliveriesReply {
   const query = { nowMs: ctx.nowMs, idleMsMin: options.claimIdleMs!, max: options.count }
@@ -182,7 +199,7 @@ const DELETED_BYTES = 32
 /** At most `max` of the consumer's pending entries after target.id. Collected first: reading them changes them. */
 function historyOf(
   target: Target,
-  consumer: Consumer,
+  consumer: GroupConsumer,
   max: number,
   budget: ReadBudget | undefined,
   exhausted: Pending[],
@@ -217,7 +234,7 @@ class HistoryReply implements StreamReply {
   }
 
   /** Counts the delivery of each entry that still exists. */
-  redeliver(ctx: CommandContext, consumer: Consumer, outcome: ClaimOutcome): void {
+  redeliver(ctx: CommandContext, consumer: GroupConsumer, outcome: ClaimOutcome): void {
     const { group } = this.target
     for (const row of this.rows) {
       const slice = group.entry(row.id)
@@ -254,15 +271,11 @@ function longHistory(ctx: CommandContext, { stream, group }: Target, rows: reado
   return new ReadReply(read, reply => (id, bytes, from, to) => writeFound(reply, id, bytes, from, to))
 }
 
-function hasPolicyState({ group }: Target): boolean {
-  return group.delivery !== undefined
-}
-
 /** Replies with what is there for all streams; false, and nothing written, when there is nothing. */
 function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): boolean {
   ctx.keyspace.rows.misses.gather(targets.length, i => preloadRead(targets[i], targets[i].id, options, ctx.nowMs))
   requireReadFits(ctx, options, targets)
-  if (targets.some(hasPolicyState)) targets = prepareTargets(ctx, options, targets)
+  if (targets.some(hasDelivery)) targets = prepareTargets(ctx, options, targets)
   const replies: StreamReply[] = []
   const budget = budgetOf(options)
   try {
@@ -306,7 +319,7 @@ class ReadGroupWait implements Wait {
 
   serve(ctx: CommandContext, key: string): boolean {
     const { options } = this
-    const stream = streamIfAny(ctx, key)
+    const stream = withRoom(ctx, key, streamIfAny(ctx, key), options.consumer.length)
     if (stream === undefined) {
       ctx.reply.error(
         ctx.db.peek(key) === undefined ? streamErrors.noGroupInRead(key, options.group) : replyErrors.wrongType,
@@ -318,10 +331,12 @@ class ReadGroupWait implements Wait {
       ctx.reply.error(streamErrors.noGroupInRead(key, options.group))
       return true
     }
-    const hasWork = needsPlan(group, options, ctx.nowMs)
-      ? canProgress(ctx, group, options)
-      : (options.claimIdleMs !== undefined && hasClaimable(ctx, group, options.claimIdleMs)) || group.hasNew()
-    if (hasWork && serveTargets(ctx, options, [{ key, stream, group, id: ID_NEW }])) return true
+    const target = { key, stream, group, id: ID_NEW }
+    const hasWork =
+      hasDelivery(target) && needsPlan(target.group, options, ctx.nowMs)
+        ? canProgress(ctx, target.group, options)
+        : (options.claimIdleMs !== undefined && hasClaimable(ctx, group, options.claimIdleMs)) || group.hasNew()
+    if (hasWork && serveTargets(ctx, options, [target])) return true
     requireNothingWithheld(ctx, group, options)
     this.#hasPolicy ||= group.delivery !== undefined
     this.#lookAhead(ctx)
@@ -335,7 +350,7 @@ class ReadGroupWait implements Wait {
     let ms = Infinity
     for (const key of this.keys) {
       const stream = streamIfAny(ctx, key)
-      ms = Math.min(ms, nextLookMs(ctx, stream?.group(group), this.options))
+      ms = Math.min(ms, nextLookMs(ctx, stream instanceof Stream ? stream.group(group) : undefined, this.options))
       if (claimIdleMs !== undefined) ms = Math.min(ms, nextClaimMs(stream, group, ctx.nowMs, claimIdleMs))
     }
     this.retryMs = ms === Infinity ? undefined : ms
@@ -375,7 +390,7 @@ export const xreadgroup = defineCommand<ReadOptions>({
     if (serveTargets(ctx, options, targets)) return
     if (ctx.mayBlock) for (const { group } of targets) requireNothingWithheld(ctx, group, options)
     if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()
-    else ctx.block(new ReadGroupWait(options, ctx, targets.some(hasPolicyState)))
+    else ctx.block(new ReadGroupWait(options, ctx, targets.some(hasDelivery)))
   },
 })
 

@@ -5,17 +5,17 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { ID_MAX, ID_MIN, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { buffersFit, UNCHECKED_BYTES } from '../../base/working-memory.js'
-import type { ConsumerGroup, Stream } from '../../types/stream/stream-api.js'
+import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { ID_NEW } from './stream-read-options.js'
 import type { ReadOptions } from './stream-read-options.js'
 
 type Source =
-  | { readonly stream: Stream | undefined; readonly after: StreamId }
-  | { readonly stream: Stream; readonly group: ConsumerGroup; readonly id: StreamId }
+  | { readonly stream: StreamValue | undefined; readonly after: StreamId }
+  | { readonly stream: StreamValue; readonly group: StreamGroup; readonly id: StreamId }
 
 /** @throws ReplyError OOM */
-export function requireRangeFits(stream: Stream, start: StreamId, end: StreamId, count: number): void {
+export function requireRangeFits(stream: StreamValue, start: StreamId, end: StreamId, count: number): void {
   if (bytesOf(stream, count) <= UNCHECKED_BYTES) return
   const entries = stream.length - stream.rank(start) - countAfter(stream, end)
   if (!buffersFit(bytesOf(stream, Math.min(count, entries)))) throw new ReplyError(replyErrors.noMemory)
@@ -26,7 +26,7 @@ export function requireRangeFits(stream: Stream, start: StreamId, end: StreamId,
  * @param candidates what it may take, listed only when `count` entries would be large
  * @throws ReplyError OOM
  */
-export function requireClaimFits(stream: Stream, count: number, candidates: () => Iterable<unknown>): void {
+export function requireClaimFits(stream: StreamValue, count: number, candidates: () => Iterable<unknown>): void {
   if (bytesOf(stream, count) <= UNCHECKED_BYTES || buffersFit(bytesOf(stream, count))) return
   if (!buffersFit(bytesOf(stream, countUpTo(candidates(), count)))) throw new ReplyError(replyErrors.noMemory)
 }
@@ -70,11 +70,11 @@ function countUpTo(items: Iterable<unknown>, max: number): number {
   return count
 }
 
-function countAfter(stream: Stream | undefined, id: StreamId): number {
+function countAfter(stream: StreamValue | undefined, id: StreamId): number {
   const next = nextId(id)
   return stream === undefined || next === undefined ? 0 : stream.length - stream.rank(next)
 }
 
-function bytesOf(stream: Stream | undefined, entries: number): number {
+function bytesOf(stream: StreamValue | undefined, entries: number): number {
   return stream === undefined || stream.length === 0 ? 0 : stream.entryBytes * Math.min(entries / stream.length, 1)
 }

@@ -64,7 +64,7 @@ function apply(ctx: CommandContext, key: string, stream: Stream, policy: StreamP
     ctx.effectList(['XDEL', key, ...holes.map(formatId)])
   }
   for (const { group, ids } of pending) {
-    group.ackEach(ids)
+    group.ackAll(group.pendingAmong(ids))
     ctx.effectList(['XACK', key, group.name, ...ids.map(formatId)])
   }
   addToCounter(ctx, key, policy, 'trimmed', prefix + holes.length)

@@ -22,7 +22,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { movesThatFit, SPACE_POLL_MS } from './delivery/disk-limits.js'
-import { nodeLimits, streamAt, streamToWrite } from './stream-arguments.js'
+import { nodeLimits, pagedStream, streamAt, streamToWrite } from './stream-arguments.js'
 import { addToCounter, backlogRoom, EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from './stream-policy.js'
 
 /** A due entry is copied and journaled in one step, which blocks all clients. */
@@ -94,7 +94,7 @@ export const xschedule = defineCommand({
     // The command's time was read after the previous command, which may be before the client sent this one.
     const dueMs = relative ? ctx.server.clock.nowMs() + ms : ms
     if (dueMs > TIME_MS_MAX) throw new ReplyError(`ERR the due time must not be after ${TIME_MS_MAX}`)
-    const stream = streamToWrite(ctx, key)
+    const stream = pagedStream(ctx, key)
     if (stream !== undefined && stream.idAt(ctx.nowMs) === undefined) throw new ReplyError(streamErrors.exhausted)
     const sequence = (stream?.policy?.counter('sequence') ?? 0) + 1
     if (sequence > SEQUENCE_MAX) throw new ReplyError('ERR the stream has no tokens left')

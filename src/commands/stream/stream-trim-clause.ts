@@ -7,7 +7,7 @@ import { streamErrors } from '../../base/stream-errors.js'
 import { ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { findUnreferenced, trimUnreferenced, trimWithReferences } from '../../types/stream/stream-api.js'
-import type { NodeLimits, ReferencePolicy, Stream, Trim, Trimmable } from '../../types/stream/stream-api.js'
+import type { NodeLimits, ReferencePolicy, StreamValue, Trim, Trimmable } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import { COUNT_ALL, takeId } from './stream-arguments.js'
 import { takePolicy } from './stream-reference-policy.js'
@@ -86,17 +86,17 @@ export class TrimClause {
    * What has to be known before `added` entries are added to `stream`, for apply(); undefined when nothing has.
    * @throws PageMiss among very many groups
    */
-  find(stream: Stream, limits: NodeLimits, added: number): Trimmable | undefined {
+  find(stream: StreamValue, limits: NodeLimits, added: number): Trimmable | undefined {
     return this.#sparesReferences(stream) ? findUnreferenced(stream, this.trim(limits), added) : undefined
   }
 
   /** Without groups nothing can refer to an entry. */
-  #sparesReferences(stream: Stream): boolean {
+  #sparesReferences(stream: StreamValue): boolean {
     return this.#policy === 'acked' && this.#by !== 'none' && stream.groupCount > 0
   }
 
   /** Trims `stream` and returns how many entries went. @throws PageMiss as find(), when that was not called before */
-  apply(stream: Stream, limits: NodeLimits, found?: Trimmable): number {
+  apply(stream: StreamValue, limits: NodeLimits, found?: Trimmable): number {
     if (this.#by === 'none') return 0
     const trim = this.trim(limits)
     if (this.#sparesReferences(stream)) return trimUnreferenced(stream, trim, found)

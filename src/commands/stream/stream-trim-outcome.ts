@@ -4,7 +4,7 @@
 import type { BulkValue } from '../../base/bulk.js'
 import { compareIds, formatId, STREAM_ID_TEXT_BYTES_MAX } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import type { Stream, Trimmable } from '../../types/stream/stream-api.js'
+import type { StreamValue, Trimmable } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { nodeLimits } from './stream-arguments.js'
 import type { TrimClause } from './stream-trim-clause.js'
@@ -24,7 +24,12 @@ export interface TrimOutcome {
  * Before any change: searches what an ACKED trim may remove once `added` entries are added, and reserves its outcome.
  * @throws PageMiss, ReplyError
  */
-export function planTrim(ctx: CommandContext, trim: TrimClause, stream: Stream, added: number): Trimmable | undefined {
+export function planTrim(
+  ctx: CommandContext,
+  trim: TrimClause,
+  stream: StreamValue,
+  added: number,
+): Trimmable | undefined {
   const plan = trim.find(stream, nodeLimits(ctx), added)
   if (plan === undefined) return undefined
   const { from, to, lengths } = ctx.request
@@ -33,7 +38,7 @@ export function planTrim(ctx: CommandContext, trim: TrimClause, stream: Stream, 
   return added === 0 ? { ...plan, end: undefined } : plan
 }
 
-export function runTrim(ctx: CommandContext, trim: TrimClause, stream: Stream, plan?: Trimmable): TrimOutcome {
+export function runTrim(ctx: CommandContext, trim: TrimClause, stream: StreamValue, plan?: Trimmable): TrimOutcome {
   const removed = trim.apply(stream, nodeLimits(ctx), plan)
   const { length } = stream
   if (plan === undefined || removed === 0 || length === 0) return { removed, length, holes: NO_HOLES }

@@ -15,14 +15,26 @@ import {
   parseAutoSeqId,
 } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { eachOnce, Stream } from '../../types/stream/stream-api.js'
-import type { Count } from '../../types/stream/stream-api.js'
+import type { Request } from '../../resp/request.js'
+import { eachOnce } from '../../types/stream/stream-api.js'
+import type { Count, Stream, StreamValue } from '../../types/stream/stream-api.js'
 import { preloadDeletion } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
-import { attempt, granted, idAt, nodeLimits, streamToWrite, takeId, takeIds } from './stream-arguments.js'
+import {
+  attempt,
+  granted,
+  idAt,
+  inPages,
+  nodeLimits,
+  putStream,
+  streamToWrite,
+  takeId,
+  takeIds,
+  withRoom,
+} from './stream-arguments.js'
 import { digestOfAdd, idempotenceDefaults, takeIdempotence } from './stream-idempotence.js'
 import type { IdempotentAdd } from './stream-idempotence.js'
 import { checkBacklog } from './stream-policy.js'
@@ -108,7 +120,7 @@ function parseAddId(a: Args, options: AddOptions): void {
 }
 
 /** The ID of the new entry. @throws ReplyError when none above the stream's last fits */
-function newId(options: AddOptions, stream: Stream | undefined, nowMs: number): StreamId {
+function newId(options: AddOptions, stream: StreamValue | undefined, nowMs: number): StreamId {
   if (options.id !== undefined) return namedId(options.id, options.autoSeq, stream?.lastId ?? ID_MIN)
   const id = stream === undefined ? idOf(nowMs, nowMs > 0 ? 0 : 1) : stream.idAt(nowMs)
   if (id === undefined) throw new ReplyError(streamErrors.exhausted)
@@ -127,17 +139,19 @@ function namedId(named: StreamId, autoSeq: boolean, last: StreamId): StreamId {
   return id
 }
 
+/** The room that a packed stream needs for the entry; it has none for idempotence. */
+function roomFor({ starts, to }: Request, { idIndex, idempotence }: AddOptions): number {
+  return idempotence === undefined ? to - starts[idIndex] : Infinity
+}
+
 /** Appends the entry of the request; gives the stream, new if there was none. @throws ReplyError before any change */
-function append(ctx: CommandContext, options: AddOptions, present: Stream | undefined, id: StreamId): Stream {
+function append(ctx: CommandContext, options: AddOptions, present: StreamValue | undefined, id: StreamId): StreamValue {
   const { idIndex } = options
   const { request } = ctx
   const from = request.headerOf(idIndex + 1)
   if (request.to - from > ENTRY_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
-  let stream = present
-  if (stream === undefined) {
-    stream = Stream.create(ctx.keyspace.rows)
-    ctx.db.put(options.key, stream)
-  } else if (stream.policy !== undefined) checkBacklog(ctx, stream)
+  if (present?.policy !== undefined) checkBacklog(ctx, present)
+  const stream = present ?? putStream(ctx, options.key, roomFor(request, options))
   stream.append(id, (request.argc - idIndex - 1) / 2, request.buffer, from, request.to, nodeLimits(ctx))
   return stream
 }
@@ -151,7 +165,7 @@ function journalAdd(ctx: CommandContext, { id: asked, autoSeq, idIndex }: AddOpt
 function runAdd(ctx: CommandContext, options: AddOptions): void {
   if (options.idempotence !== undefined || options.trim !== undefined) return runAddWith(ctx, options)
   const { key } = options
-  const stream = streamToWrite(ctx, key)
+  const stream = withRoom(ctx, key, streamToWrite(ctx, key), roomFor(ctx.request, options))
   if (stream === undefined && !options.makeStream) return ctx.reply.nullBulk()
   const id = newId(options, stream, ctx.nowMs)
   append(ctx, options, stream, id)
@@ -165,17 +179,17 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   const { key, idIndex, idempotence, trim } = options
   const { request } = ctx
   if (namesIdempotentId(options) && !ctx.replaying) throw new ReplyError(streamErrors.idempotenceNeedsStar)
-  const present = streamToWrite(ctx, key)
+  const present = withRoom(ctx, key, streamToWrite(ctx, key), roomFor(request, options))
   if (present === undefined && !options.makeStream) return ctx.reply.nullBulk()
   const digest = idempotence === undefined ? undefined : digestOfAdd(idempotence, request, idIndex + 1)
-  if (digest !== undefined && answersDuplicate(ctx, options, present, digest)) return
+  if (digest !== undefined && answersDuplicate(ctx, options, present && inPages(ctx, key, present), digest)) return
   const id = newId(options, present, ctx.nowMs)
   // Before anything is changed: among very many groups the command comes back for it.
   const trimmable = present && trim && planTrim(ctx, trim, present, 1)
   const held = trim && HeldEntries.of(ctx, key, present)
   const stream = append(ctx, options, present, id)
   if (digest !== undefined) {
-    stream.idempotence.add(idempotence!.producer, digest, id, ctx.nowMs, idempotenceDefaults(ctx))
+    inPages(ctx, key, stream).idempotence.add(idempotence!.producer, digest, id, ctx.nowMs, idempotenceDefaults(ctx))
   }
   const trimmed = trim && runTrim(ctx, trim, stream, trimmable)
   ctx.reply.streamId(id)
@@ -255,7 +269,7 @@ export const xdel = defineCommand<DeleteOptions>({
   parse: a => ({ key: a.key(), ids: attempt(a, takeIds) }),
   preload(db, options) {
     const entry = db.held(options.key)
-    if (entry?.type === 'stream') preloadDeletion(entry.value as Stream, granted(options.ids), 'keep')
+    if (entry?.type === 'stream') preloadDeletion(entry.value as StreamValue, granted(options.ids), 'keep')
   },
   run(ctx, options) {
     const stream = streamToWrite(ctx, options.key)

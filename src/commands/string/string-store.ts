@@ -6,9 +6,12 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { LargeArgument } from '../../resp/large-argument.js'
 import type { Reply } from '../../resp/reply.js'
 import type { KeyEntry } from '../../keyspace/keyspace.js'
+import { PACKED_NAME_BYTES_MAX } from '../../keyspace/keyspace.js'
 import { PiecedString } from '../../types/string/pieced-string.js'
-import { StringValue, TEXT_BYTES_MAX } from '../../types/string/string-value.js'
-import type { StringForm } from '../../types/string/string-value.js'
+import { PackedString } from '../../types/string/packed-string.js'
+import { TEXT_BYTES_MAX } from '../../types/string/string-form.js'
+import type { StringForm } from '../../types/string/string-form.js'
+import { createString, fitsRecord, packedString, StringValue } from '../../types/string/string-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { JoinedReply, LONG_REPLY_BYTES, ReadReply, ShortReply } from '../shared/long-reply.js'
@@ -26,7 +29,7 @@ const WORD_BYTES = 8
 const STRING_ROW_BYTES_MIN = 64
 const LINE_END = Buffer.from('\r\n')
 
-export type AnyString = StringValue | PiecedString
+export type AnyString = PackedString | StringValue | PiecedString
 
 /** The next argument as a value's content, its own copy: a latin1 string when short, else a Buffer. */
 export function contentOf(args: Args): string | Buffer {
@@ -58,7 +61,10 @@ export function stringOf(entry: KeyEntry): AnyString {
  */
 export function stringToChange(ctx: CommandContext, entry: KeyEntry, lengthAfter: number): AnyString {
   const value = stringOf(entry)
-  if (value instanceof PiecedString || !isLong(ctx, lengthAfter)) return value
+  if (value instanceof PiecedString) return value
+  if (!isLong(ctx, lengthAfter)) {
+    return fitsRecord(ctx.keyspace.rows, lengthAfter) ? value : (ctx.db.promote(entry) as StringValue)
+  }
   const pieced = PiecedString.of(ctx.keyspace.rows, value.bytes(), pieceBytes(ctx, lengthAfter))
   putValue(ctx, entry.name, pieced, entry.expireAtMs)
   return pieced
@@ -89,13 +95,17 @@ export function storeContent(
   }
   const content = given instanceof LargeArgument ? given.whole() : given
   if (!isLong(ctx, content.length)) {
-    const own = typeof content === 'string' ? content : ownBytes(content)
-    if (entry !== undefined && entry.type === 'string' && entry.value instanceof StringValue) {
-      entry.value.assign(own, form)
-      if (entry.expireAtMs !== 0 && !keepTtl) ctx.db.setExpiry(entry, 0)
-      return entry
+    const { rows } = ctx.keyspace
+    const packs = fitsRecord(rows, content.length) && key.length <= PACKED_NAME_BYTES_MAX
+    const own = packs || typeof content === 'string' ? content : ownBytes(content)
+    // A record that is not open is replaced without being read.
+    const old = entry?.type !== 'string' ? undefined : entry.isPacked ? entry.openValue : entry.value
+    if (packs ? old instanceof PackedString : old instanceof StringValue) {
+      ;(old as PackedString | StringValue).assign(own, form)
+      if (entry!.expireAtMs !== 0 && !keepTtl) ctx.db.setExpiry(entry!, 0)
+      return entry!
     }
-    return put(ctx, key, entry, StringValue.create(ctx.keyspace.rows, own, form), keepTtl)
+    return put(ctx, key, entry, packs ? packedString(rows, own, form) : StringValue.create(rows, own, form), keepTtl)
   }
   const bytes = typeof content === 'string' ? Buffer.from(content, 'latin1') : content
   return put(ctx, key, entry, PiecedString.of(ctx.keyspace.rows, bytes, pieceBytes(ctx, bytes.length)), keepTtl)
@@ -111,9 +121,8 @@ export function storeZeros(ctx: CommandContext, key: string, length: number): An
   const { rows } = ctx.keyspace
   const value = isLong(ctx, length)
     ? PiecedString.zeros(rows, length, pieceBytes(ctx, length))
-    : StringValue.create(rows, allocate(length).fill(0), 'raw')
-  ctx.db.put(key, value)
-  return value
+    : createString(rows, allocate(length).fill(0), 'raw')
+  return stringOf(ctx.db.put(key, value))
 }
 
 function put(
@@ -168,7 +177,9 @@ export function streamString(ctx: CommandContext, value: AnyString): void {
   replyWhole(ctx.reply, value)
 }
 
-function replyWhole(reply: Reply, value: StringValue): void {
+function replyWhole(reply: Reply, value: PackedString | StringValue): void {
+  if (value instanceof PackedString)
+    return reply.slice(value.record.bytes, value.record.at, value.record.at + value.length)
   const content = value.content()
   if (content.length < LENT_BYTES_MIN) return replyContent(reply, content)
   writeHead(reply, content.length)

@@ -6,7 +6,7 @@
 import { Request } from '../../resp/request.js'
 import { parseOne } from '../../resp/request-parser.js'
 import type { Database } from '../../keyspace/database.js'
-import { hashBytes } from '../../keyspace/key-table.js'
+import { hashBytes } from '../../keyspace/key-hash.js'
 
 /** Fewer keys are in the processor's caches anyway. */
 export const KEYS_MIN = 8192

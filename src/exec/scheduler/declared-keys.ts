@@ -3,12 +3,13 @@
 
 import { ReplyError } from '../../base/errors.js'
 import { Args } from '../../commands/table/args.js'
+import { Flag } from '../../commands/table/spec.js'
 import { keysOf } from '../../commands/table/table.js'
 import type { TableRow } from '../../commands/table/table.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import type { Request } from '../../resp/request.js'
 import { preloadLikely } from '../../types/stream/preload.js'
-import type { Stream } from '../../types/stream/stream-api.js'
+import { Stream } from '../../types/stream/stream-api.js'
 import type { ClientSession } from '../clients/session.js'
 
 /** Commands of a transaction, and keys of a command, beyond which nothing is preloaded or pinned. */
@@ -49,9 +50,9 @@ export function preloadDeclared(keyspace: Keyspace, session: ClientSession, row:
 
 function preloadCall(keyspace: Keyspace, { row, request, db }: Call): void {
   const { spec } = row
-  // DEL, EXPIRE and the like mostly need only the key directory.
-  if (spec.group === 'generic' || !readsValue(row, request)) return
+  if (!readsValue(row, request)) return
   try {
+    if (spec.group === 'generic') return preloadRewritten(row, request, db)
     if (spec.preload !== undefined) return spec.preload(db, spec.parse(new Args(request, row.argsAt)), keyspace.nowMs)
     preloadKeys(keyspace, row, request, db)
   } catch (error) {
@@ -60,16 +61,21 @@ function preloadCall(keyspace: Keyspace, { row, request, db }: Call): void {
   }
 }
 
+/** Commands about keys need only the directory, except that a packed record is rewritten with its name and expiry. */
+function preloadRewritten({ spec, flags, name }: TableRow, request: Request, db: Database): void {
+  if ((flags & Flag.Write) === 0 || name === 'del' || name === 'unlink' || spec.keys.length === 0) return
+  const entry = db.held(request.text(1))
+  if (entry?.isPacked === true) void entry.value
+}
+
 function preloadKeys({ rows }: Keyspace, row: TableRow, request: Request, db: Database): void {
   const positions = keysOf(row.spec, request)
   if (positions === undefined || positions.length === 0) return
   rows.misses.gather(Math.min(positions.length, DECLARED_MAX), i => {
     const at = positions[i]
-    const openName = db.nameOf(request.buffer, request.starts[at], request.lengths[at])
-    if (openName === undefined && !db.hasClosedKeys) return
-    const value = db.held(openName ?? request.text(at))?.value
+    const value = db.held(db.nameOf(request.buffer, request.starts[at], request.lengths[at]))?.value
     value?.preload?.()
-    if (value?.type === 'stream' && row.runsCommands) preloadLikely(value as Stream)
+    if (value instanceof Stream && row.runsCommands) preloadLikely(value)
   })
 }
 

@@ -20,7 +20,7 @@ export function* rebuildTimerIndex(
       const db = databaseOf(slot)
       if (db === undefined) break
       const found = db.look(cursor, KEYS_PER_STEP)
-      for (const { name } of found.entries.filter(key => key.type === 'stream')) {
+      for (const { name } of found.entries.filter(key => key.type === 'stream' && !key.isPacked)) {
         unlessDamaged(() => db.indexStream(name, db.held(name)!.value as Stream), undefined)
       }
       cursor = found.cursor

@@ -1,7 +1,7 @@
 // What the handler of an authenticated request works with.
 
 import type { Server } from '../../commands/table/server.js'
-import type { Stream } from '../../types/stream/stream.js'
+import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { HealthMonitor } from '../health/health-monitor.js'
 import type { StreamReader, Task } from '../health/stream-reader.js'
 import { HttpError } from '../http-error.js'
@@ -31,7 +31,7 @@ export async function readStream<T>(
   { reader }: RequestContext,
   db: number,
   key: string,
-  use: (stream: Stream) => Task<T>,
+  use: (stream: StreamValue) => Task<T>,
 ): Promise<T> {
   return (await reader.run(reader.open(db, key, 'keep', use))) ?? notFound('stream')
 }

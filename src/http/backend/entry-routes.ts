@@ -5,7 +5,7 @@ import type { StreamId } from '../../base/stream-id.js'
 import { originsOf } from '../../commands/stream/delivery/dead-letters.js'
 import type { EntryRun, WireSlice } from '../../types/stream/entries/entry-run.js'
 import { dueMsOf, keyOfToken, tokenOf } from '../../types/stream/policy/schedule.js'
-import type { Stream } from '../../types/stream/stream.js'
+import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { DeadLetter, Name, Page, Paging } from '../api.js'
 import { openGroup } from '../health/observation.js'
 import { stepwise } from '../health/stream-reader.js'
@@ -64,11 +64,12 @@ function idAfter(cursor: string | undefined, first: StreamId = ID_MIN): StreamId
   return cursor === undefined ? first : nextId(idFrom(cursor))
 }
 
-function entryFrom(stream: Stream, start: StreamId | undefined): WireSlice | undefined {
-  return start && stream.runsFrom(start, 1)[0]
+function entryFrom(stream: StreamValue, start: StreamId | undefined): WireSlice | undefined {
+  const [first] = start === undefined ? [] : stream.range(start, ID_MAX, 1)
+  return first
 }
 
-function entryUpTo(stream: Stream, end: StreamId | undefined): WireSlice | undefined {
+function entryUpTo(stream: StreamValue, end: StreamId | undefined): WireSlice | undefined {
   const [entry] = end === undefined ? [] : stream.rangeReverse(ID_MIN, end, 1)
   return entry
 }

@@ -3,7 +3,7 @@
 import { CorruptionError } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
 import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
-import type { Consumer, ConsumerGroup } from '../../types/stream/stream-api.js'
+import type { GroupConsumer, StreamGroup } from '../../types/stream/stream-api.js'
 import type { ConsumerInfo, GroupHealth, GroupPolicy, Page, StreamPolicy, StreamSummary } from '../api.js'
 import type { Diagnosis } from '../health/diagnosis.js'
 import { describeGroup, worstFirst } from '../health/diagnosis.js'
@@ -100,8 +100,8 @@ function* groupsOf(ctx: RequestContext, at: OpenStream): Task<GroupHealth[]> {
 }
 
 /** Those with the most pending entries. Of very many consumers, only owners of the first pending entries. */
-function consumersOf(group: ConsumerGroup, nowMs: number): ConsumerInfo[] {
-  const consumers = new Set<Consumer>(group.consumerCount <= VISITS_MAX ? group.consumers() : [])
+function consumersOf(group: StreamGroup, nowMs: number): ConsumerInfo[] {
+  const consumers = new Set<GroupConsumer>(group.consumerCount <= VISITS_MAX ? group.consumers() : [])
   let visits = 0
   for (const { owner } of consumers.size === 0 ? group.pendingRange(ID_MIN, ID_MAX) : []) {
     if (owner !== undefined) consumers.add(owner)

@@ -12,7 +12,7 @@ import type { Diagnosis } from './diagnosis.js'
 import { HealthIndex } from './health-index.js'
 import { observe, openGroup } from './observation.js'
 import type { OpenStream } from './observation.js'
-import { stepwise } from './stream-reader.js'
+import { isSameStream, stepwise } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
 
 const KEYS_PER_STEP = 64
@@ -55,7 +55,7 @@ export class GroupScanner {
       const { db, key, streamId } = diagnosis.observation
       if (!isVisible(db, key)) continue
       // Deleted streams stay indexed for a while. They may inflate the count, but not raise it from 0.
-      if (others === 0 && this.#reader.find(db, key)?.objectId !== streamId) continue
+      if (others === 0 && !isSameStream(this.#reader.find(db, key), streamId)) continue
       if (first.length < count) first.push(diagnosis)
       else others++
     }

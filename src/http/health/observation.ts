@@ -2,9 +2,10 @@
 
 import { unlessDamaged } from '../../base/errors.js'
 import { formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
+import { PACKED } from '../../keyspace/key-entry.js'
 import { Queue } from '../../types/stream/delivery/delivery-index.js'
-import type { ConsumerGroup } from '../../types/stream/groups/group.js'
-import type { Stream } from '../../types/stream/stream.js'
+import { ConsumerGroup } from '../../types/stream/stream-api.js'
+import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { stepwise } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
 
@@ -16,7 +17,7 @@ const TIMESTAMP_MIN_MS = Date.UTC(2000, 0)
 export interface OpenStream {
   readonly db: number
   readonly key: string
-  readonly stream: Stream
+  readonly stream: StreamValue
 }
 
 /** Names are latin1, and ages are as of `atMs`. */
@@ -48,7 +49,7 @@ export interface Observation {
 }
 
 /** The group with its consumers indexed. It is valid until the caller yields. */
-export function* openGroup(stream: Stream, name: string): Task<ConsumerGroup | undefined> {
+export function* openGroup(stream: StreamValue, name: string): Task<StreamGroup | undefined> {
   return yield* stepwise(stream, () => {
     const group = stream.group(name)
     // This may change the group, so it must not be interrupted.
@@ -58,12 +59,7 @@ export function* openGroup(stream: Stream, name: string): Task<ConsumerGroup | u
   })
 }
 
-export function observe(
-  reader: StreamReader,
-  at: OpenStream,
-  group: ConsumerGroup,
-  previous?: Observation,
-): Observation {
+export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup, previous?: Observation): Observation {
   const { db, key, stream } = at
   const atMs = reader.nowMs()
   const age = (sinceMs: number | undefined): number | null =>
@@ -71,9 +67,7 @@ export function observe(
   const { policy = {}, record, index } = group.delivery ?? {}
   const lag = group.lag()
   const position =
-    lag === 0
-      ? ''
-      : [stream.object.id, group.number, formatId(group.lastDeliveredId), Number(stream.entriesAdded) - lag].join()
+    lag === 0 ? '' : [formatId(group.lastDeliveredId), Number(stream.entriesAdded) - lag, identityOf(group)].join()
   const [first] = group.pendingRange(ID_MIN, ID_MAX)
   const deadLettered = record?.counter('dead-lettered') ?? 0
   const letters = deadLettered - (record?.counter('redriven') ?? 0)
@@ -82,7 +76,7 @@ export function observe(
     db,
     key,
     group: group.name,
-    streamId: stream.object.id,
+    streamId: stream.object?.id ?? PACKED,
     atMs,
     lag,
     pending: group.pendingCount,
@@ -105,15 +99,22 @@ export function observe(
   }
 }
 
+/** Tells a group with unread entries from an earlier one of its name. */
+function identityOf(group: StreamGroup): string {
+  return group instanceof ConsumerGroup
+    ? `${group.stream.object.id},${group.number}`
+    : formatId(group.firstUndeliveredId()!)
+}
+
 /** An entry whose ID is no time ages from when it was first observed. */
-function unreadSinceMs(group: ConsumerGroup, nowMs: number, unchanged: Observation | undefined): number {
+function unreadSinceMs(group: StreamGroup, nowMs: number, unchanged: Observation | undefined): number {
   if (unchanged !== undefined) return unchanged.atMs - (unchanged.oldestUnreadMs ?? 0)
   const { msHi, msLo } = group.firstUndeliveredId() ?? ID_MIN
   const ms = msHi * 2 ** 32 + msLo
   return ms < TIMESTAMP_MIN_MS ? nowMs : ms
 }
 
-function oldestDeliveryMs(group: ConsumerGroup): number | undefined {
+function oldestDeliveryMs(group: StreamGroup): number | undefined {
   if (group.pendingCount === group.releasedCount) return undefined
   let visits = 0
   for (const { owner, deliveredMs } of group.oldestUnheld(Number.MAX_SAFE_INTEGER)) {
@@ -123,12 +124,7 @@ function oldestDeliveryMs(group: ConsumerGroup): number | undefined {
   return undefined
 }
 
-function lastReadMs(
-  { executor }: StreamReader,
-  at: OpenStream,
-  group: ConsumerGroup,
-  nowMs: number,
-): number | undefined {
+function lastReadMs({ executor }: StreamReader, at: OpenStream, group: StreamGroup, nowMs: number): number | undefined {
   if (executor.runner.blocked.waitsOn(at.db, at.key).some(wait => wait.reader?.group === group.name)) return nowMs
   if (group.consumerCount === 0 || group.consumerCount > VISITS_MAX) return undefined
   let lastMs = 0
@@ -136,20 +132,17 @@ function lastReadMs(
   return lastMs
 }
 
-function countUnclaimed({ delivery, releasedCount }: ConsumerGroup): number {
+function countUnclaimed({ delivery, releasedCount }: StreamGroup): number {
   if (delivery === undefined) return releasedCount
   if (delivery.hasPolicy) return 0
   return Object.values(Queue).reduce<number>((count, queue) => count - delivery.index.length(queue), releasedCount)
 }
 
-function countTrimmed(stream: Stream, group: ConsumerGroup): number {
+function countTrimmed(stream: StreamValue, group: StreamGroup): number {
   if (group.pendingCount === 0 || stream.entriesAdded === stream.length) return 0
   const end = stream.length === 0 ? ID_MAX : (previousId(stream.firstId) ?? ID_MIN)
   const { delivery } = group
-  if (delivery?.index.hasPayloads !== true) {
-    const { from, to } = group.pendingSpan(ID_MIN, end, group.pendingCount)
-    return to - from
-  }
+  if (delivery?.index.hasPayloads !== true) return group.countPending(ID_MIN, end)
   // Redriven entries have their own copies, which must be read to tell. The result is then a lower bound.
   let [count, cost] = [0, 0]
   for (const { id } of group.pendingRange(ID_MIN, end)) {
@@ -163,7 +156,7 @@ function countTrimmed(stream: Stream, group: ConsumerGroup): number {
 function lengthOf(reader: StreamReader, db: number, key: string | undefined): number {
   const info = key === undefined ? undefined : reader.find(db, key)
   if (info === undefined) return 0
-  const length = unlessDamaged(() => (info.value as Stream).length, 0)
+  const length = unlessDamaged(() => (info.value as StreamValue).length, 0)
   info.release()
   return length
 }

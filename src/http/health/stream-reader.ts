@@ -4,9 +4,11 @@
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { hashSlot } from '../../base/hash-slot.js'
 import type { Executor } from '../../exec/executor.js'
+import { PACKED } from '../../keyspace/key-entry.js'
 import type { KeyInfo, Keyspace } from '../../keyspace/keyspace.js'
 import { PageMiss } from '../../storage/cache/page-misses.js'
-import type { Stream } from '../../types/stream/stream.js'
+import { PackedStream } from '../../types/stream/stream-api.js'
+import type { StreamValue } from '../../types/stream/stream-api.js'
 import { HttpError } from '../http-error.js'
 
 export type Task<T> = Generator<undefined, T, undefined>
@@ -74,15 +76,18 @@ export class StreamReader {
     db: number,
     key: string,
     afterwards: 'keep' | 'unload',
-    use: (stream: Stream) => Task<T>,
+    use: (stream: StreamValue) => Task<T>,
   ): Task<T | undefined> {
     const info = this.find(db, key)
     if (info === undefined) return undefined
     const { keyspace } = this
-    const exists = (): boolean => this.find(db, key)?.objectId === info.objectId
-    const stream = info.value as Stream
+    const exists = (): boolean => isSameStream(this.find(db, key), info.objectId)
+    const value = info.value as StreamValue
+    // A cursor is closed between commands.
+    const stream = value instanceof PackedStream ? value.copy() : value
+    if (info.isPacked && afterwards === 'unload') info.release()
     const task = use(stream)
-    stream.object.pin(false)
+    stream.object?.pin(false)
     try {
       do {
         const step = task.next()
@@ -92,10 +97,15 @@ export class StreamReader {
       return undefined
     } finally {
       cancel(task)
-      stream.object.unpin(false)
+      stream.object?.unpin(false)
       if (afterwards === 'unload' && this.available && this.keyspace === keyspace && exists()) info.release()
     }
   }
+}
+
+/** A packed stream has no id, and may be promoted, so it passes for any stream of its name. */
+export function isSameStream(found: KeyInfo | undefined, objectId: number): boolean {
+  return found !== undefined && (found.objectId === objectId || objectId === PACKED)
 }
 
 /** Runs the task's `finally` blocks. */
@@ -104,7 +114,7 @@ export function cancel(task: Task<unknown>): void {
 }
 
 /** Repeats `read`, which changes nothing, until the groups or consumers that it needs have been indexed. */
-export function* stepwise<T>({ rows }: Stream, read: () => T): Task<T> {
+export function* stepwise<T>({ rows }: StreamValue, read: () => T): Task<T> {
   for (;;) {
     try {
       return rows.misses.suspended(read, true)

@@ -116,11 +116,6 @@ export abstract class PageTree<K, P extends Page<K>> {
     return nodes[nodes.length - 1]
   }
 
-  /** Brings the way to the last page into the processor's cache, as far as it is in memory. Returns any number. */
-  prefetchLast(): number {
-    return this.lastIfLoaded()?.resident?.count ?? 0
-  }
-
   /** As last(), without a read. */
   lastIfLoaded(): PageNode<K, P> | undefined {
     return this.list.blocks.at(-1)?.body?.nodes.at(-1)

@@ -85,10 +85,6 @@ export class YoungTree<K, P extends Page<K>> implements TreeIdentity<K, P> {
     return this.last()
   }
 
-  prefetchLast(): number {
-    return this.last()?.resident?.count ?? 0
-  }
-
   /** Loaded if need be. */
   page(node: PageNode<K, P>): P {
     assert(node.resident !== undefined || !this.owner.unloaded, 'an unloaded value is not read')

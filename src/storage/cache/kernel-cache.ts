@@ -21,7 +21,7 @@ export class KernelCache {
   #diskReads = 0
 
   probablyHolds(table: Table): boolean {
-    return this.#streak >= (table === Table.Pages ? PAGE_STREAK : METADATA_STREAK)
+    return this.#streak >= (table === Table.Pages || table === Table.Records ? PAGE_STREAK : METADATA_STREAK)
   }
 
   /** A prefetch has completed. */

@@ -12,6 +12,7 @@ import type { DirtyRows } from './dirty-rows.js'
 import type { PageArena } from '../cache/page-arena.js'
 import type { ClockCache } from '../cache/page-cache.js'
 import type { DiskSpace } from '../disk/disk-space.js'
+import type { PackedStore } from '../packed/packed-store.js'
 import { Table } from '../row.js'
 import { encodePosition, POSITION_KEY } from '../lmdb/store-position.js'
 import type { StorePosition } from '../lmdb/store-position.js'
@@ -51,6 +52,7 @@ export interface CoordinatorParts extends CheckpointEvents {
   readonly ids: ObjectIds
   readonly cache: ClockCache
   readonly arena: PageArena
+  readonly packed: PackedStore
   /** Makes readers see the transaction that was just committed. */
   refreshReaders(): void
 }
@@ -97,7 +99,7 @@ export class CheckpointCoordinator {
     this.#snapshotSequence = position.sequence
     this.checkpoints = new Checkpoints(this.#checkpointHost(), parts.dirty, parts.writer, parts.clock, parts.log)
     this.backlog = new Backlog(this.#backlogHost(), parts.onRelieved ?? (() => undefined))
-    this.memory = new DirtyMemory(parts.dirty, parts.ids, parts.pageBytes)
+    this.memory = new DirtyMemory(parts.dirty, parts.ids, parts.pageBytes, parts.packed)
     this.throttle = new WriteThrottle({
       clock: parts.clock,
       poll: () => {
@@ -137,7 +139,7 @@ export class CheckpointCoordinator {
     const { bytes } = this.#parts.sink.journal
     // After a failed checkpoint, what was journaled before its snapshot point is still to be written.
     const journaled = checkpoints.lastOk ? bytes - this.#snapshotBytes : bytes
-    this.backlog.look(checkpoints.bytesHeld + this.#parts.dirty.bytes + journaled, bytes)
+    this.backlog.look(checkpoints.bytesHeld + this.#changes.bytes + journaled, bytes)
     const { disk } = this.#parts
     disk.journalCommitted(bytes)
     if (disk.writing) this.backlog.lookAtDisk(this.#diskCost(bytes), disk.checkpointBytes)
@@ -165,21 +167,43 @@ export class CheckpointCoordinator {
 
   /** The changes since the last snapshot point, as a share of the memory they may take. */
   get memoryRatio(): number {
-    const { sink, dirty, cache, disk } = this.#parts
-    if (sink.opened === undefined || dirty.count === 0) return 0
-    const journaled = Math.max(sink.opened.bytes + sink.opened.bufferedBytes - this.#snapshotBytes, 0)
-    const pinned = this.memory.pinnedRatio(journaled, this.checkpoints.bytesHeld > 0)
-    const transaction = this.memory.transactionRatio(journaled, disk.treeBytes, cache.bytesUsed + cache.heldBytes)
+    const { sink, disk } = this.#parts
+    if (sink.opened === undefined || !this.#isDirty) return 0
+    const growth = this.#rowGrowth(Math.max(sink.opened.bytes + sink.opened.bufferedBytes - this.#snapshotBytes, 0))
+    const pinned = this.memory.pinnedRatio(growth, this.checkpoints.bytesHeld > 0)
+    const transaction = this.memory.transactionRatio(growth, disk.treeBytes, this.#loadedRowBytes)
     return Math.max(pinned, transaction, this.overflow)
+  }
+
+  get #isDirty(): boolean {
+    return this.#parts.dirty.count > 0 || this.#parts.packed.dirtyBytes > 0
+  }
+
+  /** What is in memory, apart from packed records. */
+  get #loadedRowBytes(): number {
+    const { cache, packed } = this.#parts
+    return cache.bytesUsed + cache.heldBytes - packed.arena.usedBytes
+  }
+
+  /** What dirty rows may have grown by. Packed records are counted exactly, and may be most of what is journaled. */
+  #rowGrowth(journaledBytes: number): number {
+    return this.#parts.packed.dirtyBytes === 0 ? journaledBytes : Math.min(journaledBytes, this.#loadedRowBytes)
+  }
+
+  /** The dirty rows and packed records; those count as the pages that they fill. */
+  get #changes(): { count: number; bytes: number } {
+    const { dirty, packed, pageBytes } = this.#parts
+    return { count: dirty.count + Math.ceil(packed.dirtyBytes / pageBytes), bytes: dirty.bytes + packed.dirtyBytes }
   }
 
   /** After a failure replay goes on without checkpoints: a full disk must not prevent startup. */
   isDueInReplay(point: ReplayPoint, deferredBytes: number): boolean {
-    const { dirty, disk } = this.#parts
+    const { disk } = this.#parts
     if (!this.checkpoints.lastOk) return false
-    const journaled = point.bytes - this.#snapshotBytes + deferredBytes
-    if (this.memory.pinnedRatio(journaled) >= 1 || (this.overflow >= 1 && dirty.count > 0)) return true
-    return this.memory.transactionRatio(journaled, disk.treeBytes) >= 1
+    const journaled = point.bytes - this.#snapshotBytes
+    const growth = deferredBytes > 0 ? journaled + deferredBytes : this.#rowGrowth(journaled)
+    if (this.memory.pinnedRatio(growth) >= 1 || (this.overflow >= 1 && this.#isDirty)) return true
+    return this.memory.transactionRatio(growth, disk.treeBytes) >= 1
   }
 
   /** Resolves with whether it was committed, once its records are clean. */
@@ -210,6 +234,7 @@ export class CheckpointCoordinator {
     const { sink, ids, arena, cache, took } = this.#parts
     return {
       pageBytes: this.#parts.pageBytes,
+      packed: this.#parts.packed,
       canCut: () =>
         this.#replayPoint !== undefined || (sink.opened?.betweenTicks === true && sink.staging.holders === 0),
       hasNews: () => this.#replayPoint !== undefined || this.#hasChanges(),
@@ -259,26 +284,27 @@ export class CheckpointCoordinator {
   /** Whether so much has changed that a checkpoint should start before its time. */
   #isDue(): boolean {
     if (this.checkpoints.running || !this.checkpoints.lastOk) return false
-    const { sink, dirty, cache } = this.#parts
+    const { sink, cache } = this.#parts
     const { nextSequence, bytes } = sink.journal
     if (this.#diskCost(bytes) >= this.#parts.disk.checkpointBytes || this.memoryRatio >= DUE_RATIO) return true
     const sizes = { bytesUsed: cache.bytesUsed, bytesMax: this.memory.limits.cacheTriggerBytes ?? cache.bytesMax }
-    return isTriggered(this.triggers, dirty, nextSequence - this.#snapshotSequence, bytes, this.checkpoints, sizes)
+    const records = nextSequence - this.#snapshotSequence
+    return isTriggered(this.triggers, this.#changes, records, bytes, this.checkpoints, sizes)
   }
 
   #hasChanges(): boolean {
-    const { sink, dirty, ids } = this.#parts
+    const { sink, dirty, ids, packed } = this.#parts
     const { nextSequence, writeFault } = sink.journal
     // A failed checkpoint moved the snapshot sequence as well, but its records are dirty again.
     if (nextSequence !== this.#snapshotSequence || writeFault !== undefined) return true
     // Only a commit ends a failure, or resumes the deletion of dropped objects after a start.
     if (!this.checkpoints.lastOk || (ids.retiredCount > 0 && this.checkpoints.completed === 0)) return true
-    return dirty.count > 0 || ids.queuedCount > 0 || ids.next !== this.#position.nextId
+    return dirty.count > 0 || packed.hasChanges || ids.queuedCount > 0 || ids.next !== this.#position.nextId
   }
 
   #diskCost(journalBytes: number): number {
-    const { disk, dirty } = this.#parts
-    return disk.checkpointCost(dirty.bytes + journalBytes, dirty.count)
+    const { disk, dirty, packed } = this.#parts
+    return disk.checkpointCost(dirty.bytes + packed.dirtyBytes + journalBytes, dirty.count + packed.table.changedRows)
   }
 
   /** On a full disk checkpoints follow each other closely: a deletion frees space only once it is in one. */
@@ -304,7 +330,8 @@ export class CheckpointCoordinator {
   }
 
   #snapshot(): readonly ExtraRow[] {
-    const { sink, arena, ids, onCut } = this.#parts
+    const { sink, arena, ids, onCut, packed, disk } = this.#parts
+    packed.singlePages = disk.fault !== undefined
     const point = this.#replayPoint
     sink.staging.cuts++
     arena.lend()

@@ -12,6 +12,7 @@ import type { CheckpointThread } from './checkpoint-thread.js'
 import type { WriterReply } from './checkpoint-writer.js'
 import type { Cut, DirtyRows } from './dirty-rows.js'
 import type { Reclaimed } from '../lmdb/retirement.js'
+import type { PackedStore } from '../packed/packed-store.js'
 import { PackBuilder } from './row-pack.js'
 import { LMDB_PAGE_BYTES, Table } from '../row.js'
 import type { Row, RowImage } from '../row.js'
@@ -28,6 +29,7 @@ const SLICES_AT_ONCE_MAX = 25
 /** Rows between two looks at the clock. */
 const ROWS_PER_LOOK = 4
 const CLEAN_ROWS_PER_LOOK = 250
+const SETTLED_RECORDS_PER_LOOK = 1000
 /** Rows of dropped objects that one checkpoint deletes. */
 const RECLAIM_ROWS_PER_RUN = 2000
 const RECLAIM_PAUSE_MS = 100
@@ -46,6 +48,7 @@ export type CheckpointWork = 'checkpoint-cut' | 'checkpoint-slice'
 export interface CheckpointHost {
   /** Of the store's file. */
   readonly pageBytes?: number
+  readonly packed?: PackedStore
   /** True when a cut may be made now. */
   canCut(): boolean
   /** False when a checkpoint would change nothing. */
@@ -99,10 +102,14 @@ export class Checkpoints {
   readonly #log: Log
   readonly #pack: PackBuilder
   #cut: Cut | undefined
+  /** Encodes the packed records of the cut; undefined once that is done. */
+  #packedSteps: Iterator<void> | undefined
   /** What onCut() gave and is not sent yet: the rows of a FLUSHALL are many. */
   #extras: ExtraRow[] = []
   /** Of the running one's keys and values. */
-  #packedBytes = 0
+  #sentBytes = 0
+  /** Of those, the rows of shared blocks. */
+  #sharedBytes = 0
   #wanted = false
   /** A cut was made and its fate is not known yet. */
   #joinable = false
@@ -143,7 +150,7 @@ export class Checkpoints {
 
   /** Bytes of rows that the running checkpoint still holds back from eviction. */
   get bytesHeld(): number {
-    return this.#cut?.bytes ?? 0
+    return (this.#cut?.bytes ?? 0) + (this.#host.packed?.cutBytes ?? 0)
   }
 
   /** Resolves when everything executed until now is in a committed checkpoint. Rejects with the reason of a failure. */
@@ -197,7 +204,8 @@ export class Checkpoints {
     this.#joinable = true
     this.#startedUs = this.#clock.monotonicUs()
     this.#cut = this.#dirty.cut()
-    this.#packedBytes = 0
+    this.#packedSteps = this.#host.packed?.cut().encoding((table, key, value) => this.#put(table, key, value))
+    this.#sentBytes = this.#sharedBytes = 0
     void this.#thread.begin().then(reply => this.#over(reply))
     this.#extras = [...this.#host.onCut()]
     this.#sliceOverUs = this.#clock.monotonicUs()
@@ -224,12 +232,13 @@ export class Checkpoints {
     }
     this.#sliceOverUs = this.#clock.monotonicUs()
     this.#host.took('checkpoint-slice', this.#sliceOverUs - fromUs)
-    if (!cut.allEncoded || this.#extras.length > 0) {
+    if (!cut.allEncoded || this.#extras.length > 0 || this.#packedSteps !== undefined) {
       setImmediate(() => this.#encodeSlice())
       return
     }
     this.#dirty.encoded()
-    this.#host.onEncoded(Math.min(this.#packedBytes, cut.rows.length * (this.#host.pageBytes ?? LMDB_PAGE_BYTES)))
+    const rowPagesBytes = cut.rows.length * (this.#host.pageBytes ?? LMDB_PAGE_BYTES)
+    this.#host.onEncoded(Math.min(this.#sentBytes - this.#sharedBytes, rowPagesBytes))
     this.#thread.send(this.#pack.take(), 'commit', RECLAIM_ROWS_PER_RUN)
   }
 
@@ -243,16 +252,25 @@ export class Checkpoints {
     for (let rows = 1; bytesLeft > 0; rows++) {
       const extra = this.#extras.pop()
       if (extra !== undefined) this.#put(extra.table, extra.key, extra.value)
-      else if (cut.allEncoded) return
-      else cut.encodeNext(put)
+      else if (!cut.allEncoded) cut.encodeNext(put)
+      else if (this.#packedSteps === undefined) return
+      else bytesLeft -= this.#encodePacked(this.#packedSteps)
       if (rows % ROWS_PER_LOOK === 0 && this.#clock.monotonicUs() >= untilUs) return
     }
+  }
+
+  /** Takes one step, and returns the bytes that it sent. */
+  #encodePacked(steps: Iterator<void>): number {
+    const before = this.#sentBytes
+    if (steps.next().done === true) this.#packedSteps = undefined
+    this.#sharedBytes += this.#sentBytes - before
+    return this.#sentBytes - before
   }
 
   #put(table: Table, key: Buffer, value: RowImage | undefined): void {
     if (this.#pack.isFullFor(key.length, value?.length ?? 0)) this.#thread.send(this.#pack.take(), 'more')
     this.#pack.add(table, key, value)
-    this.#packedBytes += key.length + (value?.length ?? 0)
+    this.#sentBytes += key.length + (value?.length ?? 0)
   }
 
   #over(reply: WriterReply): void {
@@ -272,8 +290,11 @@ export class Checkpoints {
 
   #failed(reason: string, isFatal = false): void {
     this.#extras = []
-    if (this.#cut !== undefined) this.#dirty.giveBack(this.#cut)
-    this.#cut = undefined
+    if (this.#cut !== undefined) {
+      this.#dirty.giveBack(this.#cut)
+      this.#host.packed?.giveBack()
+    }
+    this.#cut = this.#packedSteps = undefined
     this.running = false
     this.failure = reason
     this.#host.onFailed()
@@ -287,8 +308,8 @@ export class Checkpoints {
   #cleanSlice(): void {
     if (this.#closed) return
     const fromUs = this.#clock.monotonicUs()
-    let more = this.#cut?.cleanSome(CLEAN_ROWS_PER_LOOK)
-    while (more && this.#clock.monotonicUs() - fromUs < SLICE_US) more = this.#cut?.cleanSome(CLEAN_ROWS_PER_LOOK)
+    let more = this.#cleanSome()
+    while (more && this.#clock.monotonicUs() - fromUs < SLICE_US) more = this.#cleanSome()
     this.#host.onCleaned()
     this.#host.took('checkpoint-slice', this.#clock.monotonicUs() - fromUs)
     if (more) {
@@ -303,6 +324,12 @@ export class Checkpoints {
     }
     if (this.#nextWaiters.length > 0) this.#wanted = true
     setImmediate(() => this.startIfWanted())
+  }
+
+  /** True while there is more. */
+  #cleanSome(): boolean {
+    const hasPacked = this.#host.packed?.settleSome(SETTLED_RECORDS_PER_LOOK) === true
+    return this.#cut?.cleanSome(CLEAN_ROWS_PER_LOOK) === true || hasPacked
   }
 
   /** A run without a cut: only deletes rows of dropped objects. */

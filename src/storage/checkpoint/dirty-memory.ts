@@ -1,6 +1,7 @@
 // Estimates the memory that the changes since the last snapshot point need: on the main thread until they are clean,
 // and in the LMDB transaction that writes them.
 
+import type { PackedStore } from '../packed/packed-store.js'
 import { Table, TABLE_COUNT } from '../row.js'
 import type { DirtyRows } from './dirty-rows.js'
 import type { ObjectIds } from './object-ids.js'
@@ -28,6 +29,7 @@ export class DirtyMemory {
   readonly #dirty: DirtyRows
   readonly #ids: ObjectIds
   readonly #pageBytes: number
+  readonly #packed: Pick<PackedStore, 'dirtyBytes'>
   /** By table: records that may each lie in a different LMDB page. */
   readonly #scattered = new Float64Array(TABLE_COUNT)
   #classified = 0
@@ -37,7 +39,8 @@ export class DirtyMemory {
   #pinnedBytes = 0
 
   /** @param pageBytes of the store's file */
-  constructor(dirty: DirtyRows, ids: ObjectIds, pageBytes: number) {
+  constructor(dirty: DirtyRows, ids: ObjectIds, pageBytes: number, packed = { dirtyBytes: 0 }) {
+    this.#packed = packed
     this.#pageBytes = pageBytes
     this.#dirty = dirty
     this.#ids = ids
@@ -56,7 +59,7 @@ export class DirtyMemory {
    */
   pinnedRatio(journaledBytes: number, isRunning = false): number {
     const overhead = (this.#dirty.count + this.#ids.queuedCount) * RECORD_OVERHEAD_BYTES
-    this.#pinnedBytes = this.#recordBytes(journaledBytes) + overhead
+    this.#pinnedBytes = this.#recordBytes(journaledBytes) + overhead + this.#packed.dirtyBytes
     const limit = this.limits.pinnedBytes
     const taken = isRunning ? Math.min(this.#snapshotPinnedBytes / limit, CHECKPOINT_SHARE) : 0
     return this.#pinnedBytes / (limit * Math.min(1 - taken, CHECKPOINT_SHARE))
@@ -73,7 +76,8 @@ export class DirtyMemory {
     const slack = Math.min(journaledBytes, records) * PAGE_SLACK
     const small = Math.min(records + slack, this.#dirty.count * this.#pageBytes)
     const { transactionBytes, retainedBytes = Infinity } = this.limits
-    return Math.max((copied + Math.max(records, small)) / transactionBytes, (copied + small) / retainedBytes)
+    const all = copied + Math.max(records, small) + this.#packed.dirtyBytes
+    return Math.max(all / transactionBytes, (copied + small) / retainedBytes)
   }
 
   #recordBytes(journaledBytes: number): number {

@@ -203,7 +203,7 @@ export class DiskSpace {
     this.#hasDroppedRows = space.tables[Table.Retired].rows > 0
     this.#store = space
     this.treeBytes = space.treeBytes
-    this.#flushBytes = keys.bytes + keys.rows * MARKER_BYTES
+    this.#flushBytes = keys.bytes + keys.rows * MARKER_BYTES + space.treeBytes[Table.Live]
   }
 
   #update(): void {

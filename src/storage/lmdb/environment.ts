@@ -62,6 +62,18 @@ type TableOf = Database<Buffer, Buffer> & {
   getBinary(key: Buffer, options: { readonly transaction: ReadTransaction } | undefined): Buffer | undefined
 }
 
+/** 'pooled' is as in Rows.read(). A function verifies the part that it needs, of a row that is only borrowed. */
+export type ReadMode = ReadTransaction | 'pooled' | ((row: Buffer) => boolean)
+
+/** Stands in for a table that a store of an earlier format lacks, where it cannot be created. */
+const ABSENT_TABLE = {
+  getBinary: () => undefined,
+  getBinaryFast: () => undefined,
+  getRange: () => [],
+  getKeys: () => [],
+  getStats: (): TreeStats => ({ treeBranchPageCount: 0, treeLeafPageCount: 0, overflowPages: 0, entryCount: 0 }),
+} as unknown as TableOf
+
 export type Tables = readonly TableOf[]
 
 export class Environment {
@@ -138,6 +150,7 @@ export class Environment {
         if (isCorruption(error)) throw damaged(message)
         throw new StoreError(`The store ${this.#folder} cannot be opened: ${message}.`)
       }
+      if (opened === undefined && table >= Table.Records) return ABSENT_TABLE
       if (opened === undefined) throw damaged('it is missing')
       return opened
     })
@@ -152,7 +165,7 @@ export class Environment {
   }
 
   /** As Rows.read(); of an older state with a transaction. @throws CorruptionError, StoreError */
-  read(table: Table, key: Buffer, mode?: ReadTransaction | 'pooled'): Buffer | undefined {
+  read(table: Table, key: Buffer, mode?: ReadMode): Buffer | undefined {
     if (!this.#guarded) return this.#readOnce(table, key, mode)
     try {
       const value = this.#readOnce(table, key, mode)
@@ -171,15 +184,18 @@ export class Environment {
     }
   }
 
-  #readOnce(table: Table, key: Buffer, mode?: ReadTransaction | 'pooled'): Buffer | undefined {
+  #readOnce(table: Table, key: Buffer, mode?: ReadMode): Buffer | undefined {
     let value: Buffer | undefined
     try {
       if (mode === 'pooled') value = pooledCopy(this.tables[table].getBinaryFast(key))
+      else if (typeof mode === 'function') value = plainView(this.tables[table].getBinaryFast(key))
       else value = this.tables[table].getBinary(key, mode && { transaction: mode })
     } catch (error) {
       throw this.#unreadable(table, key, error)
     }
-    return value === undefined ? undefined : checkedValue(table, key, value)
+    if (value === undefined || typeof mode !== 'function') return value && checkedValue(table, key, value)
+    if (!mode(value)) throw unsound(table, key)
+    return value
   }
 
   #unreadable(table: Table, key: Buffer | undefined, error: unknown): unknown {
@@ -349,13 +365,19 @@ function pooledCopy(borrowed: Uint8Array | undefined): Buffer | undefined {
   return copy
 }
 
+/** Of the same buffer, without a copy. */
+function plainView(borrowed: Uint8Array | undefined): Buffer | undefined {
+  return borrowed && Buffer.from(borrowed.buffer, borrowed.byteOffset, borrowed.length)
+}
+
 function pagesOf(stats: TreeStats): number {
   return stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages
 }
 
 function checkedValue(table: Table, key: Buffer, value: Buffer): Buffer {
   const length = value.length - VALUE_CRC_BYTES
-  if (length < 0 || value.readUInt32LE(length) !== crc32c(value, 0, length)) {
+  // The records of a shared block are verified one by one, so that a bad byte costs one key.
+  if (length < 0 || (table !== Table.Records && value.readUInt32LE(length) !== crc32c(value, 0, length))) {
     throw unsound(table, key)
   }
   return value.subarray(0, length)

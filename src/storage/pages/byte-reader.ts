@@ -55,6 +55,10 @@ export class ByteReader {
     return this.bytes.latin1Slice(at, at + length)
   }
 
+  skipSized(): void {
+    this.#take(this.varint())
+  }
+
   /** @throws CorruptionError when there is more */
   end(): void {
     if (this.#at !== this.bytes.length) throw new CorruptionError(`${this.what} has bytes behind its end`)

@@ -23,7 +23,6 @@ import { WireIndex } from './wire-index.js'
 export const WIRE_BODY_BYTES_MAX = bodyBytesFilling(4)
 /** Few sizes: among free pieces of all sizes the allocator searches for tens of milliseconds. */
 const CAPACITIES = [256, 512, 1024, 2048, 4096, 8192, WIRE_BODY_BYTES_MAX]
-const LINE_BYTES = 64
 const OBJECT_BYTES = 200
 const RELEASED = -1
 const NO_BYTES = Buffer.alloc(0)
@@ -84,13 +83,6 @@ export class WirePage implements Page<StreamId> {
   /** Whether it also fits without the page taking more memory. */
   hasRoom(fieldBytes: number): boolean {
     return this.used + ENTRY_HEADER_BYTES_MAX + fieldBytes <= this.#limit && this.fits(fieldBytes)
-  }
-
-  /** Brings the place of the next entry into the processor's cache. Returns any number. */
-  prefetch(): number {
-    const bytes = this.#bytes
-    const at = this.used
-    return at + 2 * LINE_BYTES < this.#limit ? bytes[at] ^ bytes[at + LINE_BYTES] ^ bytes[at + 2 * LINE_BYTES] : 0
   }
 
   /** Makes room for a body of `bytes` at once, so that it is not copied from buffer to buffer while it grows. */

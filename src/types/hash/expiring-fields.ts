@@ -1,15 +1,16 @@
 // The fields of a hash of which some expire: one of the two forms of a hash, and beside it the expiries, in the form of
 // a sorted set of the same size: by field for look-ups, by time for what is due. Made at the first expiry a hash is
-// given, so that hashes without pay nothing. Used by: hash-value.
+// given, so that hashes without pay nothing.
 // Invariants: (1) every field with an expiry is one of the fields; (2) expiries are packed exactly while fields are.
 
 import { CorruptionError } from '../../base/errors.js'
+import type { PackedRecord } from '../../storage/packed/packed-record.js'
+import { skipLength } from '../../storage/pages/length-prefix.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../storage/pages/byte-writer.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
-import type { StoreObject } from '../../storage/row.js'
-import type { Rows } from '../../storage/rows.js'
-import type { Trees } from '../collection-value.js'
+import type { TreeHome, Trees } from '../collection-value.js'
+import { COLLECTION, recordOf, skipSized } from '../compact-record.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import { FORM } from '../hashed/fields.js'
 import type { Content, Fields, Form } from '../hashed/fields.js'
@@ -18,13 +19,6 @@ import { PackedScores } from '../zset/packed-scores.js'
 import { ScoreTree } from '../zset/score-tree.js'
 import { ZSET_FORM } from '../zset/scored-members.js'
 import type { ScoredMembers } from '../zset/scored-members.js'
-
-/** Where trees of a hash are made. */
-export interface TreeHome {
-  readonly rows: Rows
-  readonly object: StoreObject
-  readonly touchHead: () => void
-}
 
 export class ExpiringFields implements Fields {
   readonly #expiries: ScoredMembers & { encode(): Buffer }
@@ -36,24 +30,38 @@ export class ExpiringFields implements Fields {
     this.#expiries = expiries
   }
 
-  /** Fields of which none expires yet. */
-  static of(fields: PackedFields | FieldTree, home: TreeHome): ExpiringFields {
-    if (fields instanceof PackedFields) return new ExpiringFields(fields, new PackedScores(ZSET_FORM.packed))
-    return new ExpiringFields(fields, ScoreTree.create(home.rows, home.object, home.touchHead))
+  /** Fields of which none expires yet. @param home is asked only for trees */
+  static of(fields: PackedFields | FieldTree, home: () => TreeHome): ExpiringFields {
+    if (fields instanceof PackedFields) {
+      // Both parts are copies, since one record holds them together.
+      return new ExpiringFields(new PackedFields(fields.record.copy()), PackedScores.empty(ZSET_FORM.packed))
+    }
+    const { rows, object, touchHead } = home()
+    return new ExpiringFields(fields, ScoreTree.create(rows, object, touchHead))
   }
 
-  /** @param bytes what encode() gave. @throws CorruptionError */
-  static decode(form: Form, bytes: Buffer, home: TreeHome, what: string): ExpiringFields {
-    const { rows, object, touchHead } = home
+  /** Copies of both parts of a record that is known to be well formed. */
+  static unpack({ bytes, at }: PackedRecord): ExpiringFields {
+    const part = (form: number, from: number): PackedRecord =>
+      recordOf(form, bytes.subarray(skipLength(bytes, from), skipSized(bytes, from)))
+    const isListpack = bytes[at + COLLECTION.FORM] === FORM.expiringListpack
+    return new ExpiringFields(
+      new PackedFields(part(isListpack ? FORM.listpack : FORM.packed, at + COLLECTION.BODY)),
+      new PackedScores(part(ZSET_FORM.packed, skipSized(bytes, at + COLLECTION.BODY))),
+    )
+  }
+
+  /** @param bytes what encode() gave @param home given exactly for the form with trees @throws CorruptionError */
+  static decode(form: Form, bytes: Buffer, home: TreeHome | undefined, what: string): ExpiringFields {
     const reader = new ByteReader(bytes, what)
     const fieldBytes = reader.sized()
     const expiryBytes = reader.sized()
     reader.end()
     const whole =
-      form === FORM.expiringTree
+      home !== undefined
         ? new ExpiringFields(
-            FieldTree.decode(rows, object, touchHead, fieldBytes),
-            ScoreTree.decode(rows, object, touchHead, expiryBytes, what),
+            FieldTree.decode(home.rows, home.object, home.touchHead, fieldBytes),
+            ScoreTree.decode(home.rows, home.object, home.touchHead, expiryBytes, what),
           )
         : new ExpiringFields(
             PackedFields.decode(form === FORM.expiringListpack ? FORM.listpack : FORM.packed, fieldBytes, what),
@@ -70,7 +78,7 @@ export class ExpiringFields implements Fields {
   }
 
   /** These expiries beside the same fields in another form. */
-  moved(fields: PackedFields | FieldTree, home: TreeHome): ExpiringFields {
+  moved(fields: PackedFields | FieldTree, home: () => TreeHome): ExpiringFields {
     if (fields === this.fields || fields instanceof PackedFields) return this
     const moved = ExpiringFields.of(fields, home)
     this.#expiries.some((field, atMs) => {
@@ -78,6 +86,10 @@ export class ExpiringFields implements Fields {
       return false
     })
     return moved
+  }
+
+  keep(): void {
+    for (const part of [this.fields as Fields, this.#expiries]) part.record?.detach(true)
   }
 
   /** Visits the expiries that can be read, some of them twice. */

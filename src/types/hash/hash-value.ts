@@ -1,17 +1,19 @@
-// A hash: fields with values, of which some may expire. Used by: commands, types, database (what is due).
+// A hash: fields with values, of which some may expire.
 // Its forms only ever change in one direction: listpack (small in Redis' eyes), packed (small in ours), tree; and each
 // of them, once a field was given an expiry, to the same with expiries.
 
 import { CorruptionError } from '../../base/errors.js'
+import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
+import type { TreeHome } from '../collection-value.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import { FORM } from '../hashed/fields.js'
-import type { Content, Fields, Form } from '../hashed/fields.js'
+import type { Content, Fields } from '../hashed/fields.js'
 import { FieldsValue } from '../hashed/fields-value.js'
-import { PackedFields } from '../hashed/packed-fields.js'
+import { FIELD_BYTES, PackedFields } from '../hashed/packed-fields.js'
+import { packedBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import { ExpiringFields } from './expiring-fields.js'
-import type { TreeHome } from './expiring-fields.js'
 
 /** Up to where a hash is a listpack: hash-max-listpack-entries and hash-max-listpack-value. */
 export interface ListpackLimits {
@@ -27,13 +29,11 @@ export class HashValue extends FieldsValue {
 
   /** A new, empty hash, for a caller who adds to it at once. */
   static create(rows: Rows): HashValue {
-    const hash = new HashValue(rows, rows.newId(), new PackedFields(FORM.listpack))
-    rows.touchNew(hash)
-    return hash
+    return new HashValue(rows).asNew(PackedFields.empty(FORM.listpack))
   }
 
   static stored(rows: Rows, objectId: number): HashValue {
-    return new HashValue(rows, objectId, undefined)
+    return new HashValue(rows).asStored(objectId)
   }
 
   get encoding(): string {
@@ -58,13 +58,14 @@ export class HashValue extends FieldsValue {
       if (!keepsExpiry) expiring?.persist(field)
       return fields.set(field, value)
     }
-    this.willChange(whole)
+    const growth = this.#growthOf(fields, field, value)
+    this.willChange(whole, growth + FIELD_BYTES)
     if (!keepsExpiry) expiring?.persist(field)
-    const target = this.#formFor(fields, field, value, limits)
+    const target = this.#formFor(fields, field, value, growth, limits)
     const isNew = target.set(field, value)
     const tooMany = target.form === FORM.listpack && target.count > limits.entriesMax
     const settled = tooMany ? this.#unlisted(target as PackedFields, 0) : target
-    this.didChange(expiring === undefined ? settled : expiring.moved(settled, this.#home))
+    this.didChange(expiring === undefined ? settled : expiring.moved(settled, () => this.home))
     return isNew
   }
 
@@ -88,7 +89,7 @@ export class HashValue extends FieldsValue {
   setExpiry(field: string, atMs: number): void {
     const before = this.contents
     this.willChange(before)
-    const whole = before instanceof ExpiringFields ? before : ExpiringFields.of(this.#plain, this.#home)
+    const whole = before instanceof ExpiringFields ? before : ExpiringFields.of(this.#plain, () => this.home)
     whole.setExpiry(field, atMs)
     this.didChange(whole)
   }
@@ -124,21 +125,30 @@ export class HashValue extends FieldsValue {
     return this.fields as PackedFields | FieldTree
   }
 
-  get #home(): TreeHome {
-    return { rows: this.rows, object: this.object, touchHead: this.touchHead }
+  /** What setting the field adds at most. Near a limit, a value that it replaces is taken into account. */
+  #growthOf(fields: PackedFields, field: string, value: Content): number {
+    const bytes = field.length + value.length
+    const isFar = fields.hasRoom(bytes) && fields.memoryBytes + bytes + FIELD_BYTES <= packedBytesMax(this.rows)
+    return isFar ? bytes : bytes - fields.bytesOf(field)
   }
 
   /** `fields`, or what they must become to take the field. */
-  #formFor(fields: PackedFields, field: string, value: Content, limits: ListpackLimits): PackedFields | FieldTree {
+  #formFor(
+    fields: PackedFields,
+    field: string,
+    value: Content,
+    growth: number,
+    limits: ListpackLimits,
+  ): PackedFields | FieldTree {
     const { valueBytesMax } = limits
     if (fields.form === FORM.listpack && field.length <= valueBytesMax && value.length <= valueBytesMax) return fields
-    return this.#unlisted(fields, field.length + value.length)
+    return this.#unlisted(fields, growth)
   }
 
   /** A hashtable in Redis' eyes, in the form that has room for another `bytes`. */
   #unlisted(fields: PackedFields, bytes: number): PackedFields | FieldTree {
     fields.form = FORM.packed
-    if (fields.hasRoom(bytes)) return fields
+    if (fields.hasRoom(bytes, packedBytesMax(this.rows))) return fields
     const tree = this.makeTree()
     fields.some((field, value) => {
       tree.set(field, value)
@@ -147,10 +157,8 @@ export class HashValue extends FieldsValue {
     return tree
   }
 
-  copy(): HashValue {
-    const twin = HashValue.create(this.rows)
-    twin.copyFrom(this)
-    return twin
+  protected blank(): HashValue {
+    return new HashValue(this.rows)
   }
 
   salvaged(step: () => void): HashValue | undefined {
@@ -183,13 +191,19 @@ export class HashValue extends FieldsValue {
     }
   }
 
-  protected override copyOfTrees(fields: Fields): Fields {
-    return fields instanceof ExpiringFields ? ExpiringFields.copyOf(fields, this.#home) : super.copyOfTrees(fields)
+  protected override copyOfTrees(fields: Fields, home: TreeHome): Fields {
+    return fields instanceof ExpiringFields ? ExpiringFields.copyOf(fields, home) : super.copyOfTrees(fields, home)
+  }
+
+  protected cursorOverOther(record: PackedRecord): Fields {
+    return ExpiringFields.unpack(record)
   }
 
   protected decodeOther(form: number, bytes: Buffer, what: string): Fields {
-    if (form === FORM.expiringTree || form === FORM.expiringPacked || form === FORM.expiringListpack) {
-      return ExpiringFields.decode(form as Form, bytes, this.#home, what)
+    if (form === FORM.expiringTree && this.object !== undefined)
+      return ExpiringFields.decode(form, bytes, this.home, what)
+    if (form === FORM.expiringPacked || form === FORM.expiringListpack) {
+      return ExpiringFields.decode(form, bytes, undefined, what)
     }
     throw new CorruptionError(`${what} has the unknown form ${form}`)
   }
@@ -204,4 +218,5 @@ export const hashType: TypeSpec = {
   name: 'hash',
   code: 5,
   load: (rows, objectId) => HashValue.stored(rows, objectId),
+  unpack: (rows, record) => new HashValue(rows).asPacked(record),
 }

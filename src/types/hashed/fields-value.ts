@@ -1,8 +1,10 @@
-// A hash or a set: a collection of fields. Used by: hash/hash-value, set/set-value. Uses: collection-value (residency),
-// the forms (packed-fields, field-tree).
+// A hash or a set: a collection of fields.
 
 import { assert } from '../../base/assert.js'
+import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import { CollectionValue } from '../collection-value.js'
+import type { TreeHome } from '../collection-value.js'
+import { formOf } from '../compact-record.js'
 import type { LongRead } from '../long-read.js'
 import { FieldTree } from './field-tree.js'
 import type { VisitField } from './field-tree.js'
@@ -13,6 +15,9 @@ import { PackedFields } from './packed-fields.js'
 export abstract class FieldsValue extends CollectionValue<Fields> {
   /** Decodes a form other than those that both types have. @throws CorruptionError */
   protected abstract decodeOther(form: number, bytes: Buffer, what: string): Fields
+
+  /** As cursorOver(), of such a form. */
+  protected abstract cursorOverOther(record: PackedRecord): Fields
 
   has(field: string): boolean {
     return this.fields.has(field)
@@ -75,17 +80,25 @@ export abstract class FieldsValue extends CollectionValue<Fields> {
   }
 
   protected makeTree(): FieldTree {
-    return FieldTree.create(this.rows, this.object, this.touchHead)
+    const { rows, object, touchHead } = this.home
+    return FieldTree.create(rows, object, touchHead)
   }
 
-  protected copyOfTrees(fields: Fields): Fields {
+  protected copyOfTrees(fields: Fields, { rows, object, touchHead }: TreeHome): Fields {
     assert(fields instanceof FieldTree, 'of these forms one is a tree')
-    return FieldTree.copyOf(fields, this.rows, this.object, this.touchHead)
+    return FieldTree.copyOf(fields, rows, object, touchHead)
   }
 
   protected decode(form: number, bytes: Buffer, what: string): Fields {
-    if (form === FORM.tree) return FieldTree.decode(this.rows, this.object, this.touchHead, bytes)
+    if (form === FORM.tree && this.object !== undefined) {
+      return FieldTree.decode(this.rows, this.object, this.home.touchHead, bytes)
+    }
     if (form === FORM.packed || form === FORM.listpack) return PackedFields.decode(form, bytes, what)
     return this.decodeOther(form, bytes, what)
+  }
+
+  protected cursorOver(record: PackedRecord): Fields {
+    const form = formOf(record)
+    return form === FORM.packed || form === FORM.listpack ? new PackedFields(record) : this.cursorOverOther(record)
   }
 }

@@ -1,105 +1,156 @@
-// The small form of a hash or set: fields in the order they came, in the head row. `listpack` is what Redis packs too
-// and names so; `packed` is what Redis calls a hashtable already, kept together here because pages of its own would
-// cost more. Used by: fields-value.
+// The compact form of a hash or set: a varint count, then each field and its value behind their lengths, in the order
+// they came. `listpack` is what Redis packs too and names so; `packed` is what Redis calls a hashtable already, kept
+// together here because pages of its own would cost more.
 
 import { CorruptionError } from '../../base/errors.js'
+import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
-import { ByteWriter } from '../../storage/pages/byte-writer.js'
-import { FORM } from './fields.js'
+import { lengthAt } from '../../storage/pages/length-prefix.js'
+import {
+  COLLECTION,
+  compactBytesMax,
+  countOf,
+  firstItemAt,
+  formOf,
+  isSizedText,
+  NO_ITEMS,
+  putSized,
+  recordOf,
+  setCount,
+  setForm,
+  sizedBytes,
+  sizedText,
+  skipSized,
+} from '../compact-record.js'
+import type { FORM } from './fields.js'
 import type { Content, Fields } from './fields.js'
-import { TextMap } from './text-map.js'
 
-/** A form that Redis does not bound is packed up to here; the row fits one page of LMDB. */
-const BYTES_MAX = 3_900
+/** Fields are searched one by one. */
 const COUNT_MAX = 256
-/** Lengths and the like around a field on the disk, at most for short ones. */
-const FIELD_BYTES = 3
-/** Two strings and their places in memory, about. */
-const FIELD_MEMORY_BYTES = 75
-/** What holds them, as measured. */
-const MAP_BYTES = 100
+/** The two lengths around a field, at most for short ones. */
+export const FIELD_BYTES = 4
+const ABSENT = -1
+
+export type PackedForm = typeof FORM.packed | typeof FORM.listpack
 
 export class PackedFields implements Fields {
-  readonly #values = new TextMap()
-  /** Bytes of names and values. */
-  #bytes = 0
+  count: number
 
-  constructor(public form: typeof FORM.packed | typeof FORM.listpack) {}
-
-  /** @throws CorruptionError */
-  static decode(form: typeof FORM.packed | typeof FORM.listpack, bytes: Buffer, what: string): PackedFields {
-    const fields = new PackedFields(form)
-    const reader = new ByteReader(bytes, what)
-    const count = reader.varint()
-    for (let i = 0; i < count; i++) {
-      const field = reader.sizedText()
-      if (!fields.set(field, reader.sizedText())) throw new CorruptionError(`${what} names a field twice`)
-    }
-    reader.end()
-    return fields
+  constructor(readonly record: PackedRecord) {
+    this.count = countOf(record)
   }
 
-  get count(): number {
-    return this.#values.size
+  static empty(form: PackedForm): PackedFields {
+    return new PackedFields(recordOf(form, NO_ITEMS))
+  }
+
+  /** A copy of what encode() gave. @throws CorruptionError */
+  static decode(form: PackedForm, bytes: Buffer, what: string): PackedFields {
+    const reader = new ByteReader(bytes, what)
+    const seen = new Set<string>()
+    for (let left = reader.varint(); left > 0; left--) {
+      const field = reader.sizedText()
+      reader.skipSized()
+      if (seen.size === seen.add(field).size) throw new CorruptionError(`${what} names a field twice`)
+    }
+    reader.end()
+    return new PackedFields(recordOf(form, bytes))
+  }
+
+  get form(): PackedForm {
+    return formOf(this.record) as PackedForm
+  }
+
+  set form(form: PackedForm) {
+    setForm(this.record, form)
   }
 
   get memoryBytes(): number {
-    return MAP_BYTES + this.#bytes + this.#values.size * FIELD_MEMORY_BYTES
+    return this.record.length
   }
 
-  /** True when it stays small with another `bytes` of name and value. */
-  hasRoom(bytes: number): boolean {
-    const count = this.#values.size
-    return count < COUNT_MAX && this.#bytes + bytes + (count + 1) * FIELD_BYTES <= BYTES_MAX
+  /** True when it stays compact with another `bytes` of name and value. */
+  hasRoom(bytes: number, packedBytesMax = 0): boolean {
+    return this.count < COUNT_MAX && this.record.length + bytes + FIELD_BYTES <= compactBytesMax(packedBytesMax)
+  }
+
+  /** Of the field's name and value; 0 when there is no such field. */
+  bytesOf(field: string): number {
+    const at = this.#find(field)
+    const { bytes } = this.record
+    return at === ABSENT ? 0 : field.length + lengthAt(bytes, skipSized(bytes, at))
   }
 
   has(field: string): boolean {
-    return this.#values.get(field) !== undefined
+    return this.#find(field) !== ABSENT
   }
 
   get(field: string): string | undefined {
-    return this.#values.get(field)
+    const at = this.#find(field)
+    const { bytes } = this.record
+    return at === ABSENT ? undefined : sizedText(bytes, skipSized(bytes, at))
   }
 
   set(field: string, value: Content): boolean {
-    const text = typeof value === 'string' ? value : value.latin1Slice()
-    const old = this.#values.put(field, text)
-    this.#bytes += old === undefined ? field.length + text.length : text.length - old.length
-    return old === undefined
+    const { record } = this
+    const at = this.#find(field)
+    if (at !== ABSENT) {
+      const from = skipSized(record.bytes, at)
+      const target = record.splice(from - record.at, skipSized(record.bytes, from) - from, sizedBytes(value.length))
+      putSized(record.bytes, target, value)
+      return false
+    }
+    const target = record.splice(record.length, 0, sizedBytes(field.length) + sizedBytes(value.length))
+    putSized(record.bytes, putSized(record.bytes, target, field), value)
+    setCount(record, ++this.count)
+    return true
   }
 
   delete(field: string): boolean {
-    const old = this.#values.take(field)
-    if (old === undefined) return false
-    this.#bytes -= field.length + old.length
+    const { record } = this
+    const at = this.#find(field)
+    if (at === ABSENT) return false
+    record.splice(at - record.at, skipPair(record.bytes, at) - at, 0)
+    setCount(record, --this.count)
     return true
   }
 
   at(rank: number): string {
-    let rest = rank
-    const field = this.#values.find(() => rest-- === 0)
-    if (field !== undefined) return field
-    throw new RangeError(`rank ${rank} of ${this.count} fields`)
+    if (rank >= this.count) throw new RangeError(`rank ${rank} of ${this.count} fields`)
+    const { bytes } = this.record
+    let at = firstItemAt(this.record)
+    for (let i = 0; i < rank; i++) at = skipPair(bytes, at)
+    return sizedText(bytes, at)
   }
 
-  some(test: (field: string, value: Content) => boolean): boolean {
-    return this.#values.find(test) !== undefined
+  some(test: (field: string, value: Content) => boolean | void): boolean {
+    const { bytes } = this.record
+    for (let i = 0, at = firstItemAt(this.record); i < this.count; i++, at = skipPair(bytes, at)) {
+      if (test(sizedText(bytes, at), sizedText(bytes, skipSized(bytes, at))) === true) return true
+    }
+    return false
   }
 
   /** All of it: Redis takes no notice of COUNT here either. */
   scan(_cursor: number, _count: number, visit: (field: string, value: Content) => void): number {
-    this.#values.find((field, value) => void visit(field, value))
+    this.some((field, value) => void visit(field, value))
     return 0
   }
 
-  /** Varint count, then for each field its name and its value, each behind its length. */
   encode(): Buffer {
-    const writer = new ByteWriter(8 + this.#bytes + this.#values.size * FIELD_BYTES)
-    writer.varint(this.#values.size)
-    this.#values.find((field, value) => {
-      writer.sizedText(field)
-      writer.sizedText(value)
-    })
-    return writer.done()
+    return this.record.slice(COLLECTION.BODY)
   }
+
+  /** Where the field lies in `record.bytes`. */
+  #find(field: string): number {
+    const { bytes } = this.record
+    for (let i = 0, at = firstItemAt(this.record); i < this.count; i++, at = skipPair(bytes, at)) {
+      if (isSizedText(bytes, at, field)) return at
+    }
+    return ABSENT
+  }
+}
+
+function skipPair(bytes: Buffer, at: number): number {
+  return skipSized(bytes, skipSized(bytes, at))
 }

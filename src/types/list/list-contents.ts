@@ -1,14 +1,18 @@
 // What the forms of a list have in common. Implemented by packed-list (small) and list-tree (large).
-// Used by: list-value.
 
-import type { ElementPage } from '../../storage/pages/element-page.js'
 import type { Contents } from '../collection-value.js'
 
 /** Forms on disk. Frozen: add, never change. */
 export const LIST_FORM = { tree: 0, packed: 1 } as const
 
+export interface Elements {
+  /** Bytes that never change. */
+  at(index: number): Buffer
+  is(index: number, value: Buffer): boolean
+}
+
 /** Sees elements [from, to) of a page, which must not change meanwhile; true ends the visit. */
-export type PieceVisitor = (page: ElementPage, from: number, to: number) => boolean
+export type PieceVisitor = (page: Elements, from: number, to: number) => boolean
 
 /** Indexes are those of present elements; an insert also takes `count`. Values handed in are copied. */
 export interface ListContents extends Contents {

@@ -58,13 +58,6 @@ export class ListTree implements ListContents {
     copyPages(elementCodec, other.#pages, this.#pages)
   }
 
-  /** Adds the elements of `page`, which is not used afterwards, to this empty tree. */
-  fillWith(page: ElementPage): void {
-    const node = this.#pages.appendNode(undefined)
-    this.#pages.willChange(node).absorb(page)
-    this.#pages.changed(node)
-  }
-
   /** The pages that can be read, in order. */
   wholePages(): Iterable<ElementPage> {
     return wholePages(this.#pages)

@@ -1,10 +1,13 @@
-// A list: elements in an order that clients give. Used by: commands, types.
+// A list: elements in an order that clients give.
 // Its form changes in one direction only: packed while it is small, then a tree. OBJECT ENCODING does not show it.
 
 import { CorruptionError } from '../../base/errors.js'
-import { ElementPage } from '../../storage/pages/element-page.js'
+import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
+import type { TreeHome } from '../collection-value.js'
+import { sizedBytes } from '../compact-record.js'
+import { packedBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import { LIST_FORM } from './list-contents.js'
 import type { ListContents, PieceVisitor } from './list-contents.js'
@@ -18,13 +21,11 @@ export class ListValue extends CollectionValue<ListContents> {
 
   /** A new, empty list, for a caller who adds to it at once. */
   static create(rows: Rows): ListValue {
-    const list = new ListValue(rows, rows.newId(), new PackedList(ElementPage.empty()))
-    rows.touchNew(list)
-    return list
+    return new ListValue(rows).asNew(PackedList.empty())
   }
 
   static stored(rows: Rows, objectId: number): ListValue {
-    return new ListValue(rows, objectId, undefined)
+    return new ListValue(rows).asStored(objectId)
   }
 
   get encoding(): string {
@@ -47,7 +48,7 @@ export class ListValue extends CollectionValue<ListContents> {
   /** Adds an element (copied) before the one at `index`; at the end when that is `count`. */
   insert(index: number, value: Buffer): void {
     const contents = this.contents
-    this.willChange(contents)
+    this.willChange(contents, sizedBytes(value.length))
     const target = this.#withRoom(contents, value.length)
     target.insert(index, value)
     this.didChange(target)
@@ -56,7 +57,7 @@ export class ListValue extends CollectionValue<ListContents> {
   /** Puts `value` (copied) in place of the element at `index`. */
   replace(index: number, value: Buffer): void {
     const contents = this.contents
-    this.willChange(contents)
+    this.willChange(contents, sizedBytes(value.length))
     const target = this.#withRoom(contents, value.length)
     target.replace(index, value)
     this.didChange(target)
@@ -132,10 +133,8 @@ export class ListValue extends CollectionValue<ListContents> {
     return runs
   }
 
-  copy(): ListValue {
-    const twin = ListValue.create(this.rows)
-    twin.copyFrom(this)
-    return twin
+  protected blank(): ListValue {
+    return new ListValue(this.rows)
   }
 
   salvaged(step: () => void): ListValue | undefined {
@@ -162,21 +161,30 @@ export class ListValue extends CollectionValue<ListContents> {
 
   protected decode(form: number, bytes: Buffer, what: string): ListContents {
     if (form === LIST_FORM.packed) return PackedList.decode(bytes, what)
-    if (form !== LIST_FORM.tree) throw new CorruptionError(`${what} has the unknown form ${form}`)
-    return new ListTree(this.rows, this.object, this.touchHead, bytes)
+    if (form !== LIST_FORM.tree || this.object === undefined)
+      throw new CorruptionError(`${what} has the unknown form ${form}`)
+    return new ListTree(this.rows, this.object, this.home.touchHead, bytes)
   }
 
-  protected copyOfTrees(trees: ListContents): ListContents {
-    const copy = new ListTree(this.rows, this.object, this.touchHead)
+  protected cursorOver(record: PackedRecord): ListContents {
+    return new PackedList(record)
+  }
+
+  protected copyOfTrees(trees: ListContents, { rows, object, touchHead }: TreeHome): ListContents {
+    const copy = new ListTree(rows, object, touchHead)
     copy.fillFrom(trees as ListTree)
     return copy
   }
 
   /** `contents`, or the tree they must become to take an element of `length` bytes. */
   #withRoom(contents: ListContents, length: number): ListContents {
-    if (!(contents instanceof PackedList) || contents.hasRoom(length)) return contents
-    const tree = new ListTree(this.rows, this.object, this.touchHead)
-    if (contents.count > 0) tree.fillWith(contents.page)
+    if (!(contents instanceof PackedList) || contents.hasRoom(length, packedBytesMax(this.rows))) return contents
+    const { rows, object, touchHead } = this.home
+    const tree = new ListTree(rows, object, touchHead)
+    contents.visit(0, contents.count, false, (elements, from, to) => {
+      for (let i = from; i < to; i++) tree.insert(i, elements.at(i))
+      return false
+    })
     return tree
   }
 }
@@ -185,4 +193,5 @@ export const listType: TypeSpec = {
   name: 'list',
   code: 2,
   load: (rows, objectId) => ListValue.stored(rows, objectId),
+  unpack: (rows, record) => new ListValue(rows).asPacked(record),
 }

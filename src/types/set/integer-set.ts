@@ -1,49 +1,47 @@
-// A set of 64-bit integers, in ascending order: Redis' intset. Used by: set-value.
+// A set of 64-bit integers, eight bytes each, big-endian and ascending: Redis' intset.
 // Numbers beyond 2^53 are bigints, all others numbers, so that each integer has one representation.
 
 import { CorruptionError } from '../../base/errors.js'
 import { int64Of } from '../../base/numbers.js'
+import type { PackedRecord } from '../../storage/packed/packed-record.js'
+import { COLLECTION, recordOf } from '../compact-record.js'
 import { FORM } from '../hashed/fields.js'
 import type { Content, Fields } from '../hashed/fields.js'
+import { getCount, putCount } from '../stream/count.js'
 
-const INTEGER_BYTES = 8
-const MEMORY_BYTES = 16
+export const INTEGER_BYTES = 8
 const NOTHING = ''
-
-/** Objects around the integers in memory, as measured. */
-const OBJECT_BYTES = 200
+const NO_INTEGERS = new Uint8Array(0)
 
 export class IntegerSet implements Fields {
   readonly form = FORM.integers
-  readonly #integers: (number | bigint)[] = []
+  count: number
 
-  /** @throws CorruptionError */
+  constructor(readonly record: PackedRecord) {
+    this.count = (record.length - COLLECTION.BODY) / INTEGER_BYTES
+  }
+
+  static empty(): IntegerSet {
+    return new IntegerSet(recordOf(FORM.integers, NO_INTEGERS))
+  }
+
+  /** A copy of what encode() gave. @throws CorruptionError */
   static decode(bytes: Buffer, what: string): IntegerSet {
-    const set = new IntegerSet()
     if (bytes.length % INTEGER_BYTES !== 0) throw new CorruptionError(`${what} is cut off`)
-    for (let at = 0; at < bytes.length; at += INTEGER_BYTES) {
-      const value = bytes.readBigInt64BE(at)
-      const small = Number(value)
-      set.#integers.push(Number.isSafeInteger(small) ? small : value)
-      const count = set.#integers.length
-      if (count > 1 && set.#integers[count - 2] >= set.#integers[count - 1]) {
-        throw new CorruptionError(`${what} has integers out of order`)
-      }
+    const set = new IntegerSet(recordOf(FORM.integers, bytes))
+    for (let rank = 1; rank < set.count; rank++) {
+      if (set.#valueAt(rank - 1) >= set.#valueAt(rank)) throw new CorruptionError(`${what} has integers out of order`)
     }
     return set
   }
 
-  get count(): number {
-    return this.#integers.length
-  }
-
   get memoryBytes(): number {
-    return OBJECT_BYTES + this.#integers.length * MEMORY_BYTES
+    return this.record.length
   }
 
   has(field: string): boolean {
     const value = int64Of(field)
-    return value !== undefined && this.#integers[this.#lowerBound(value)] === value
+    return value !== undefined && this.#isAt(this.#lowerBound(value), value)
   }
 
   get(field: string): Content | undefined {
@@ -56,54 +54,63 @@ export class IntegerSet implements Fields {
   }
 
   add(value: number | bigint): boolean {
-    const at = this.#lowerBound(value)
-    if (this.#integers[at] === value) return false
-    if (at === this.#integers.length) this.#integers.push(value)
-    else this.#integers.splice(at, 0, value)
+    const rank = this.#lowerBound(value)
+    if (this.#isAt(rank, value)) return false
+    const at = this.record.splice(offsetOf(rank), 0, INTEGER_BYTES)
+    putCount(this.record.bytes, at, value)
+    this.count++
     return true
   }
 
   delete(field: string): boolean {
     const value = int64Of(field)
     if (value === undefined) return false
-    const at = this.#lowerBound(value)
-    if (this.#integers[at] !== value) return false
-    this.#integers.splice(at, 1)
+    const rank = this.#lowerBound(value)
+    if (!this.#isAt(rank, value)) return false
+    this.record.splice(offsetOf(rank), INTEGER_BYTES, 0)
+    this.count--
     return true
   }
 
   at(rank: number): string {
-    return String(this.#integers[rank])
+    return String(this.#valueAt(rank))
   }
 
   some(test: (field: string, value: Content) => boolean): boolean {
-    for (const value of this.#integers) if (test(String(value), NOTHING)) return true
+    for (let rank = 0; rank < this.count; rank++) if (test(this.at(rank), NOTHING)) return true
     return false
   }
 
   /** All of it: Redis takes no notice of COUNT here either. */
   scan(_cursor: number, _count: number, visit: (field: string, value: Content) => void): number {
-    for (const value of this.#integers) visit(String(value), NOTHING)
+    for (let rank = 0; rank < this.count; rank++) visit(this.at(rank), NOTHING)
     return 0
   }
 
-  /** Eight bytes each, big-endian, ascending. */
   encode(): Buffer {
-    const bytes = Buffer.allocUnsafe(this.#integers.length * INTEGER_BYTES)
-    let at = 0
-    for (const value of this.#integers) at = bytes.writeBigInt64BE(BigInt(value), at)
-    return bytes
+    return this.record.slice(COLLECTION.BODY)
+  }
+
+  #valueAt(rank: number): number | bigint {
+    return getCount(this.record.bytes, this.record.at + offsetOf(rank))
+  }
+
+  #isAt(rank: number, value: number | bigint): boolean {
+    return rank < this.count && this.#valueAt(rank) === value
   }
 
   #lowerBound(value: number | bigint): number {
-    const integers = this.#integers
     let low = 0
-    let high = integers.length
+    let high = this.count
     while (low < high) {
       const middle = (low + high) >>> 1
-      if (integers[middle] < value) low = middle + 1
+      if (this.#valueAt(middle) < value) low = middle + 1
       else high = middle
     }
     return low
   }
+}
+
+function offsetOf(rank: number): number {
+  return COLLECTION.BODY + rank * INTEGER_BYTES
 }

@@ -1,16 +1,18 @@
-// A set: integers in order while it has nothing else and is small, else members by name. Used by: commands, types.
+// A set: integers in order while it has nothing else and is small, else members by name.
 // Its forms only ever change in one direction: integers, packed, tree.
 
 import { CorruptionError } from '../../base/errors.js'
 import { int64Of } from '../../base/numbers.js'
+import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import { FORM } from '../hashed/fields.js'
 import type { Fields } from '../hashed/fields.js'
 import { FieldsValue } from '../hashed/fields-value.js'
-import { PackedFields } from '../hashed/packed-fields.js'
+import { FIELD_BYTES, PackedFields } from '../hashed/packed-fields.js'
+import { packedBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
-import { IntegerSet } from './integer-set.js'
+import { INTEGER_BYTES, IntegerSet } from './integer-set.js'
 
 /** Redis takes no larger one, whatever the configuration says. */
 const INTEGERS_MAX = 2 ** 30
@@ -27,13 +29,11 @@ export class SetValue extends FieldsValue {
    */
   static create(rows: Rows, first?: string): SetValue {
     const isText = first !== undefined && int64Of(first) === undefined
-    const set = new SetValue(rows, rows.newId(), isText ? new PackedFields(FORM.packed) : new IntegerSet())
-    rows.touchNew(set)
-    return set
+    return new SetValue(rows).asNew(isText ? PackedFields.empty(FORM.packed) : IntegerSet.empty())
   }
 
   static stored(rows: Rows, objectId: number): SetValue {
-    return new SetValue(rows, objectId, undefined)
+    return new SetValue(rows).asStored(objectId)
   }
 
   get encoding(): string {
@@ -48,7 +48,7 @@ export class SetValue extends FieldsValue {
     const fields = this.fields
     if (fields instanceof FieldTree) return fields.set(member, NOTHING)
     if (fields.has(member)) return false
-    this.willChange(fields)
+    this.willChange(fields, Math.max(member.length + FIELD_BYTES, INTEGER_BYTES))
     const target = this.#formFor(fields, member)
     target.set(member, NOTHING)
     const tooMany = target.form === FORM.integers && target.count > Math.min(integersMax, INTEGERS_MAX)
@@ -59,16 +59,20 @@ export class SetValue extends FieldsValue {
   /** `fields`, or what they must become to take `member`. */
   #formFor(fields: Fields, member: string): Fields {
     if (fields instanceof IntegerSet) return int64Of(member) === undefined ? this.#unpack(fields, member) : fields
-    if (fields instanceof PackedFields && !fields.hasRoom(member.length)) return this.#moved(fields, this.makeTree())
+    if (fields instanceof PackedFields && !this.#hasRoom(fields, member)) return this.#moved(fields, this.makeTree())
     return fields
   }
 
   /** Integers as members by name, in the form that has room for `member` too. */
   #unpack(fields: Fields, member: string): Fields {
-    const packed = new PackedFields(FORM.packed)
+    const packed = PackedFields.empty(FORM.packed)
     const fits =
-      fields.count === 0 || !fields.some(field => !(packed.hasRoom(field.length) && packed.set(field, NOTHING)))
-    return fits && packed.hasRoom(member.length) ? packed : this.#moved(fields, this.makeTree())
+      fields.count === 0 || !fields.some(field => !(this.#hasRoom(packed, field) && packed.set(field, NOTHING)))
+    return fits && this.#hasRoom(packed, member) ? packed : this.#moved(fields, this.makeTree())
+  }
+
+  #hasRoom(fields: PackedFields, member: string): boolean {
+    return fields.hasRoom(member.length, packedBytesMax(this.rows))
   }
 
   #moved(from: Fields, to: Fields): Fields {
@@ -79,10 +83,8 @@ export class SetValue extends FieldsValue {
     return to
   }
 
-  copy(): SetValue {
-    const twin = SetValue.create(this.rows)
-    twin.copyFrom(this)
-    return twin
+  protected blank(): SetValue {
+    return new SetValue(this.rows)
   }
 
   salvaged(step: () => void): SetValue | undefined {
@@ -103,6 +105,10 @@ export class SetValue extends FieldsValue {
     for (const member of members) feed(Buffer.from(member, 'latin1'))
   }
 
+  protected cursorOverOther(record: PackedRecord): Fields {
+    return new IntegerSet(record)
+  }
+
   protected decodeOther(form: number, bytes: Buffer, what: string): Fields {
     if (form !== FORM.integers) throw new CorruptionError(`${what} has the unknown form ${form}`)
     return IntegerSet.decode(bytes, what)
@@ -113,4 +119,5 @@ export const setType: TypeSpec = {
   name: 'set',
   code: 3,
   load: (rows, objectId) => SetValue.stored(rows, objectId),
+  unpack: (rows, record) => new SetValue(rows).asPacked(record),
 }

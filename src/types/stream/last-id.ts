@@ -43,11 +43,6 @@ export class LastId {
     return msBytes + differenceBytes(id.seqHi, id.seqLo, this.#seqHi >>> 0, this.#seqLo >>> 0)
   }
 
-  /** See KeyValue.prefetch(). */
-  prefetch(): number {
-    return this.#seqLo
-  }
-
   set(id: StreamId): void {
     this.#msHi = id.msHi | 0
     this.#msLo = id.msLo | 0

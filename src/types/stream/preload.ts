@@ -1,5 +1,5 @@
 // Reads what a change to a consumer group will need, while the command can still be retried. These are hints: they
-// change nothing, and may throw PageMiss.
+// change nothing, and may throw PageMiss. A packed stream is in memory as a whole.
 
 import { compareIds, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
@@ -9,10 +9,11 @@ import { withReadAhead } from '../../storage/cache/page-misses.js'
 import type { RecordPage } from '../../storage/pages/record-page.js'
 import type { EntryRun } from './entries/entry-run.js'
 import type { Consumer } from './groups/consumer.js'
-import type { ConsumerGroup } from './groups/group.js'
+import { ConsumerGroup } from './groups/group.js'
 import type { ReferencePolicy } from './groups/references.js'
 import type { Pending } from './pel/pending.js'
-import type { Stream } from './stream.js'
+import type { GroupConsumer, StreamGroup, StreamValue } from './stream-value.js'
+import { Stream } from './stream.js'
 
 /** More would be evicted again before it is used. */
 const BYTES_MAX = 16 << 20
@@ -23,7 +24,7 @@ const GUESSED_PARTS_MAX = 8
 const GUESSED_ENTRIES = 16
 
 /** How many of `count` entries are worth preloading. */
-export function preloadLimit({ rows, length, entryBytes }: Stream, count: number): number {
+export function preloadLimit({ rows, length, entryBytes }: StreamValue, count: number): number {
   const bytes = Math.min(BYTES_MAX, rows.cache.bytesMax * CACHE_SHARE_MAX)
   return entryBytes <= bytes ? count : Math.min(count, Math.ceil((bytes * length) / entryBytes))
 }
@@ -59,12 +60,14 @@ function readBacklog(stream: Stream, start: StreamId, count: number): EntryRun[]
   }
 }
 
-export function preloadEntries(stream: Stream, ids: readonly StreamId[]): void {
+export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): void {
+  if (!(stream instanceof Stream)) return
   stream.rows.misses.gather(preloadLimit(stream, ids.length), i => void stream.has(ids[i]))
 }
 
 /** Before the pending entries `ids` are removed, released, created or given to `newOwner`. */
-export function preloadPending(group: ConsumerGroup, ids: readonly StreamId[], newOwner?: Consumer): void {
+export function preloadPending(group: StreamGroup, ids: readonly StreamId[], newOwner?: GroupConsumer): void {
+  if (!(group instanceof ConsumerGroup)) return
   group.rows.misses.gather(ids.length, i => {
     const pending = group.pending(ids[i])
     // An ID below all others is missed without a read, but inserted into the first page.
@@ -75,33 +78,34 @@ export function preloadPending(group: ConsumerGroup, ids: readonly StreamId[], n
 
 /** As preloadPending(), for entries that were already looked up. */
 export function preloadClaims(
-  group: ConsumerGroup,
+  group: StreamGroup,
   claims: readonly { readonly row: Pending }[],
-  newOwner: Consumer | undefined,
+  newOwner: GroupConsumer | undefined,
 ): void {
+  if (!(group instanceof ConsumerGroup)) return
   group.rows.misses.gather(claims.length, i => preloadTransfer(claims[i].row.id, claims[i].row.owner, newOwner))
 }
 
-function preloadTransfer(id: StreamId, from: Consumer | undefined, to: Consumer | undefined): void {
+function preloadTransfer(id: StreamId, from: GroupConsumer | undefined, to: GroupConsumer | undefined): void {
   if (from === to) return
   preloadOwned(from, id)
   preloadOwned(to, id)
 }
 
-function preloadOwned(consumer: Consumer | undefined, id: StreamId): void {
+function preloadOwned(consumer: GroupConsumer | undefined, id: StreamId): void {
   // owned() would create a missing tree, which is a change.
   if (consumer === undefined || consumer.pendingCount === 0) return
-  const owned = consumer.owned()
+  const owned = (consumer as Consumer).owned()
   owned.page(owned.nodeFor(id)!)
 }
 
 /** Before ConsumerGroup.ackAll(). Entries that were delivered together cost one lookup. */
-export function preloadAcks(group: ConsumerGroup, ids: StreamIdList): void {
-  if (!group.hasPendingPages) return
+export function preloadAcks(group: StreamGroup, ids: StreamIdList): void {
+  if (!(group instanceof ConsumerGroup) || !group.hasPendingPages) return
   group.rows.misses.gather(ids.count, at => {
     const found = group.locatePending(ids.at(at))
-    const owned = found?.row.owner?.owned().find(found.row.id)
-    if (found === undefined || owned === undefined) return 1
+    const owned = found && (found.row.owner as Consumer | undefined)?.owned().find(found.row.id)
+    if (found?.place === undefined || owned === undefined) return 1
     return runLength(owned, ids, at, runLength(found.place, ids, at, ids.count - at))
   })
 }
@@ -121,7 +125,8 @@ function runLength(
 }
 
 /** Before the entries `ids` are deleted. */
-export function preloadDeletion(stream: Stream, ids: readonly StreamId[], policy: ReferencePolicy): void {
+export function preloadDeletion(stream: StreamValue, ids: readonly StreamId[], policy: ReferencePolicy): void {
+  if (!(stream instanceof Stream)) return
   const { misses } = stream.rows
   misses.gather(preloadLimit(stream, ids.length), i => stream.preloadDelete(ids[i]))
   if (policy !== 'drop' || stream.groupCount > GROUPS_MAX) return

@@ -1,14 +1,15 @@
-// The door of types/stream: all that commands use of it. Values in, values out: no client, no reply, no argv.
+// All that commands use of types/stream. Values in, values out: no client, no reply, no argv.
 
 export type { Count } from './count.js'
 export type { WireSlice } from './entries/entry-run.js'
-export type { NodeLimits } from './trim/macro-nodes.js'
+export type { NodeLimits } from './trim/node-rules.js'
 export type { Trim } from './trim/trim.js'
 export type { Claimable, Pending } from './pel/pending.js'
 export type { Look } from './pel/pel-look.js'
 export type { ReferencePolicy } from './groups/references.js'
 export type { IdempotenceLimits } from './idempotence.js'
-export { eachOnce } from './id-order.js'
+export type { GroupConsumer, StreamGroup, StreamValue } from './stream-value.js'
+export { ascending, eachAmong, eachOnce } from './id-order.js'
 export { digestOfId, digestOfPairs } from './idempotence.js'
 export type { Trimmable } from './groups/references.js'
 export {
@@ -20,4 +21,5 @@ export {
 } from './groups/references.js'
 export { Consumer } from './groups/consumer.js'
 export { ConsumerGroup } from './groups/group.js'
-export { Stream, streamType } from './stream.js'
+export { PackedStream } from './packed/packed-stream.js'
+export { createStream, Stream, streamType } from './stream.js'

@@ -1,23 +1,21 @@
 // What clients can see of a stream, piece by piece, for DEBUG DIGEST: equal streams, equal pieces, whatever pages and
-// macro nodes they lie in. Used by: stream.
+// macro nodes they lie in.
 
 import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
-import type { ConsumerGroup } from './groups/group.js'
 import type { Idempotence } from './idempotence.js'
-import type { Stream } from './stream.js'
+import type { StreamGroup, StreamValue } from './stream-value.js'
 
 type Feed = (bytes: Uint8Array) => void
 
-export function digestStream(stream: Stream, feed: Feed): void {
+export function digestStream(stream: StreamValue, feed: Feed): void {
   say(feed, formatId(stream.lastId), formatId(stream.maxDeletedId), stream.entriesAdded, stream.length)
   // An entry a piece: where longer slices end depends on the pages.
   for (const { bytes, from, to } of stream.rangeReverse(ID_MIN, ID_MAX, stream.length)) feed(bytes.subarray(from, to))
   stream.policy?.digest(feed)
   for (const group of stream.groups()) digestGroup(group, feed)
-  if (stream.usesIdempotence) digestIdempotence(stream.idempotence, feed)
 }
 
-function digestGroup(group: ConsumerGroup, feed: Feed): void {
+function digestGroup(group: StreamGroup, feed: Feed): void {
   say(feed, group.name, formatId(group.lastDeliveredId), group.entriesRead, group.pendingCount)
   say(feed, group.position, group.releasedCount)
   // Without the seen time: a poll that delivers nothing is not journaled, so a replica's may be older.
@@ -30,7 +28,7 @@ function digestGroup(group: ConsumerGroup, feed: Feed): void {
   for (const { id, owner } of group.oldestPending(0)) if (owner === undefined) say(feed, formatId(id))
 }
 
-function digestIdempotence(idempotence: Idempotence, feed: Feed): void {
+export function digestIdempotence(idempotence: Idempotence, feed: Feed): void {
   const { durationS, sizeMax, added, duplicates } = idempotence.figures(0, { durationS: 0, sizeMax: 0 })
   say(feed, durationS, sizeMax, added, duplicates)
   for (const producer of idempotence.producers()) {

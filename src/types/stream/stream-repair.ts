@@ -5,7 +5,7 @@ import { salvageGroup } from './groups/group-salvage.js'
 import type { Groups } from './groups/groups.js'
 import type { StreamRecord } from './stream-record.js'
 import type { Stream } from './stream.js'
-import type { NodeLimits } from './trim/macro-nodes.js'
+import type { NodeLimits } from './trim/node-rules.js'
 
 /** What stream-node-max-entries and -bytes are unless they are set. */
 const NODE_LIMITS_DEFAULT: NodeLimits = { entriesMax: 100, bytesMax: 4096 }

@@ -1,4 +1,4 @@
-// What commands can do with a stream: its entries, trimming and consumer groups. stream-record.ts holds what is stored.
+// A stream in pages: its entries, trimming and consumer groups. stream-record.ts holds what is stored.
 // Invariants: (1) the macro nodes' live counts add up to the length; (2) every ID is <= lastId; (3) the head is touched
 // before anything that it holds changes.
 
@@ -9,7 +9,8 @@ import type { StreamId } from '../../base/stream-id.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
 import { idKey, StoreObject, Table } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
-import type { KeyValue, TypeSpec } from '../key-value.js'
+import { packedBytesMax } from '../key-value.js'
+import type { TypeSpec } from '../key-value.js'
 import type { LongRead } from '../long-read.js'
 import { addCounts } from './count.js'
 import type { Count } from './count.js'
@@ -21,11 +22,16 @@ import type { ConsumerGroup } from './groups/group.js'
 import { referencesMayCome } from './groups/group-search.js'
 import type { GroupStream } from './groups/group-stream.js'
 import { Groups } from './groups/groups.js'
-import type { MacroNode, NodeLimits } from './trim/macro-nodes.js'
+import { copyToPages, copyToRecord, isSmall } from './packed/conversion.js'
+import { HEADER } from './packed/layout.js'
+import { PackedStream } from './packed/packed-stream.js'
+import type { StreamValue } from './stream-value.js'
+import { partialOf } from './trim/node-rules.js'
+import type { MacroNode, NodeLimits } from './trim/node-rules.js'
 import { capacityOf } from './stream-capacity.js'
 import type { StreamCapacity } from './stream-capacity.js'
 import { checkStream } from './stream-check.js'
-import { digestStream } from './stream-digest.js'
+import { digestIdempotence, digestStream } from './stream-digest.js'
 import { decodeHead } from './stream-head.js'
 import type { OpenNode, StreamHead } from './stream-head.js'
 import { StreamRecord } from './stream-record.js'
@@ -35,7 +41,7 @@ import type { Trim } from './trim/trim.js'
 /** Objects of a group that are dropped at once. */
 const PIECES_AT_ONCE = 200
 
-export class Stream extends StreamRecord implements KeyValue, GroupStream {
+export class Stream extends StreamRecord implements StreamValue, GroupStream {
   readonly type = 'stream'
   readonly encoding = 'stream'
   /** Derived, never stored: the first entry's ID, once somebody asked. */
@@ -101,11 +107,6 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
     if (this.policy !== undefined && this.policy.backlogHeadroom > 0) this.policy.backlogHeadroom--
   }
 
-  prefetch(depth: number): number {
-    if (depth === 0) return this.topId.prefetch() ^ (this.nodes.open?.live ?? 0)
-    return this.entries.prefetch(depth) ^ (this.nodes.open?.prefetch() ?? 0)
-  }
-
   preload(): void {
     this.entries.prepareAppend()
   }
@@ -124,6 +125,16 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
   adoptNode(node: OpenNode): void {
     this.touch()
     this.nodes.adopt(node)
+  }
+
+  /** The node that adoptNode() brought last takes no more entries. */
+  closeNode(): void {
+    this.touch()
+    this.nodes.closeOpen()
+  }
+
+  get openNode(): OpenNode | undefined {
+    return this.nodes.open
   }
 
   /** As append(), of an entry that the node adopted next counts. Leaves entriesAdded to setId(). */
@@ -216,6 +227,18 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
     return this.entries.runsFrom(start, max)
   }
 
+  idsIn(start: StreamId, end: StreamId, max: number): StreamId[] {
+    const ids: StreamId[] = []
+    for (const run of this.runsFrom(start, max)) {
+      for (let i = 0; i < run.entries; i++) {
+        const id = run.page.keyAt(run.index + i)
+        if (compareIds(id, end) > 0) return ids
+        ids.push(id)
+      }
+    }
+    return ids
+  }
+
   /** True only if the entries from `id` on need no read. */
   isCachedFrom(id: StreamId): boolean {
     return this.entries.tailFrom(id) !== undefined
@@ -260,11 +283,7 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
     const { length } = this
     if (trim.by === 'maxlen' && length <= trim.length) return 0
     const plan = this.nodes.plan(trim, length)
-    let partial = 0
-    if (!trim.approximate) {
-      const total = trim.by === 'maxlen' ? length - trim.length : this.entries.rank(trim.id)
-      partial = total - plan.entries
-    }
+    const partial = partialOf(trim, plan, this)
     const removed = plan.entries + partial
     if (removed === 0 && plan.closedNodes === 0 && !plan.openNode) return 0
     this.touch()
@@ -385,6 +404,10 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
     return copy
   }
 
+  packed(): PackedStream | undefined {
+    return isSmall(this) ? copyToRecord(this, this.nodes.inFull(), newPacked(this.rows)) : undefined
+  }
+
   /** What is kept for replay, and what for deliveries: two budgets that grow apart. */
   capacity(): StreamCapacity {
     return capacityOf(this.entries, this.groups())
@@ -410,11 +433,26 @@ export class Stream extends StreamRecord implements KeyValue, GroupStream {
 
   digest(feed: (bytes: Uint8Array) => void): void {
     digestStream(this, feed)
+    if (this.usesIdempotence) digestIdempotence(this.idempotence, feed)
   }
+}
+
+function promote(packed: PackedStream): Stream {
+  return copyToPages(packed, Stream.create(packed.rows))
+}
+
+function newPacked(rows: Rows): PackedStream {
+  return new PackedStream(rows, PackedStream.emptyRecord(), promote)
+}
+
+/** A new, empty stream in the form that has room for an entry or a group of about `bytes`. */
+export function createStream(rows: Rows, bytes = 0): StreamValue {
+  return HEADER.BYTES + bytes <= packedBytesMax(rows) ? newPacked(rows) : Stream.create(rows)
 }
 
 export const streamType: TypeSpec = {
   name: 'stream',
   code: 6,
   load: (rows, objectId) => Stream.load(rows, objectId),
+  unpack: (rows, record) => new PackedStream(rows, record, promote),
 }

@@ -1,6 +1,5 @@
-// A string value that is not long: one row of Table.Heads that holds the bytes and nothing else (long ones:
-// pieced-string). Resident while dirty, evictable when
-// clean, read again on demand. Used by: commands, types (registry).
+// A string that is neither packed nor in pieces: one row of Table.Heads that holds the bytes and nothing else. Resident
+// while dirty, evictable when clean, read again on demand.
 // Short contents are latin1 JS strings: a Buffer costs four times the memory and more time to make. Long ones are
 // Buffers. Invariants: (1) bytes that were handed out (to a checkpoint, a reply, a copy) never change: appending writes
 // behind them, everything else copies first; (2) without content the row is clean; (3) short content is never a Buffer.
@@ -12,25 +11,16 @@ import { int64Of } from '../../base/numbers.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
 import { idKey, Row, StoreObject, Table } from '../../storage/row.js'
 import type { Evictable, Rows } from '../../storage/rows.js'
+import { packedBytesMax } from '../key-value.js'
 import type { KeyValue, TypeName, TypeSpec } from '../key-value.js'
+import { PackedString } from './packed-string.js'
+import { encodingOf, STRING_FORMS, TEXT_BYTES_MAX } from './string-form.js'
+import type { StringForm } from './string-form.js'
 
-/** Content up to this length is a latin1 string. */
-export const TEXT_BYTES_MAX = 1024
-/** '-9223372036854775808'. */
-const INT64_CHARS_MAX = 20
-/** OBJECT ENCODING says embstr up to here. */
-const EMBSTR_BYTES_MAX = 44
 /** Room added behind a long value that grows: half of it, at most this. */
 const SPARE_BYTES_MAX = 32 * 1024 * 1024
 /** Objects around the content in memory, about. */
 const VALUE_BYTES = 240
-
-/**
- * How the content came about, for OBJECT ENCODING alone: set by a client, computed as text (never 'int'), or changed in
- * place (always 'raw'). Not durable, as in Redis.
- */
-export type StringForm = 'auto' | 'text' | 'raw'
-const FORMS: readonly StringForm[] = ['auto', 'text', 'raw']
 
 export class StringValue extends Row implements KeyValue, Evictable {
   usedTick = 0
@@ -65,12 +55,12 @@ export class StringValue extends Row implements KeyValue, Evictable {
   static stored(rows: Rows, objectId: number, reloadHint = 0): StringValue {
     rows.cache.heldBytes += VALUE_BYTES
     const value = new StringValue(rows, objectId, undefined)
-    value.#form = FORMS[reloadHint]
+    value.#form = STRING_FORMS[reloadHint]
     return value
   }
 
   get reloadHint(): number {
-    return FORMS.indexOf(this.#form)
+    return STRING_FORMS.indexOf(this.#form)
   }
 
   get type(): TypeName {
@@ -78,9 +68,7 @@ export class StringValue extends Row implements KeyValue, Evictable {
   }
 
   get encoding(): string {
-    if (this.#form === 'raw') return 'raw'
-    if (this.#form === 'auto' && this.length <= INT64_CHARS_MAX && this.int64() !== undefined) return 'int'
-    return this.length <= EMBSTR_BYTES_MAX ? 'embstr' : 'raw'
+    return encodingOf(this.#form, this)
   }
 
   get length(): number {
@@ -91,10 +79,6 @@ export class StringValue extends Row implements KeyValue, Evictable {
   content(): string | Buffer {
     this.usedTick = this.#rows.cache.tick
     return this.#content ?? this.#read()
-  }
-
-  prefetch(depth: number): number {
-    return depth === 0 ? this.#spareBytes : (this.#content?.length ?? 0)
   }
 
   /** The bytes, not to be changed; good until the next change of the value. */
@@ -269,6 +253,11 @@ export class StringValue extends Row implements KeyValue, Evictable {
     return twin
   }
 
+  packed(): PackedString | undefined {
+    if (packedBytesMax(this.#rows) === 0) return undefined
+    return fitsRecord(this.#rows, this.length) ? packedString(this.#rows, this.content(), this.#form) : undefined
+  }
+
   /** It is one row: whole or lost. */
   salvaged(): KeyValue | undefined {
     return unlessDamaged(() => this.copy(), undefined)
@@ -326,9 +315,26 @@ function settle(content: string | Buffer): string | Buffer {
   return content.length <= TEXT_BYTES_MAX ? content.latin1Slice() : content
 }
 
+/** Whether a string of `length` bytes is packed. */
+export function fitsRecord(rows: Rows, length: number): boolean {
+  const bytesMax = packedBytesMax(rows)
+  return bytesMax > 0 && length <= bytesMax
+}
+
+/** A new value with a copy of `content`, which fitsRecord(). */
+export function packedString(rows: Rows, content: string | Buffer, form: StringForm = 'auto'): PackedString {
+  return new PackedString(rows, PackedString.recordOf(content), form, StringValue.create)
+}
+
+/** A new value in the form that fits. @param content as for StringValue.assign() */
+export function createString(rows: Rows, content: string | Buffer, form?: StringForm): PackedString | StringValue {
+  return fitsRecord(rows, content.length) ? packedString(rows, content, form) : StringValue.create(rows, content, form)
+}
+
 export const stringType: TypeSpec = {
   name: 'string',
   code: 1,
   load: (rows, objectId, reloadHint) => StringValue.stored(rows, objectId, reloadHint),
+  unpack: (rows, record, hint = 0) => new PackedString(rows, record, STRING_FORMS[hint], StringValue.create),
   dropUnloaded: (rows, objectId) => rows.drop(new StoreObject(objectId), []),
 }

@@ -1,139 +1,143 @@
-// The small form of a sorted set: members in order, in the head row. `listpack` is what Redis packs too and names so;
-// `packed` is what Redis calls a skiplist already, kept together here because pages of its own would cost more.
-// Used by: zset-value.
+// The compact form of a sorted set: a varint count, then each member behind its length and its score as a double, in
+// order. `listpack` is what Redis packs too and names so; `packed` is what Redis calls a skiplist already, kept together
+// here because pages of its own would cost more.
 
 import { CorruptionError } from '../../base/errors.js'
+import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
-import { ByteWriter } from '../../storage/pages/byte-writer.js'
+import {
+  COLLECTION,
+  compactBytesMax,
+  compareSizedText,
+  countOf,
+  firstItemAt,
+  formOf,
+  isSizedText,
+  NO_ITEMS,
+  putSized,
+  recordOf,
+  setCount,
+  setForm,
+  sizedBytes,
+  sizedText,
+  skipSized,
+} from '../compact-record.js'
 import { ZSET_FORM } from './scored-members.js'
 import type { ScoredMembers, VisitMember } from './scored-members.js'
 
-/** What Redis does not pack is packed here up to this size; the row fits one page of LMDB. */
-const BYTES_MAX = 3_900
+/** Members are searched one by one. */
 const COUNT_MAX = 256
-/** Score and length around a member on the disk, for short ones. */
-const MEMBER_BYTES = 10
-/** Map entry, places in the arrays and the string in memory, about. */
-const MEMBER_MEMORY_BYTES = 110
+const SCORE_BYTES = 8
+/** Score and length around a member, for short ones. */
+export const MEMBER_BYTES = 10
+const ABSENT = -1
 
 type PackedForm = typeof ZSET_FORM.packed | typeof ZSET_FORM.listpack
 
-/** Arrays and table around the members in memory, as measured. */
-const OBJECT_BYTES = 400
-
 export class PackedScores implements ScoredMembers {
-  /** In order of (score, member). */
-  readonly #members: string[] = []
-  readonly #scores: number[] = []
-  readonly #byMember = new Map<string, number>()
-  /** Bytes of the members. */
-  #bytes = 0
+  count: number
 
-  constructor(public form: PackedForm) {}
+  constructor(readonly record: PackedRecord) {
+    this.count = countOf(record)
+  }
 
-  /** @throws CorruptionError */
+  static empty(form: PackedForm): PackedScores {
+    return new PackedScores(recordOf(form, NO_ITEMS))
+  }
+
+  /** A copy of what encode() gave. @throws CorruptionError */
   static decode(form: PackedForm, bytes: Buffer, what: string): PackedScores {
-    const packed = new PackedScores(form)
     const reader = new ByteReader(bytes, what)
-    const count = reader.varint()
-    for (let i = 0; i < count; i++) {
+    const seen = new Set<string>()
+    let before: { member: string; score: number } | undefined
+    for (let left = reader.varint(); left > 0; left--) {
       const member = reader.sizedText()
       const score = reader.f64()
       if (score !== score) throw new CorruptionError(`${what} has a score that is no number`)
-      if (packed.#byMember.has(member)) throw new CorruptionError(`${what} names a member twice`)
-      if (packed.#place(score, member) !== i) throw new CorruptionError(`${what} has members out of order`)
-      packed.set(member, score, undefined)
+      if (seen.size === seen.add(member).size) throw new CorruptionError(`${what} names a member twice`)
+      if (before !== undefined && (score < before.score || (score === before.score && member < before.member))) {
+        throw new CorruptionError(`${what} has members out of order`)
+      }
+      before = { member, score }
     }
     reader.end()
-    return packed
+    return new PackedScores(recordOf(form, bytes))
   }
 
-  get count(): number {
-    return this.#members.length
+  get form(): PackedForm {
+    return formOf(this.record) as PackedForm
+  }
+
+  set form(form: PackedForm) {
+    setForm(this.record, form)
   }
 
   get memoryBytes(): number {
-    return OBJECT_BYTES + this.#bytes + this.#members.length * MEMBER_MEMORY_BYTES
+    return this.record.length
   }
 
-  /** True when it stays small with another member of `bytes`. */
-  hasRoom(bytes: number): boolean {
-    const count = this.#members.length
-    return count < COUNT_MAX && this.#bytes + bytes + (count + 1) * MEMBER_BYTES <= BYTES_MAX
+  /** True when it stays compact with another member of `bytes`. */
+  hasRoom(bytes: number, packedBytesMax = 0): boolean {
+    return this.count < COUNT_MAX && this.record.length + bytes + MEMBER_BYTES <= compactBytesMax(packedBytesMax)
   }
 
   scoreOf(member: string): number | undefined {
-    return this.#byMember.get(member)
+    const at = this.#find(member)
+    return at === ABSENT ? undefined : this.#scoreAt(at)
   }
 
   set(member: string, score: number, old: number | undefined): void {
+    const { record } = this
     // Redis packs whole numbers as integers, which have no minus zero.
     const kept = score === 0 && this.form === ZSET_FORM.listpack ? 0 : score
-    if (old !== undefined) this.delete(member, old)
-    const at = this.#place(kept, member)
-    if (at > 0 && at === this.#members.length) {
-      this.#members.push(member)
-      this.#scores.push(kept)
-    } else {
-      this.#members.splice(at, 0, member)
-      this.#scores.splice(at, 0, kept)
-    }
-    this.#byMember.set(member, kept)
-    this.#bytes += member.length
+    if (old !== undefined) this.delete(member)
+    let at = firstItemAt(record)
+    for (let i = 0; i < this.count && this.#isBefore(at, kept, member); i++) at = skipMember(record.bytes, at)
+    const target = record.splice(at - record.at, 0, sizedBytes(member.length) + SCORE_BYTES)
+    record.view.setFloat64(putSized(record.bytes, target, member), kept)
+    setCount(record, ++this.count)
   }
 
-  delete(member: string, score: number): void {
-    const at = this.#place(score, member)
-    this.removeRange(at, at + 1)
+  delete(member: string): void {
+    const at = this.#find(member)
+    this.#remove(at, skipMember(this.record.bytes, at), 1)
   }
 
   rankOf(member: string, score: number): number {
-    return this.#place(score, member)
+    return this.#countWhile(at => this.#isBefore(at, score, member))
   }
 
   countBelowScore(score: number, orEqual: boolean): number {
-    const scores = this.#scores
-    let low = 0
-    let high = scores.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (scores[middle] < score || (orEqual && scores[middle] === score)) low = middle + 1
-      else high = middle
-    }
-    return low
+    return this.#countWhile(at => (orEqual ? this.#scoreAt(at) <= score : this.#scoreAt(at) < score))
   }
 
   countBelowMember(member: string, orEqual: boolean): number {
-    const members = this.#members
-    let low = 0
-    let high = members.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (members[middle] < member || (orEqual && members[middle] === member)) low = middle + 1
-      else high = middle
-    }
-    return low
+    return this.#countWhile(at => compareSizedText(this.record.bytes, at, member) < Number(orEqual))
   }
 
   each(from: number, to: number, visit: VisitMember): void {
-    for (let i = from; i < to; i++) visit(this.#members[i], this.#scores[i])
+    const { bytes } = this.record
+    for (let i = from, at = this.#skip(firstItemAt(this.record), from); i < to; i++, at = skipMember(bytes, at)) {
+      visit(sizedText(bytes, at), this.#scoreAt(at))
+    }
   }
 
   eachDown(from: number, to: number, visit: VisitMember): void {
-    for (let i = to - 1; i >= from; i--) visit(this.#members[i], this.#scores[i])
+    const { bytes } = this.record
+    const places: number[] = []
+    for (let i = from, at = this.#skip(firstItemAt(this.record), from); i < to; i++, at = skipMember(bytes, at)) {
+      places.push(at)
+    }
+    for (const at of places.reverse()) visit(sizedText(bytes, at), this.#scoreAt(at))
   }
 
   some(test: (member: string, score: number) => boolean): boolean {
-    return this.#members.some((member, i) => test(member, this.#scores[i]))
+    return this.#countWhile(at => !test(sizedText(this.record.bytes, at), this.#scoreAt(at))) < this.count
   }
 
   removeRange(from: number, to: number): void {
-    for (let i = from; i < to; i++) {
-      this.#byMember.delete(this.#members[i])
-      this.#bytes -= this.#members[i].length
-    }
-    this.#members.splice(from, to - from)
-    this.#scores.splice(from, to - from)
+    const at = this.#skip(firstItemAt(this.record), from)
+    this.#remove(at, this.#skip(at, to - from), to - from)
   }
 
   /** All of it: Redis takes no notice of COUNT here either. */
@@ -142,29 +146,48 @@ export class PackedScores implements ScoredMembers {
     return 0
   }
 
-  /** Varint count, then for each member its length, the member and its score. */
   encode(): Buffer {
-    const count = this.#members.length
-    const writer = new ByteWriter(8 + this.#bytes + count * MEMBER_BYTES)
-    writer.varint(count)
-    for (let i = 0; i < count; i++) {
-      writer.sizedText(this.#members[i])
-      writer.f64(this.#scores[i])
-    }
-    return writer.done()
+    return this.record.slice(COLLECTION.BODY)
   }
 
-  /** Number of members before (score, member). */
-  #place(score: number, member: string): number {
-    const scores = this.#scores
-    let low = 0
-    let high = scores.length
-    // The last member is tried first: most are added in order.
-    for (let middle = high - 1; low < high; middle = (low + high) >>> 1) {
-      const other = scores[middle]
-      if (other < score || (other === score && this.#members[middle] < member)) low = middle + 1
-      else high = middle
-    }
-    return low
+  /** Here and below, `at` is where a member lies in `record.bytes`. */
+  #scoreAt(at: number): number {
+    return this.record.view.getFloat64(skipSized(this.record.bytes, at))
   }
+
+  #isBefore(at: number, score: number, member: string): boolean {
+    const other = this.#scoreAt(at)
+    return other < score || (other === score && compareSizedText(this.record.bytes, at, member) < 0)
+  }
+
+  #find(member: string): number {
+    const { bytes } = this.record
+    for (let i = 0, at = firstItemAt(this.record); i < this.count; i++, at = skipMember(bytes, at)) {
+      if (isSizedText(bytes, at, member)) return at
+    }
+    return ABSENT
+  }
+
+  #countWhile(test: (at: number) => boolean): number {
+    let count = 0
+    for (let at = firstItemAt(this.record); count < this.count && test(at); at = skipMember(this.record.bytes, at)) {
+      count++
+    }
+    return count
+  }
+
+  #skip(from: number, members: number): number {
+    let at = from
+    for (let i = 0; i < members; i++) at = skipMember(this.record.bytes, at)
+    return at
+  }
+
+  #remove(from: number, to: number, members: number): void {
+    this.record.splice(from - this.record.at, to - from, 0)
+    setCount(this.record, (this.count -= members))
+  }
+}
+
+function skipMember(bytes: Buffer, at: number): number {
+  return skipSized(bytes, at) + SCORE_BYTES
 }

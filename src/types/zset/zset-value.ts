@@ -1,13 +1,16 @@
-// A sorted set: members with scores, in the order of (score, member). Used by: commands, types.
+// A sorted set: members with scores, in the order of (score, member).
 // Its forms only ever change in one direction: listpack (small in Redis' eyes), packed (small in ours), tree.
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
+import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
+import type { TreeHome } from '../collection-value.js'
+import { packedBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import type { LongRead } from '../long-read.js'
-import { PackedScores } from './packed-scores.js'
+import { MEMBER_BYTES, PackedScores } from './packed-scores.js'
 import { ScoreTree } from './score-tree.js'
 import { ZSET_FORM } from './scored-members.js'
 import type { ScoredMembers, VisitMember, VisitMemberBytes } from './scored-members.js'
@@ -31,24 +34,20 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
 
   /** A new, empty sorted set, for a caller who adds to it at once. */
   static create(rows: Rows): ZsetValue {
-    const zset = new ZsetValue(rows, rows.newId(), new PackedScores(ZSET_FORM.listpack))
-    rows.touchNew(zset)
-    return zset
+    return new ZsetValue(rows).asNew(PackedScores.empty(ZSET_FORM.listpack))
   }
 
   /** A new sorted set of these members, which must differ; in the form that fits them all. */
   static of(rows: Rows, members: readonly ScoredMember[], limits: ZsetLimits): ZsetValue {
     const { entriesMax, memberBytesMax } = limits
     const isListpack = members.length <= entriesMax && members.every(({ member }) => member.length <= memberBytesMax)
-    const packed = new PackedScores(isListpack ? ZSET_FORM.listpack : ZSET_FORM.packed)
-    const zset = new ZsetValue(rows, rows.newId(), packed)
-    rows.touchNew(zset)
+    const zset = new ZsetValue(rows).asNew(PackedScores.empty(isListpack ? ZSET_FORM.listpack : ZSET_FORM.packed))
     for (const { member, score } of members) zset.set(member, score, undefined, limits)
     return zset
   }
 
   static stored(rows: Rows, objectId: number): ZsetValue {
-    return new ZsetValue(rows, objectId, undefined)
+    return new ZsetValue(rows).asStored(objectId)
   }
 
   get encoding(): string {
@@ -64,7 +63,7 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
   set(member: string, score: number, old: number | undefined, limits: ZsetLimits): void {
     assert(score === score, 'a score is a number')
     const contents = this.contents
-    this.willChange(contents)
+    this.willChange(contents, old === undefined ? member.length + MEMBER_BYTES : 0)
     const isNewInPack = old === undefined && contents instanceof PackedScores
     const target = isNewInPack ? this.#formFor(contents, member, limits) : contents
     target.set(member, score, old)
@@ -152,16 +151,15 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
       if (packed.count < entriesMax && member.length <= memberBytesMax) return packed
       packed.form = ZSET_FORM.packed
     }
-    if (packed.hasRoom(member.length)) return packed
-    const tree = ScoreTree.create(this.rows, this.object, this.touchHead)
+    if (packed.hasRoom(member.length, packedBytesMax(this.rows))) return packed
+    const { rows, object, touchHead } = this.home
+    const tree = ScoreTree.create(rows, object, touchHead)
     packed.each(0, packed.count, (other, score) => tree.set(other, score, undefined))
     return tree
   }
 
-  copy(): ZsetValue {
-    const twin = ZsetValue.create(this.rows)
-    twin.copyFrom(this)
-    return twin
+  protected blank(): ZsetValue {
+    return new ZsetValue(this.rows)
   }
 
   salvaged(step: () => void): ZsetValue | undefined {
@@ -185,16 +183,20 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
   }
 
   protected decode(form: number, bytes: Buffer, what: string): ScoredMembers {
-    if (form === ZSET_FORM.tree || form === ZSET_FORM.treeWithLeftovers) {
-      return ScoreTree.decode(this.rows, this.object, this.touchHead, bytes, what, form)
+    if ((form === ZSET_FORM.tree || form === ZSET_FORM.treeWithLeftovers) && this.object !== undefined) {
+      return ScoreTree.decode(this.rows, this.object, this.home.touchHead, bytes, what, form)
     }
     if (form === ZSET_FORM.packed || form === ZSET_FORM.listpack) return PackedScores.decode(form, bytes, what)
     throw new CorruptionError(`${what} has the unknown form ${form}`)
   }
 
-  protected copyOfTrees(contents: ScoredMembers): ScoredMembers {
+  protected cursorOver(record: PackedRecord): ScoredMembers {
+    return new PackedScores(record)
+  }
+
+  protected copyOfTrees(contents: ScoredMembers, { rows, object, touchHead }: TreeHome): ScoredMembers {
     assert(contents instanceof ScoreTree, 'of these forms one is a tree')
-    return ScoreTree.copyOf(contents, this.rows, this.object, this.touchHead)
+    return ScoreTree.copyOf(contents, rows, object, touchHead)
   }
 }
 
@@ -202,4 +204,5 @@ export const zsetType: TypeSpec = {
   name: 'zset',
   code: 4,
   load: (rows, objectId) => ZsetValue.stored(rows, objectId),
+  unpack: (rows, record) => new ZsetValue(rows).asPacked(record),
 }

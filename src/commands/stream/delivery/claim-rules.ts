@@ -2,11 +2,11 @@
 
 import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
-import type { Consumer, Look, Pending } from '../../../types/stream/stream-api.js'
+import type { GroupConsumer, Look, Pending } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { failExhausted, wakeLimitedReaders } from './failures.js'
-import { PolicyOutcome } from './policy-outcome.js'
-import type { KeyedGroup } from './policy-outcome.js'
+import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
+import type { AnyKeyedGroup, KeyedGroup } from './policy-outcome.js'
 
 export class ClaimRules {
   readonly #exhausted: Pending[] = []
@@ -16,13 +16,17 @@ export class ClaimRules {
     private readonly ctx: CommandContext,
     private readonly target: KeyedGroup,
     private readonly delivery: GroupDelivery,
-    private readonly consumer: Consumer,
+    private readonly consumer: GroupConsumer,
     private readonly justId: boolean,
   ) {}
 
-  static of(ctx: CommandContext, target: KeyedGroup, consumer: Consumer, justId: boolean): ClaimRules | undefined {
-    const { delivery } = target.group
-    return delivery && new ClaimRules(ctx, target, delivery, consumer, justId)
+  static of(
+    ctx: CommandContext,
+    target: AnyKeyedGroup,
+    consumer: GroupConsumer,
+    justId: boolean,
+  ): ClaimRules | undefined {
+    return hasDelivery(target) ? new ClaimRules(ctx, target, target.group.delivery!, consumer, justId) : undefined
   }
 
   /**

@@ -11,7 +11,7 @@ import { encodeWords, fieldOf, wordsOf } from '../../../types/stream/delivery/en
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
-import { nodeLimits, streamToWrite } from '../stream-arguments.js'
+import { nodeLimits, pagedStream } from '../stream-arguments.js'
 import { backlogRefusal } from '../stream-policy.js'
 import { letterRefusal } from './disk-limits.js'
 import type { PolicyOutcome } from './policy-outcome.js'
@@ -76,7 +76,7 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   const { ctx, target } = outcome
   if (key === target.key) throw new ReplyError('ERR the stream is its own DEADLETTER target')
   checkDeadLetterSlot(ctx, target.key, key)
-  const existing = streamToWrite(ctx, key)
+  const existing = pagedStream(ctx, key)
   const refusal = (existing && backlogRefusal(existing)) ?? letterRefusal(ctx, existing, entry.bytesOf(1))
   if (refusal !== undefined) throw new ReplyError(refusal)
   const id = existing === undefined ? idOf(Math.max(ctx.nowMs, 1)) : existing.idAt(ctx.nowMs)

@@ -5,7 +5,8 @@ import { ReplyError, unlessDamaged } from '../../../base/errors.js'
 import { compareIds, formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { TRIMMED_FROM } from '../../../types/stream/delivery/group-delivery.js'
-import type { ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
+import { Stream } from '../../../types/stream/stream-api.js'
+import type { ConsumerGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { BATCH_ENTRIES } from './timer-batch.js'
@@ -24,8 +25,8 @@ export class HeldEntries {
   }
 
   /** Before a command deletes entries. Undefined when no group holds any. @throws PageMiss */
-  static of(ctx: CommandContext, key: string, stream: Stream | undefined): HeldEntries | undefined {
-    if (stream?.policy === undefined || ctx.replaying) return undefined
+  static of(ctx: CommandContext, key: string, stream: StreamValue | undefined): HeldEntries | undefined {
+    if (!(stream instanceof Stream) || stream.policy === undefined || ctx.replaying) return undefined
     // A corrupt group must not keep anybody from deleting.
     return unlessDamaged(() => {
       const groups = holdingGroups(stream)

@@ -4,7 +4,7 @@
 import { ReplyError } from '../../../base/errors.js'
 import { Queue } from '../../../types/stream/delivery/delivery-index.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
-import type { ConsumerGroup, Pending, Stream } from '../../../types/stream/stream-api.js'
+import type { StreamGroup, Pending, Stream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import type { DiskHeadroom } from '../../table/server.js'
 import type { ReadOptions } from '../stream-read-options.js'
@@ -30,7 +30,7 @@ function refusal(advice: string): ReplyError {
 }
 
 /** How many entries a read may make pending. */
-export function newEntriesMax(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions): number {
+export function newEntriesMax(ctx: CommandContext, group: StreamGroup, options: ReadOptions): number {
   const { full, overdrawn, roomBytes } = headroomOf(ctx)
   if (options.noAck) return Infinity
   if (overdrawn) return Math.max(WINDOW - group.pendingCount, 0)
@@ -48,7 +48,7 @@ export function lookAheadMax(ctx: CommandContext): number {
 }
 
 /** Milliseconds until a blocked reader under a policy should see whether there is more room; Infinity for never. */
-export function nextRoomMs(ctx: CommandContext, group: ConsumerGroup): number {
+export function nextRoomMs(ctx: CommandContext, group: StreamGroup): number {
   return headroomOf(ctx).full && group.hasNew() ? SPACE_POLL_MS : Infinity
 }
 
@@ -56,14 +56,14 @@ export function nextRoomMs(ctx: CommandContext, group: ConsumerGroup): number {
  * After a read that returned nothing. Without a policy, that would claim that the queue is empty.
  * @throws ReplyError
  */
-export function requireNothingWithheld(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions): void {
+export function requireNothingWithheld(ctx: CommandContext, group: StreamGroup, options: ReadOptions): void {
   if (group.delivery === undefined && newEntriesMax(ctx, group, options) === 0 && group.hasNew()) {
     throw refusal('acknowledge pending entries to read new ones')
   }
 }
 
 /** Before a command changes anything that may create the consumer. @throws ReplyError */
-export function requireConsumerRoom(ctx: CommandContext, group: ConsumerGroup, name: string): void {
+export function requireConsumerRoom(ctx: CommandContext, group: StreamGroup, name: string): void {
   if (!headroomOf(ctx).overdrawn || group.consumerCount < WINDOW || group.consumer(name) !== undefined) return
   if (Math.abs(ctx.nowMs - group.consumerCreatedMs) < NEW_CONSUMER_INTERVAL_MS) {
     throw refusal('the group takes one new consumer a second')

@@ -4,7 +4,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { COUNT_MAX } from '../../../types/stream/count.js'
 import { Queue } from '../../../types/stream/delivery/delivery-index.js'
 import { backoffMs } from '../../../types/stream/delivery/group-policy.js'
-import type { ConsumerGroup, Count, Pending } from '../../../types/stream/stream-api.js'
+import type { Count, Pending, StreamGroup } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { deadLetter } from './dead-letters.js'
 import type { Failure } from './dead-letters.js'
@@ -90,7 +90,7 @@ export function failExhausted(ctx: CommandContext, target: KeyedGroup, rows: rea
 }
 
 /** After entries have left the PEL: readers may be waiting for room, an ORDERBY value or a redriven entry's ID. */
-export function wakeLimitedReaders(ctx: CommandContext, key: string, group: ConsumerGroup): void {
+export function wakeLimitedReaders(ctx: CommandContext, key: string, group: StreamGroup): void {
   const { delivery } = group
   if (delivery === undefined) return
   const { policy, record } = delivery

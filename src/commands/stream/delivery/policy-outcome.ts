@@ -16,13 +16,24 @@ import type { ConsumerGroup, Count, Stream } from '../../../types/stream/stream-
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { groupToWrite } from '../stream-arguments.js'
+import { pagedGroup } from '../stream-arguments.js'
+import type { FoundGroup } from '../stream-arguments.js'
 import { ensureGroupPolicy } from '../stream-policy.js'
 
 export interface KeyedGroup {
   readonly key: string
   readonly stream: Stream
   readonly group: ConsumerGroup
+}
+
+/** In either form of a stream. */
+export interface AnyKeyedGroup extends FoundGroup {
+  readonly key: string
+}
+
+/** Whether the group has or had a policy, which only one in pages can. */
+export function hasDelivery<T extends AnyKeyedGroup>(target: T): target is T & KeyedGroup {
+  return target.group.delivery !== undefined
 }
 
 export const COUNTERS = [
@@ -217,7 +228,7 @@ export const xgroupstate = defineCommand<GroupState>({
   summary: 'Applies what a delivery policy did to a group.',
   parse: parseGroupState,
   run(ctx, { key, group, changes }) {
-    const target = { key, ...groupToWrite(ctx, key, group) }
+    const target = { key, ...pagedGroup(ctx, key, group) }
     for (const change of changes) apply(ctx, target, change)
     target.group.settlePending()
   },

@@ -15,7 +15,7 @@ import { EntriesReply } from '../stream-read.js'
 import type { StreamReply } from '../stream-read.js'
 import { nextRoomMs } from './disk-limits.js'
 import { failExhausted } from './failures.js'
-import { PolicyOutcome } from './policy-outcome.js'
+import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
 import type { KeyedGroup } from './policy-outcome.js'
 import { hasPendingAhead, pendingRoom, ReadPlan } from './read-plan.js'
 import { takeTurns } from './read-turns.js'
@@ -59,7 +59,7 @@ export function prepareTargets<T extends ReadTarget>(
   options: ReadOptions,
   targets: readonly T[],
 ): readonly T[] {
-  for (const target of targets) if (target.group.delivery !== undefined) catchUpWithTimer(ctx, target)
+  for (const target of targets) if (hasDelivery(target)) catchUpWithTimer(ctx, target)
   return targets.length === 1 || options.noAck ? targets : takeTurns(ctx, options, targets)
 }
 

@@ -2,17 +2,17 @@
 // stored with the groups: they hold whoever reads, and whatever the clock says.
 
 import type { StreamId } from '../../../base/stream-id.js'
-import type { ConsumerGroup } from '../../../types/stream/stream-api.js'
+import type { StreamGroup } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { hasClaimable } from '../stream-claim-read.js'
 import { ID_NEW } from '../stream-read-options.js'
 import type { ReadOptions } from '../stream-read-options.js'
 import { newEntriesMax } from './disk-limits.js'
-import { PolicyOutcome } from './policy-outcome.js'
-import type { KeyedGroup } from './policy-outcome.js'
+import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
+import type { AnyKeyedGroup } from './policy-outcome.js'
 import { ReadPlan } from './read-plan.js'
 
-export type ReadTarget = KeyedGroup & { readonly id: StreamId }
+export type ReadTarget = AnyKeyedGroup & { readonly id: StreamId }
 
 /** Among the groups of a read, the last attempt of the one with the lowest number is next. */
 const TURN = 'turn'
@@ -27,13 +27,13 @@ export function takeTurns<T extends ReadTarget>(
   options: ReadOptions,
   targets: readonly T[],
 ): readonly T[] {
-  const groups = new Set<ConsumerGroup>()
+  const groups = new Set<StreamGroup>()
   const last = new Set<T>()
   let othersWait = false
   const distinct = targets.filter(target => {
     const { group, id } = target
     if (id !== ID_NEW) return true
-    const plan = group.delivery && ReadPlan.probe(ctx, group, options)
+    const plan = hasDelivery(target) ? ReadPlan.probe(ctx, target.group, options) : undefined
     if (plan !== undefined && groups.has(group)) return false
     groups.add(group)
     if (plan?.isLastAttempt === true) last.add(target)
@@ -44,13 +44,13 @@ export function takeTurns<T extends ReadTarget>(
   // A consumer is not idle on the streams that wait for their turn.
   for (const group of groups) group.consumer(options.consumer)?.setSeen(ctx.nowMs)
   const debtor = othersWait
-    ? distinct.find(one => one.group.delivery?.record.value(OWES_TURN) !== undefined)
+    ? distinct.filter(hasDelivery).find(one => one.group.delivery?.record.value(OWES_TURN) !== undefined)
     : undefined
   if (debtor !== undefined) {
     PolicyOutcome.record(ctx, debtor, outcome => outcome.setValue(OWES_TURN, undefined))
     return distinct.filter(one => !last.has(one))
   }
-  const next = [...last].reduce((a, b) => (turnOf(b) < turnOf(a) ? b : a))
+  const next = [...last].filter(hasDelivery).reduce((a, b) => (turnOf(b) < turnOf(a) ? b : a))
   const latest = distinct.reduce((max, one) => Math.max(max, turnOf(one)), 0)
   PolicyOutcome.record(ctx, next, outcome => {
     if (othersWait) outcome.setValue(OWES_TURN, '1')
@@ -59,7 +59,7 @@ export function takeTurns<T extends ReadTarget>(
   return distinct.filter(one => one === next || one.id !== ID_NEW)
 }
 
-function hasPlainWork(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions): boolean {
+function hasPlainWork(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {
   if (group.hasNew() && newEntriesMax(ctx, group, options) > 0) return true
   return options.claimIdleMs !== undefined && hasClaimable(ctx, group, options.claimIdleMs)
 }

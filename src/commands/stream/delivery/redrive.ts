@@ -12,7 +12,7 @@ import { requireKeyAccess } from '../../acl/implied-access.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { groupToWrite, streamToWrite } from '../stream-arguments.js'
+import { pagedGroup, pagedStream } from '../stream-arguments.js'
 import { originalOf, originsOf } from './dead-letters.js'
 import { movesThatFit } from './disk-limits.js'
 import { PolicyOutcome } from './policy-outcome.js'
@@ -108,12 +108,12 @@ function findLetters(ctx: CommandContext, { key, group }: KeyedGroup, source: St
 }
 
 function runRedrive(ctx: CommandContext, { key, group, count }: RedriveOptions): void {
-  const target = { key, ...groupToWrite(ctx, key, group) }
+  const target = { key, ...pagedGroup(ctx, key, group) }
   const sourceKey = target.group.delivery?.policy.deadLetter
   if (sourceKey === undefined) throw new ReplyError('ERR the group has no DEADLETTER stream')
   checkDeadLetterSlot(ctx, key, sourceKey)
   requireKeyAccess(ctx, 'XREDRIVE', sourceKey, 'RW')
-  const source = streamToWrite(ctx, sourceKey)
+  const source = pagedStream(ctx, sourceKey)
   const found = source === undefined ? [] : findLetters(ctx, target, source, count)
   if (source === undefined || found.length === 0) return ctx.reply.integer(0)
   const overhead = 512 + Math.ceil((key.length + group.length) / 256)

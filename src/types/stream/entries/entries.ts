@@ -159,13 +159,6 @@ export class Entries {
     copyPages(wireCodec, source.#tree, this.#tree)
   }
 
-  /** See KeyValue.prefetch(). */
-  prefetch(depth: number): number {
-    const tail = this.#tail
-    if (tail === undefined) return this.#pages.prefetchLast()
-    return depth === 1 ? tail.count : tail.prefetch()
-  }
-
   /** Reads what append() will need, while a command can still come back for it or be refused. */
   prepareAppend(): void {
     if (this.#tail === undefined) this.#nodeToExtend()

@@ -10,7 +10,7 @@
 
 import { assert } from '../../../base/assert.js'
 import { CorruptionError } from '../../../base/errors.js'
-import { formatId } from '../../../base/stream-id.js'
+import { formatId, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { OrderedPages } from '../../../storage/btree/ordered-pages.js'
@@ -23,6 +23,7 @@ import { getCount, putCount } from '../count.js'
 import { ownedCodec } from '../pel/pel-record.js'
 import { numberedPartKey, PART, partNumberOf, partPrefix } from '../part-key.js'
 import { checkVersion, copySection, joinSections, splitSections } from '../row-sections.js'
+import type { GroupConsumer } from '../stream-value.js'
 import { copyPages } from '../tree-copy.js'
 
 export const CONSUMER_VERSION = 1
@@ -42,7 +43,7 @@ export interface ConsumerHome {
 /** What a consumer takes in memory beside its tree, as measured. */
 export const CONSUMER_BYTES = 340
 
-export class Consumer extends Row {
+export class Consumer extends Row implements GroupConsumer {
   /** Its pending entries in the group's DeliveryBuffer. */
   bufferedCount = 0
   #seenMs: number
@@ -158,6 +159,14 @@ export class Consumer extends Row {
     assert(!isUnloaded(this), 'an unloaded consumer is not read')
     if (this.bufferedCount > 0) this.home.flushDeliveries?.()
     return (this.#owned ??= this.#open())
+  }
+
+  *ownedIds(): Generator<StreamId> {
+    const tree = this.owned()
+    for (let node = tree.seek(ID_MIN)?.node; node !== undefined; node = tree.next(node)) {
+      const page = tree.page(node)
+      for (let i = 0; i < page.count; i++) yield page.keyAt(i)
+    }
   }
 
   /** Opens a stored tree, but creates none. @throws CorruptionError */

@@ -9,11 +9,13 @@ import type { Rows } from '../../../storage/rows.js'
 import { CONSUMER_BYTES } from './consumer.js'
 import type { Consumer, ConsumerHome } from './consumer.js'
 import { Consumers } from './consumers.js'
+import { consumerAt, deliveredMsAt, deliveriesAt, PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
 import { Pel } from '../pel/pel.js'
 import type { PelObserver, Releases } from '../pel/pending.js'
 import { BUFFERED_DELIVERIES_MAX, DeliveryBuffer } from '../pel/delivery-buffer.js'
 import type { EntryRun } from '../entries/entry-run.js'
 import { assert } from '../../../base/assert.js'
+import { getId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { StreamIdList } from '../../../base/stream-id-list.js'
 
@@ -101,6 +103,20 @@ export class GroupContents implements ConsumerHome {
   /** Whether there is a tree of records, open or not. */
   get hasPel(): boolean {
     return this.pelIfOpen !== undefined || this.#pelRoot !== undefined
+  }
+
+  get nextConsumer(): number {
+    return this.#nextConsumer
+  }
+
+  /** Adds pending entries exactly as a page of a PEL holds them. Their owners must exist. */
+  restorePending(records: Buffer): void {
+    for (let at = 0; at < records.length; at += PEL_RECORD_BYTES) {
+      const payloadAt = at + STREAM_ID_BYTES
+      const number = consumerAt(records, payloadAt)
+      const owner = number === RELEASED ? undefined : this.consumers().numbered(number)
+      this.pel().set(getId(records, at), owner, deliveredMsAt(records, payloadAt), deliveriesAt(records, payloadAt))
+    }
   }
 
   /** The number of a new consumer; the caller has called onChange(). */

@@ -25,6 +25,8 @@ export interface GroupSearch {
   holds(): boolean
 }
 
+type Searched = Pick<GroupStream, 'rows'>
+
 class Try {
   /** Times it began anew, or had to look at something again. */
   count = 0
@@ -43,7 +45,7 @@ interface Waiting {
   readonly tries: Try[]
 }
 
-const waiting = new WeakMap<GroupStream, Waiting>()
+const waiting = new WeakMap<Searched, Waiting>()
 
 /** A group of `stream` may refer to entries from now on that it has not referred to. */
 export function referencesMayCome(stream: GroupStream): void {
@@ -58,7 +60,7 @@ export function forgetSearches(stream: GroupStream): void {
 }
 
 export interface SearchPlan<S extends GroupSearch> {
-  readonly stream: GroupStream
+  readonly stream: Searched
   /** Whether it may last, and is done in parts then. */
   readonly mayLast: boolean
   /** Tells what is searched from all else that is searched in the stream. */
@@ -101,7 +103,7 @@ export function searchGroups<S extends GroupSearch>({ stream, mayLast, name, mak
   throw misses.resting()
 }
 
-function wait(stream: GroupStream, of: Waiting, current: Try): void {
+function wait(stream: Searched, of: Waiting, current: Try): void {
   waiting.set(stream, of)
   of.tries.push(current)
   if (of.tries.length > WAITING_MAX) of.tries.shift()

@@ -1,5 +1,4 @@
-// A consumer group: the Row with how far it has read, and what it holds: a stream may have very many groups.
-// Used by: stream, commands. Uses: group-contents (consumers and PEL), group-row (bytes), read-progress.
+// A consumer group of a stream in pages: the Row with how far it has read, and what it holds. See StreamGroup.
 // A group is an object of the store of its own, so that it can be dropped as a whole with all its trees.
 
 import { assert } from '../../../base/assert.js'
@@ -17,8 +16,8 @@ import type { WireSlice } from '../entries/entry-run.js'
 import { GroupContents } from './group-contents.js'
 import { decodeGroupRow, encodeGroupRow, GROUP } from './group-row.js'
 import { referencesMayCome } from './group-search.js'
+import type { GroupCounters } from './read-progress.js'
 import type { GroupStream } from './group-stream.js'
-import { eachAmong } from '../id-order.js'
 import { objectPartKey, PART, PART_PREFIX_BYTES, partPrefix } from '../part-key.js'
 import type { PelState } from '../pel/pel.js'
 import type { Look, LookQuery } from '../pel/pel-look.js'
@@ -27,7 +26,8 @@ import type { Span, VisitPending } from '../pel/pel-read.js'
 import { HELD } from '../pel/pel-record.js'
 import type { Claimable, Located, Pending } from '../pel/pending.js'
 import { PolicyRecord } from '../policy/policy-record.js'
-import { atMost, entriesReadAfter, lagOf, positionAfter } from './read-progress.js'
+import type { StreamGroup } from '../stream-value.js'
+import { atMost, deliveryOf, entriesReadAfter, lagOf, positionAfter } from './read-progress.js'
 
 const ROW_BYTES = 96
 /** What a group takes in memory beside what it holds, as measured. */
@@ -35,9 +35,8 @@ const GROUP_BYTES = 750
 const NO_SPAN: Span = { from: 0, to: 0 }
 const NOTHING_FOUND: Look = { claims: [], deletedIds: [], next: undefined }
 
-export class ConsumerGroup extends Row {
+export class ConsumerGroup extends Row implements StreamGroup {
   policy: PolicyRecord | undefined = undefined
-  /** Unix ms of its newest consumer, if that was created since the group was loaded. */
   consumerCreatedMs = 0
   #lastDeliveredId: StreamId
   #entriesRead: Count | undefined
@@ -174,7 +173,6 @@ export class ConsumerGroup extends Row {
     return this.#contents
   }
 
-  /** Takes out what was dropped from all groups since it was last looked at. */
   catchUp(): void {
     const { dropped } = this.stream
     if (this.#droppedSeen === dropped.epoch || this.#dropped || this.rows.readOnly === true) return
@@ -187,13 +185,11 @@ export class ConsumerGroup extends Row {
     this.#droppedSeen = dropped.epoch
   }
 
-  /** Undefined for a group that never had a policy. */
   get delivery(): GroupDelivery | undefined {
     if (this.#delivery !== undefined) this.catchUp()
     return this.#delivery
   }
 
-  /** An entry of the stream, or one that was redriven to this group. */
   entry(id: StreamId): WireSlice | undefined {
     return this.#delivery?.payloadOf(id) ?? this.stream.get(id)
   }
@@ -202,12 +198,10 @@ export class ConsumerGroup extends Row {
     return this.#lastDeliveredId
   }
 
-  /** As Redis 7.0 counts; undefined = unknown. */
   get entriesRead(): Count | undefined {
     return this.#entriesRead
   }
 
-  /** Entries ever added up to lastDeliveredId: entries-read without the ways in which Redis 7.0 loses it. */
   get position(): Count | undefined {
     return this.#position
   }
@@ -219,7 +213,6 @@ export class ConsumerGroup extends Row {
     this.#position = entriesAdded
   }
 
-  /** Its trees are gone, or its stream is: only the figures that it had can be asked for. */
   get dropped(): boolean {
     return this.#dropped
   }
@@ -233,7 +226,6 @@ export class ConsumerGroup extends Row {
     return this.pendingCount > this.#contents.bufferedCount
   }
 
-  /** Pending entries that nobody owns. */
   get releasedCount(): number {
     return this.#held.releases.count
   }
@@ -242,12 +234,10 @@ export class ConsumerGroup extends Row {
     return this.#contents.consumerCount
   }
 
-  /** As Redis 7.0's rule computes it; undefined = null. */
   estimatedLag(): Count | undefined {
     return lagOf(this.stream, this.#lastDeliveredId, this.#entriesRead)
   }
 
-  /** Entries that are there for XREADGROUP to deliver. */
   lag(): number {
     return this.stream.countAfter(this.#lastDeliveredId)
   }
@@ -260,7 +250,6 @@ export class ConsumerGroup extends Row {
     this.#position = atMost(entriesRead, this.stream.entriesAdded)
   }
 
-  /** As setId(), of an ID that XCLAIM learns from a replica: what was counted stays. */
   raiseLastDeliveredId(id: StreamId): void {
     this.touch()
     this.#lastDeliveredId = id
@@ -270,12 +259,10 @@ export class ConsumerGroup extends Row {
     return this.#held.consumers().get(name)
   }
 
-  /** Names ascending by bytes. */
   consumers(): readonly Consumer[] {
     return this.#held.consumers().all()
   }
 
-  /** See PartTable.inspect(). */
   inspectConsumers(visit: (consumer: Consumer) => void): void {
     this.#held.consumers().inspect(visit)
   }
@@ -290,7 +277,6 @@ export class ConsumerGroup extends Row {
     return this.#held.consumers().peek(number)
   }
 
-  /** The consumer, and whether it is new (then seenMs = nowMs and activeMs = undefined). */
   ensureConsumer(name: string, nowMs: number): { consumer: Consumer; created: boolean } {
     const known = this.#held.consumers().get(name)
     if (known !== undefined) return { consumer: known, created: false }
@@ -300,7 +286,6 @@ export class ConsumerGroup extends Row {
     return { consumer: this.#held.consumers().create(this.#held.takeNumber(), name, nowMs), created: true }
   }
 
-  /** Drops its pending entries too; returns how many those were, undefined when there is no such consumer. */
   deleteConsumer(name: string): number | undefined {
     const consumer = this.#held.consumers().get(name)
     if (consumer === undefined) return undefined
@@ -312,11 +297,6 @@ export class ConsumerGroup extends Row {
     return pending
   }
 
-  /**
-   * XREADGROUP '>': takes at most `max` entries after lastDeliveredId, moves lastDeliveredId and entriesRead, and puts
-   * them into the PEL unless `noAck` (an entry that is pending already moves to this consumer, count 1, as in Redis).
-   * Returns the slices in order; empty when there is nothing new.
-   */
   deliver(consumer: Consumer, max: number, nowMs: number, noAck: boolean): WireSlice[] {
     const { stream } = this
     if (compareIds(stream.lastId, this.#lastDeliveredId) <= 0) return []
@@ -327,12 +307,10 @@ export class ConsumerGroup extends Row {
     const { lastId } = runs[runs.length - 1]
     let entries = 0
     for (const run of runs) entries += run.entries
-    const holed = compareIds(stream.maxDeletedId, firstId) >= 0
-    const entriesInHoles = holed ? Math.min(entries, stream.countRange(firstId, stream.maxDeletedId)) : 0
+    const delivery = deliveryOf(stream, firstId, lastId, entries)
     const buffers = !noAck && this.#held.mayBuffer(firstId, entries, consumer)
     const pel = noAck || buffers ? undefined : this.#held.pel()
     this.touch()
-    const delivery = { firstId, lastId, entries, entriesInHoles }
     this.#entriesRead = entriesReadAfter(stream, this.#entriesRead, delivery)
     this.#position = positionAfter(stream, this.#position, this.#lastDeliveredId, delivery)
     this.#lastDeliveredId = lastId
@@ -341,49 +319,37 @@ export class ConsumerGroup extends Row {
     return runs
   }
 
-  /** What deliver() would give now. */
   upcoming(max: number): Iterable<WireSlice> {
     const start = nextId(this.#lastDeliveredId)
     return start === undefined || max <= 0 ? [] : this.stream.range(start, ID_MAX, max)
   }
 
-  /** True when there is an entry after lastDeliveredId. */
   hasNew(): boolean {
     if (compareIds(this.stream.lastId, this.#lastDeliveredId) <= 0) return false
     const start = nextId(this.#lastDeliveredId)
     return start !== undefined && this.stream.hasFrom(start)
   }
 
-  /** The first entry after lastDeliveredId. */
   firstUndeliveredId(): StreamId | undefined {
     if (!this.hasNew()) return undefined
     const start = nextId(this.#lastDeliveredId)
     return start === undefined ? undefined : this.stream.runsFrom(start, 1)[0]?.firstId
   }
 
-  /** When the one of the pending entries with an owner was delivered that was delivered first, Unix ms. */
-  oldestDeliveryMs(): number | undefined {
-    for (const row of this.oldestUnheld(Number.MAX_SAFE_INTEGER)) if (row.owner !== undefined) return row.deliveredMs
-    return undefined
-  }
-
   pending(id: StreamId): Pending | undefined {
     return this.pendingCount === 0 ? undefined : this.#held.pel().get(id)
   }
 
-  /** As pending(), with its place. */
   locatePending(id: StreamId): Located | undefined {
     return this.pendingCount === 0 ? undefined : this.#held.pel().find(id)
   }
 
-  /** What an XAUTOCLAIM finds: see pel-look. */
   lookForIdle(query: LookQuery): Look {
     if (this.pendingCount === 0) return NOTHING_FOUND
     const entries = this.stream.finder()
     return this.#held.pel().look(query, this.#delivery?.withPayloads(entries) ?? entries)
   }
 
-  /** Pending entries of [start, end], ascending, of one consumer or of all. They may change while they are taken. */
   pendingRange(start: StreamId, end: StreamId, consumer?: Consumer): Iterable<Pending> {
     if (this.pendingCount === 0) return []
     const pel = this.#held.pel()
@@ -407,7 +373,6 @@ export class ConsumerGroup extends Row {
     if (this.#delivery !== undefined && this.releasedCount > 0) yield* this.#held.pel().held()
   }
 
-  /** As oldestPending(), without the entries that a policy holds, which come last there. */
   oldestUnheld(deliveredMaxMs: number): Iterable<Pending> {
     const maxMs = this.#delivery === undefined ? deliveredMaxMs : Math.min(deliveredMaxMs, HELD - 1)
     return this.pendingCount === 0 ? [] : this.#held.pel().oldest(maxMs)
@@ -419,7 +384,6 @@ export class ConsumerGroup extends Row {
     return this.#held.pel().claimable(deliveredMaxMs, id => this.entry(id))
   }
 
-  /** Nothing that claimable() gives was delivered before, Unix ms; beyond all times when there is none. */
   claimableSinceMs(): number {
     return this.pendingCount === 0 ? Number.MAX_SAFE_INTEGER : this.#held.pel().claimableSinceMs()
   }
@@ -442,6 +406,11 @@ export class ConsumerGroup extends Row {
     return this.pendingCount === 0 ? NO_SPAN : this.#held.pel().span(start, end, max, consumer)
   }
 
+  countPending(start: StreamId, end: StreamId): number {
+    const { from, to } = this.pendingSpan(start, end, this.pendingCount)
+    return to - from
+  }
+
   /** The first `max` from rank `from` on, of `consumer` or of all, as they are now; there must be some. */
   pendingRead(max: number, consumer?: Consumer, from = 0): LongRead<VisitPending> {
     return this.#held.pel().longRead(max, consumer, from)
@@ -452,47 +421,26 @@ export class ConsumerGroup extends Row {
     return this.#held.pel().gatherIdle(query)
   }
 
-  /** XACK of one ID. */
   ack(id: StreamId): boolean {
     return this.pendingCount > 0 && this.#held.pel().remove(id)
   }
 
-  /** XACK of many; returns how many were pending. */
   ackAll(ids: StreamIdList): number {
     return this.#held.acknowledge(ids)
   }
 
-  /** Whether each of `ids`, which ascend, is pending. */
-  pendingEach(ids: readonly StreamId[]): boolean[] {
-    return eachAmong(ids, this.pendingAmong(ids))
-  }
-
-  /** As ackAll() of `ids`, which ascend; whether each was pending. */
-  ackEach(ids: readonly StreamId[]): boolean[] {
-    const pending = this.pendingAmong(ids)
-    if (pending.count > 0) this.ackAll(pending)
-    return eachAmong(ids, pending)
-  }
-
-  /**
-   * Creates or overwrites the record of `id`: owner, delivery time and count. The engine of XCLAIM, XAUTOCLAIM, history
-   * and replay. Call settlePending() behind the last of many.
-   */
   setPending(id: StreamId, owner: Consumer, deliveredMs: number, deliveries: Count): void {
     if (this.#held.pel().set(id, owner, deliveredMs, deliveries)) referencesMayCome(this.stream)
   }
 
-  /** As setPending(), of one that was located. */
   setLocated(found: Located, owner: Consumer, deliveredMs: number, deliveries: Count): void {
     this.#held.pel().setFound(found, owner, deliveredMs, deliveries)
   }
 
-  /** Keeps what searches look at tight. */
   settlePending(): void {
     this.#held.pelIfOpen?.tighten()
   }
 
-  /** Takes the entry, pending or not, from whoever owns it, and puts it behind all that were released before. */
   release(id: StreamId, deliveries: Count): void {
     if (this.#held.pel().disown(id, deliveries)) referencesMayCome(this.stream)
   }
@@ -502,22 +450,18 @@ export class ConsumerGroup extends Row {
     if (this.#held.pel().hold(id, deliveries)) referencesMayCome(this.stream)
   }
 
-  /** As it is now. */
   pelState(): PelState | undefined {
     return this.#held.pelIfOpen?.state()
   }
 
-  /** Whether nothing that is pending can have changed since pelState(). */
   isAt(state: PelState | undefined): boolean {
     return state !== undefined && this.#held.pelIfOpen?.isAt(state) === true
   }
 
-  /** Those of `ids`, which ascend, that are pending. */
   pendingAmong(ids: readonly StreamId[]): StreamIdList {
     return this.pendingCount > 0 ? this.#held.pel().among(ids) : new StreamIdList()
   }
 
-  /** Forgets what is pending of [start, end]; returns how many that was. */
   dropPending(start: StreamId, end: StreamId): number {
     return this.pendingCount === 0 ? 0 : this.#held.pel().removeRange(start, end)
   }
@@ -590,8 +534,12 @@ export class ConsumerGroup extends Row {
     }, ` (group '${this.name}')`)
   }
 
-  /** For a new group that is a copy of one on another server. */
-  restoreCounters(counters: { position: Count | undefined; nextConsumer: number; nextRelease: number }): void {
+  get counters(): GroupCounters {
+    return { position: this.#position, nextConsumer: this.#held.nextConsumer, nextRelease: this.#held.releases.next }
+  }
+
+  /** For a new group that is a copy of one in another form, or on another server. */
+  restoreCounters(counters: GroupCounters): void {
     this.contentsToRestore().restoreCounters(counters)
     this.#position = counters.position
   }

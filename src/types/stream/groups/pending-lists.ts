@@ -4,9 +4,8 @@
 import { compareIds, ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Pending } from '../pel/pending.js'
-import type { Consumer } from './consumer.js'
-import type { GroupStream } from './group-stream.js'
-import type { ConsumerGroup } from './group.js'
+import type { GroupConsumer, StreamGroup, StreamValue } from '../stream-value.js'
+import { Stream } from '../stream.js'
 
 type IdTest = (id: StreamId) => boolean
 
@@ -19,30 +18,26 @@ export interface CountedList<T = Pick<Pending, 'id'>> {
 export class PendingLists {
   readonly #isDropped: IdTest | undefined
 
-  constructor(stream: GroupStream) {
+  constructor(stream: StreamValue) {
     this.#isDropped = deferredDrops(stream)
   }
 
   /** By ID. */
-  all(group: ConsumerGroup): CountedList<Pending> {
+  all(group: StreamGroup): CountedList<Pending> {
     return this.#list(group.pendingCount, () => group.pendingRange(ID_MIN, ID_MAX))
   }
 
   /** In the order of their release. */
-  released(group: ConsumerGroup): CountedList<Pending> {
+  released(group: StreamGroup): CountedList<Pending> {
     return this.#list(group.releasedCount, function* () {
       for (const pending of group.oldestPending(0)) if (pending.owner === undefined) yield pending
     })
   }
 
   /** By ID. Reads only the consumer's own tree. */
-  ownedBy(consumer: Consumer): CountedList {
+  ownedBy(consumer: GroupConsumer): CountedList {
     return this.#list(consumer.pendingCount, function* () {
-      const tree = consumer.owned()
-      for (let node = tree.seek(ID_MIN)?.node; node !== undefined; node = tree.next(node)) {
-        const page = tree.page(node)
-        for (let i = 0; i < page.count; i++) yield { id: page.keyAt(i) }
-      }
+      for (const id of consumer.ownedIds()) yield { id }
     })
   }
 
@@ -66,8 +61,8 @@ export function filtered<T>(source: () => Iterable<T>, keep: (entry: T) => boole
   return { count, entries }
 }
 
-function deferredDrops(stream: GroupStream): IdTest | undefined {
-  if (stream.rows.readOnly !== true || stream.dropped.size === 0) return undefined
+function deferredDrops(stream: StreamValue): IdTest | undefined {
+  if (!(stream instanceof Stream) || stream.rows.readOnly !== true || stream.dropped.size === 0) return undefined
   const { ranges, ids } = stream.dropped.since(0)
   const spans = [...ranges, ...ids.map(id => ({ first: id, last: id }))].sort((a, b) => compareIds(a.first, b.first))
   let highest = ID_MIN

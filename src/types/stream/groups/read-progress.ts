@@ -1,7 +1,7 @@
 // How far a group has read a stream, as Redis 7.0 counts it: entries-read and lag. They are exact until a delete
 // leaves a hole ahead of the group, unknown then, and exact again where the position can be told from both ends.
 // Beside them the position, which knows more: a trim may take what a group has not read, and what was added behind the
-// group is there to be counted. Pure; used by: group, stream.
+// group is there to be counted.
 
 import { compareIds, equalIds, isZeroId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
@@ -16,6 +16,13 @@ export interface StreamCounters {
   readonly firstId: StreamId
   readonly lastId: StreamId
   readonly maxDeletedId: StreamId
+}
+
+/** What a copy of a group needs beyond what clients can set. */
+export interface GroupCounters {
+  readonly position: Count | undefined
+  readonly nextConsumer: number
+  readonly nextRelease: number
 }
 
 /** True when an entry at or above `id` may have been deleted between entries that are left. */
@@ -61,6 +68,22 @@ export interface Delivery {
   readonly entries: number
   /** Those at or below the stream's maxDeletedId. */
   readonly entriesInHoles: number
+}
+
+export function deliveryOf(
+  stream: StreamCounters & { countRange(start: StreamId, end: StreamId): number },
+  firstId: StreamId,
+  lastId: StreamId,
+  entries: number,
+): Delivery {
+  const { maxDeletedId } = stream
+  const holed = compareIds(maxDeletedId, firstId) >= 0
+  return {
+    firstId,
+    lastId,
+    entries,
+    entriesInHoles: holed ? Math.min(entries, stream.countRange(firstId, maxDeletedId)) : 0,
+  }
 }
 
 /** entries-read after `delivery`, of a group that had `entriesRead` before. The same as one step for each entry. */

@@ -3,19 +3,18 @@
 
 import { compareIds, formatId, ID_MAX } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { ConsumerGroup } from './group.js'
+import type { StreamGroup, StreamValue } from '../stream-value.js'
 import { GROUPS_MIN, searchGroups } from './group-search.js'
 import type { GroupSearch } from './group-search.js'
-import type { GroupStream } from './group-stream.js'
 
 /** What is searched, which also tells searches apart. */
 export interface ReferenceQuery {
-  readonly stream: GroupStream
+  readonly stream: StreamValue
   /** Ascending. */
   readonly ids: readonly StreamId[]
   /** What this group has pending does not count. */
-  readonly except: ConsumerGroup | undefined
-  groups(): Iterator<ConsumerGroup>
+  readonly except: StreamGroup | undefined
+  groups(): Iterator<StreamGroup>
   readonly groupCount: number
 }
 
@@ -30,13 +29,13 @@ export function findReferences(query: ReferenceQuery): ReadonlySet<string> {
 }
 
 class ReferenceSearch implements GroupSearch {
-  #groups!: Iterator<ConsumerGroup>
+  #groups!: Iterator<StreamGroup>
   /** Whose turn it is; it stays so when it has to be read in parts. */
-  #group: ConsumerGroup | undefined
+  #group: StreamGroup | undefined
   /** Not known to be referred to. */
   #open!: readonly StreamId[]
   /** By ID as text: a group that refers to it. */
-  #found!: Map<string, { readonly id: StreamId; readonly group: ConsumerGroup }>
+  #found!: Map<string, { readonly id: StreamId; readonly group: StreamGroup }>
 
   constructor(readonly query: ReferenceQuery) {
     this.begin()
@@ -46,7 +45,7 @@ class ReferenceSearch implements GroupSearch {
     const { query } = this
     this.#found = new Map()
     this.#open = query.ids
-    let slowest: ConsumerGroup | undefined
+    let slowest: StreamGroup | undefined
     let readByAll: StreamId = ID_MAX
     const groups = query.groups()
     for (let next = groups.next(); next.done !== true; next = groups.next()) {
@@ -94,7 +93,7 @@ class ReferenceSearch implements GroupSearch {
     return true
   }
 
-  #take(group: ConsumerGroup, ids: readonly StreamId[]): void {
+  #take(group: StreamGroup, ids: readonly StreamId[]): void {
     for (const id of ids) this.#found.set(formatId(id), { id, group })
     this.#open = this.#open.filter(id => !this.#found.has(formatId(id)))
   }
@@ -109,7 +108,7 @@ class ReferenceSearch implements GroupSearch {
     return true
   }
 
-  #refersTo(group: ConsumerGroup, id: StreamId): boolean {
+  #refersTo(group: StreamGroup, id: StreamId): boolean {
     if (group.dropped) return false
     if (compareIds(id, group.lastDeliveredId) > 0) return true
     return group !== this.query.except && group.pending(id) !== undefined

@@ -6,12 +6,12 @@ import { compareIds, equalIds, ID_MAX, ID_MIN, nextId, previousId } from '../../
 import type { StreamId } from '../../../base/stream-id.js'
 import { catchUp } from './dropped-references.js'
 import type { DroppedReferences } from './dropped-references.js'
-import type { ConsumerGroup } from './group.js'
 import { ascending } from '../id-order.js'
 import { findReferences } from './reference-search.js'
-import type { Stream } from '../stream.js'
+import type { StreamGroup, StreamValue } from '../stream-value.js'
+import { Stream } from '../stream.js'
 import type { Trim } from '../trim/trim.js'
-import { findTrimmable, idsFrom } from '../trim/trim-search.js'
+import { findTrimmable } from '../trim/trim-search.js'
 import type { Trimmable } from '../trim/trim-search.js'
 
 export type { Trimmable } from '../trim/trim-search.js'
@@ -35,7 +35,11 @@ const CHUNK_ENTRIES = 512
  * @param except what this group has pending does not count
  * @throws PageMiss among very many groups, from a command that has changed nothing
  */
-export function referencedAmong(stream: Stream, ids: readonly StreamId[], except?: ConsumerGroup): ReadonlySet<string> {
+export function referencedAmong(
+  stream: StreamValue,
+  ids: readonly StreamId[],
+  except?: StreamGroup,
+): ReadonlySet<string> {
   const { groupCount } = stream
   return findReferences({ stream, ids: ascending(ids), except, groups: () => stream.eachGroup(), groupCount })
 }
@@ -44,10 +48,10 @@ export function referencedAmong(stream: Stream, ids: readonly StreamId[], except
  * Takes `ids`, of which no entry is left when the command ends, out of the pending entries of all groups; returns how
  * many those were. Of very many groups it is noted, and counts as one: see dropped-references.
  */
-export function dropReferences(stream: Stream, ids: readonly StreamId[]): number {
+export function dropReferences(stream: StreamValue, ids: readonly StreamId[]): number {
   const sorted = ascending(ids)
   const { lastId } = stream
-  if (stream.groupCount > GROUPS_AT_ONCE && sorted.length > 0) {
+  if (hasManyGroups(stream) && sorted.length > 0) {
     // What is above may be added yet, and is pending nowhere unless IDs went back.
     const isNoted = sorted.every(id => compareIds(id, lastId) <= 0)
     if (isNoted) {
@@ -67,12 +71,12 @@ export function dropReferences(stream: Stream, ids: readonly StreamId[]): number
  * Removes from the front what `trim` asks for, entry by entry even if it is approximate, and the references to it.
  * References to entries that were gone before stay: XAUTOCLAIM has yet to tell of them. Returns how many entries went.
  */
-export function trimWithReferences(stream: Stream, trim: Trim): number {
+export function trimWithReferences(stream: StreamValue, trim: Trim): number {
   const wanted = trim.by === 'maxlen' ? Math.max(stream.length - trim.length, 0) : stream.rank(trim.id)
   const count = trim.limit > 0 ? Math.min(wanted, trim.limit) : wanted
   let left = count
   while (left > 0 && stream.groupCount > 0 && compareIds(stream.firstId, stream.maxDeletedId) <= 0) {
-    const ids = idsFrom(stream, stream.firstId, ID_MAX, Math.min(left, CHUNK_ENTRIES))
+    const ids = stream.idsIn(stream.firstId, ID_MAX, Math.min(left, CHUNK_ENTRIES))
     dropReferences(stream, ids)
     left -= removeFirst(stream, ids.length)
   }
@@ -81,12 +85,16 @@ export function trimWithReferences(stream: Stream, trim: Trim): number {
   const first = stream.firstId
   removeFirst(stream, left)
   const last = stream.length === 0 ? stream.lastId : previousId(stream.firstId)!
-  if (stream.groupCount > GROUPS_AT_ONCE) note(stream, 1, dropped => dropped.addRange(first, last))
+  if (hasManyGroups(stream)) note(stream, 1, dropped => dropped.addRange(first, last))
   else for (const group of stream.groups()) group.dropPending(first, last)
   return count
 }
 
-function removeFirst(stream: Stream, count: number): number {
+function hasManyGroups(stream: StreamValue): stream is Stream {
+  return stream.groupCount > GROUPS_AT_ONCE && stream instanceof Stream
+}
+
+function removeFirst(stream: StreamValue, count: number): number {
   return stream.trim({ by: 'maxlen', length: stream.length - count, approximate: false, limit: 0 })
 }
 
@@ -101,7 +109,7 @@ function note(stream: Stream, ids: number, add: (dropped: DroppedReferences) => 
 }
 
 /** What trimUnreferenced() would remove when so many entries were added. @throws PageMiss as referencedAmong() */
-export function findUnreferenced(stream: Stream, trim: Trim, added: number): Trimmable {
+export function findUnreferenced(stream: StreamValue, trim: Trim, added: number): Trimmable {
   return findTrimmable({ stream, trim, added, from: ID_MIN })
 }
 
@@ -111,7 +119,7 @@ export function findUnreferenced(stream: Stream, trim: Trim, added: number): Tri
  * @param found what findUnreferenced() gave before the last entry was added
  * @throws PageMiss as referencedAmong() when nothing was found before
  */
-export function trimUnreferenced(stream: Stream, trim: Trim, found?: Trimmable): number {
+export function trimUnreferenced(stream: StreamValue, trim: Trim, found?: Trimmable): number {
   const { free, removable, end } = found ?? findUnreferenced(stream, trim, 0)
   const removed = remove(stream, free, Math.min(removable, free.length))
   if (found === undefined || removed === removable) return removed
@@ -125,11 +133,11 @@ export function trimUnreferenced(stream: Stream, trim: Trim, found?: Trimmable):
  * Removes the first `count` of `free`, which are there. What stands at the very front goes as by any trim; the rest
  * leaves holes, as XDEL does.
  */
-function remove(stream: Stream, free: readonly StreamId[], count: number): number {
+function remove(stream: StreamValue, free: readonly StreamId[], count: number): number {
   let leading = 0
   let from: StreamId | undefined = ID_MIN
   while (leading < count && from !== undefined) {
-    const ids: StreamId[] = idsFrom(stream, from, ID_MAX, Math.min(count - leading, CHUNK_ENTRIES))
+    const ids: StreamId[] = stream.idsIn(from, ID_MAX, Math.min(count - leading, CHUNK_ENTRIES))
     let same = 0
     while (same < ids.length && equalIds(ids[same], free[leading + same])) same++
     leading += same

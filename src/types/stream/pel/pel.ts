@@ -109,7 +109,7 @@ export class Pel {
       show: formatId,
       each: (page, { what }) => {
         for (let i = 0; i < page.count; i++) {
-          const { id, owner } = this.#read(page, i)
+          const { id, owner } = this.#read(page, i) as Pending & { owner?: Consumer }
           if (owner !== undefined && whole.has(owner) && owner.owned().find(id) === undefined) {
             inspection.found(`${what} has ${formatId(id)} for consumer '${owner.name}', who does not own it`)
           }
@@ -162,7 +162,7 @@ export class Pel {
 
   /** As set(), of one that was located. */
   setFound({ row, place }: Located, owner: Consumer, deliveredMs: number, deliveries: Count): void {
-    this.#overwrite(place, row.id, owner, deliveredMs, deliveries)
+    this.#overwrite(place!, row.id, owner, deliveredMs, deliveries)
   }
 
   /**

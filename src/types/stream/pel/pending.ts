@@ -3,14 +3,14 @@
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Position } from '../../../storage/btree/ordered-pages.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
-import type { Consumer } from '../groups/consumer.js'
 import type { Count } from '../count.js'
+import type { GroupConsumer } from '../stream-value.js'
 
 export class Pending {
   constructor(
     readonly id: StreamId,
     /** Undefined of one that was released: it belongs to nobody, and to whoever claims it. */
-    readonly owner: Consumer | undefined,
+    readonly owner: GroupConsumer | undefined,
     /** Unix ms; 0 of a released one. */
     readonly deliveredMs: number,
     readonly deliveries: Count,
@@ -41,7 +41,8 @@ export interface Claimable<E> {
 /** A pending entry and where its record lies: void once a record was added or removed. */
 export interface Located {
   readonly row: Pending
-  readonly place: Position<StreamId, RecordPage>
+  /** Undefined in a packed group. */
+  readonly place: Position<StreamId, RecordPage> | undefined
 }
 
 /** What a group keeps of its released entries beside their records. */

@@ -3,8 +3,8 @@
 import { compareIds, ID_MAX, idOf } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { ConsumerGroup } from '../groups/group.js'
+import { eachAmong } from '../id-order.js'
 import type { Stream } from '../stream.js'
-import { idsFrom } from '../trim/trim-search.js'
 import { expiryOf } from './stream-policy.js'
 import type { StreamSettings } from './stream-policy.js'
 
@@ -65,7 +65,7 @@ export function planRetention(stream: Stream, limits: StreamSettings, nowMs: num
     step.more = step.prefix < end
   } else if (start < end) {
     const count = Math.min(end - start, batchSize(stream, SCAN_ENTRIES_MAX, SCAN_BYTES_MAX))
-    const ids = idsFrom(stream, stream.idAtRank(start), ID_MAX, count)
+    const ids = stream.idsIn(stream.idAtRank(start), ID_MAX, count)
     step.more = start + count < end
     if (limits.drop === 'any') dropAll(stream, ids, read, step)
     else {
@@ -126,7 +126,7 @@ function dropFinished(stream: Stream, ids: readonly StreamId[], atFront: boolean
 /** Returns the objects of `ids` themselves, so that sets can compare them. */
 function pendingByGroup(stream: Stream, ids: readonly StreamId[]): RetentionStep['pending'] {
   return stream.groups().flatMap(group => {
-    const isPending = group.pendingCount === 0 ? [] : group.pendingEach(ids)
+    const isPending = group.pendingCount === 0 ? [] : eachAmong(ids, group.pendingAmong(ids))
     return isPending.includes(true) ? [{ group, ids: ids.filter((_, i) => isPending[i]) }] : []
   })
 }

@@ -1,13 +1,5 @@
-// Macro nodes: the nodes Redis would have packed a stream's entries into, as counts without the entries. They are the
-// unit of an approximate trim, so their boundaries are exactly those of Redis 7.0, deletes and CONFIG SET included.
-// Used by: stream. Uses: closed-nodes; the open node lives in the stream's head.
-// Invariants: (1) every live entry belongs to the last node whose first ID is <= its own; (2) the live counts add up to
-// the stream's length; (3) the open node comes after all closed ones. A node may have no live entry: an exact trim by
-// ID leaves it when the last entry it ever had was deleted but is not below the cut.
-//
-// When the open node loses its last entry, the one before takes the next entry, as in Redis, if there is room. Its
-// master field names are then those of its first live entry: other than Redis' only if its first entry ever was deleted
-// and had other names.
+// The macro nodes of a stream in pages; see node-rules.ts. The open node lives in the stream's head, and comes after all
+// closed ones. Invariant: the live counts add up to the stream's length.
 
 import { assert } from '../../../base/assert.js'
 import { compareIdAt, compareIds, formatId, getId, ID_MAX, previousId, putId } from '../../../base/stream-id.js'
@@ -15,41 +7,13 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import type { RecordPage } from '../../../storage/pages/record-page.js'
 import { CLOSED_NODE, ClosedNodes } from './closed-nodes.js'
-import {
-  EntryMeasure,
-  fieldNames,
-  integerElementBytes,
-  LISTPACK_BYTES_MAX,
-  LISTPACK_EMPTY_BYTES,
-  measureEntry,
-} from './listpack-size.js'
 import type { Entries } from '../entries/entries.js'
 import type { HeadRow } from '../head-row.js'
 import { LastId } from '../last-id.js'
 import type { OpenNode, StreamHead } from '../stream-head.js'
+import { countDeleted, countEntry, goesWhole, isFull } from './node-rules.js'
+import type { MacroNode, NodeCounts, NodeLimits } from './node-rules.js'
 import type { Trim, TrimPlan } from './trim.js'
-
-export interface NodeLimits {
-  /** stream-node-max-entries; 0 = no limit. */
-  entriesMax: number
-  /** stream-node-max-bytes; 0 = no limit. */
-  bytesMax: number
-}
-
-/** A node as it is told to others. */
-export interface MacroNode {
-  /** Of the first entry ever in it. */
-  readonly firstId: StreamId
-  readonly live: number
-  /** Field names of that entry as RESP bulk strings, in a latin1 string; undefined when they were not kept. */
-  readonly masterFields: string | undefined
-}
-
-const measure = new EntryMeasure()
-/** An entry's flags are one small integer. */
-const FLAGS_BYTES = integerElementBytes(0)
-/** Streams that were made alike share the text of their field names. */
-let lastFields = ''
 
 /** The open node as it is kept. */
 class GrowingNode extends LastId implements OpenNode {
@@ -73,8 +37,8 @@ class GrowingNode extends LastId implements OpenNode {
     return this.first.get()
   }
 
-  override prefetch(): number {
-    return this.first.prefetch()
+  idBytes(id: StreamId): number {
+    return this.first.packedBytesOf(id)
   }
 
   get lastId(): StreamId {
@@ -112,9 +76,20 @@ export class MacroNodes {
     if (this.open !== undefined) yield this.open
   }
 
+  /** As all(), with their counts. A closed one has no field names. */
+  *inFull(): Generator<OpenNode> {
+    for (const page of this.closed?.pages() ?? []) for (let i = 0; i < page.count; i++) yield closedNodeAt(page, i, '')
+    if (this.open !== undefined) yield this.open
+  }
+
+  closeOpen(): void {
+    if (this.open !== undefined) this.#close(this.open)
+    this.open = undefined
+  }
+
   /** Goes on with a copy of `node`, whose entries are counted in it already. Its first ID is above all others. */
   adopt(node: OpenNode): void {
-    if (this.open !== undefined) this.#close(this.open)
+    this.closeOpen()
     this.open = new GrowingNode(node)
   }
 
@@ -154,24 +129,9 @@ export class MacroNodes {
    */
   append(id: StreamId, pairs: number, fields: Buffer, from: number, limits: NodeLimits, entries: Entries): void {
     const open = (this.open ??= this.#reopen(entries))
-    const master = open === undefined ? lastFields : open.masterFields
-    measureEntry(measure, pairs, fields, from, master)
-    if (open === undefined || isFull(open, measure.rawBytes, limits)) {
-      lastFields = measure.sameFields ? master : fieldNames(pairs, fields, from)
-      this.adopt(openNodeOf(id, pairs, lastFields))
-      return
-    }
-    let elements = pairs + 3
-    let bytes = FLAGS_BYTES + open.first.packedBytesOf(id) + measure.valueBytes
-    if (!measure.sameFields) {
-      elements += pairs + 1
-      bytes += integerElementBytes(pairs) + measure.fieldBytes
-    }
-    bytes += integerElementBytes(elements)
-    bytes += integerElementBytes(open.live + 1) - integerElementBytes(open.live)
-    open.bytes += bytes
-    open.live++
-    open.set(id)
+    const begun = countEntry(open, id, pairs, fields, from, limits)
+    if (begun !== undefined) this.adopt(begun)
+    else open!.set(id)
   }
 
   /** Counts the removal of the live entry `id` (XDEL): the node of the last one goes. */
@@ -179,14 +139,14 @@ export class MacroNodes {
     const open = this.open
     if (open !== undefined && compareIds(id, open.firstId) >= 0) {
       if (open.live === 1) this.open = undefined
-      else markDeleted(open, 1)
+      else countDeleted(open, 1)
       return
     }
     assert(this.closed !== undefined, 'an entry without a macro node')
     this.closed.changeAt(id, (page, index) => {
       const at = page.payloadAt(index)
       if (page.bytes.readUInt32BE(at + CLOSED_NODE.LIVE) === 1) page.removeRange(index, index + 1)
-      else markDeletedAt(page.bytes, at, 1)
+      else countDeletedAt(page, index, 1)
     })
   }
 
@@ -210,10 +170,10 @@ export class MacroNodes {
     if (plan.openNode) this.open = undefined
     if (partial === 0) return
     if (closed !== undefined && closed.count > 0) {
-      closed.changeFirst((page, index) => markDeletedAt(page.bytes, page.payloadAt(index), partial))
+      closed.changeFirst((page, index) => countDeletedAt(page, index, partial))
     } else {
       assert(this.open !== undefined, 'entries to remove without a macro node')
-      markDeleted(this.open, partial)
+      countDeleted(this.open, partial)
     }
   }
 
@@ -228,11 +188,8 @@ export class MacroNodes {
   #close(open: OpenNode): void {
     this.closed ??= new ClosedNodes(this.#head)
     this.closed.add(open.firstId, (page, index) => {
-      const at = page.payloadAt(index)
-      putId(page.bytes, at + CLOSED_NODE.LAST_ID, open.lastId)
-      page.bytes.writeUInt32BE(open.live, at + CLOSED_NODE.LIVE)
-      page.bytes.writeUInt32BE(open.deleted, at + CLOSED_NODE.DELETED)
-      page.bytes.writeUInt32BE(open.bytes, at + CLOSED_NODE.BYTES)
+      putId(page.bytes, page.payloadAt(index) + CLOSED_NODE.LAST_ID, open.lastId)
+      putCounts(page, index, open)
     })
   }
 
@@ -240,67 +197,36 @@ export class MacroNodes {
   #reopen(entries: Entries): GrowingNode | undefined {
     const page = this.closed?.lastPage()
     if (page === undefined) return undefined
-    const at = page.payloadAt(page.count - 1)
-    const firstId = page.keyAt(page.count - 1)
-    const open: OpenNode = {
-      firstId,
-      lastId: getId(page.bytes, at + CLOSED_NODE.LAST_ID),
-      live: page.bytes.readUInt32BE(at + CLOSED_NODE.LIVE),
-      deleted: page.bytes.readUInt32BE(at + CLOSED_NODE.DELETED),
-      bytes: page.bytes.readUInt32BE(at + CLOSED_NODE.BYTES),
-      masterFields: entries.fieldNamesFrom(firstId),
-    }
+    const last = page.count - 1
+    const open = closedNodeAt(page, last, entries.fieldNamesFrom(page.keyAt(last)))
     this.closed?.removeLast()
     return new GrowingNode(open)
   }
 }
 
-function isFull(open: OpenNode, rawBytes: number, limits: NodeLimits): boolean {
-  const configured = limits.bytesMax
-  const bytesMax = configured === 0 || configured > LISTPACK_BYTES_MAX ? LISTPACK_BYTES_MAX : configured
-  if (open.bytes + rawBytes >= bytesMax) return true
-  return limits.entriesMax > 0 && open.live + open.deleted >= limits.entriesMax
-}
-
-/** The node that begins with the entry in `measure`. */
-function openNodeOf(id: StreamId, pairs: number, masterFields: string): OpenNode {
-  const master = 2 * integerElementBytes(1) + integerElementBytes(pairs) + measure.fieldBytes + integerElementBytes(0)
-  const entry = FLAGS_BYTES + 2 * integerElementBytes(0) + measure.valueBytes + integerElementBytes(pairs + 3)
+function closedNodeAt(page: RecordPage, index: number, masterFields: string): OpenNode {
+  const at = page.payloadAt(index)
   return {
-    firstId: id,
-    lastId: id,
-    live: 1,
-    deleted: 0,
-    bytes: LISTPACK_EMPTY_BYTES + master + entry,
+    firstId: page.keyAt(index),
+    lastId: getId(page.bytes, at + CLOSED_NODE.LAST_ID),
+    live: page.bytes.readUInt32BE(at + CLOSED_NODE.LIVE),
+    deleted: page.bytes.readUInt32BE(at + CLOSED_NODE.DELETED),
+    bytes: page.bytes.readUInt32BE(at + CLOSED_NODE.BYTES),
     masterFields,
   }
 }
 
-function markDeleted(open: OpenNode, entries: number): void {
-  assert(open.live >= entries, 'no more entries are deleted than live in a node')
-  open.bytes += deletionBytes(open.live, open.deleted, entries)
-  open.live -= entries
-  open.deleted += entries
+function putCounts(page: RecordPage, index: number, { live, deleted, bytes }: NodeCounts): void {
+  const at = page.payloadAt(index)
+  page.bytes.writeUInt32BE(live, at + CLOSED_NODE.LIVE)
+  page.bytes.writeUInt32BE(deleted, at + CLOSED_NODE.DELETED)
+  page.bytes.writeUInt32BE(bytes, at + CLOSED_NODE.BYTES)
 }
 
-function markDeletedAt(bytes: Buffer, at: number, entries: number): void {
-  const live = bytes.readUInt32BE(at + CLOSED_NODE.LIVE)
-  const deleted = bytes.readUInt32BE(at + CLOSED_NODE.DELETED)
-  assert(live >= entries, 'no more entries are deleted than live in a node')
-  const size = bytes.readUInt32BE(at + CLOSED_NODE.BYTES) + deletionBytes(live, deleted, entries)
-  bytes.writeUInt32BE(live - entries, at + CLOSED_NODE.LIVE)
-  bytes.writeUInt32BE(deleted + entries, at + CLOSED_NODE.DELETED)
-  bytes.writeUInt32BE(size, at + CLOSED_NODE.BYTES)
-}
-
-/** Deleted entries stay in Redis' listpack; only the two counts at its head may change in size. */
-function deletionBytes(live: number, deleted: number, entries: number): number {
-  return (
-    integerElementBytes(live - entries) -
-    integerElementBytes(live) +
-    integerElementBytes(deleted + entries) -
-    integerElementBytes(deleted)
-  )
+function countDeletedAt(page: RecordPage, index: number, entries: number): void {
+  const node = closedNodeAt(page, index, '')
+  countDeleted(node, entries)
+  putCounts(page, index, node)
 }
 
 /** Adds the nodes of `page` that `trim` removes whole; true when that is all of them. */
@@ -314,11 +240,4 @@ function extendPlan(plan: TrimPlan, page: RecordPage, trim: Trim, length: number
     plan.closedNodes++
   }
   return true
-}
-
-/** Whether a trim that removed `removed` entries so far takes the next node, which has `live` entries, as a whole. */
-function goesWhole(trim: Trim, length: number, removed: number, live: number, below: boolean): boolean {
-  if (trim.by === 'maxlen' && length - removed <= trim.length) return false
-  if (trim.limit > 0 && removed + live > trim.limit) return false
-  return trim.by === 'maxlen' ? length - removed - live >= trim.length : below
 }

@@ -10,12 +10,11 @@ import { assert } from '../../../base/assert.js'
 import { compareIds, equalIds, ID_MAX, nextId, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
-import type { ConsumerGroup } from '../groups/group.js'
 import { GROUPS_MIN, searchGroups } from '../groups/group-search.js'
 import type { GroupSearch } from '../groups/group-search.js'
 import { eachAmong } from '../id-order.js'
 import type { PelState } from '../pel/pel.js'
-import type { Stream } from '../stream.js'
+import type { StreamGroup, StreamValue } from '../stream-value.js'
 import type { Trim } from './trim.js'
 
 /** Entries looked at in one go: the fewer are wanted the fewer; the more groups the more, since each costs a look. */
@@ -28,7 +27,7 @@ const REFERENCES_MAX = 4
 const ROWS_PER_GROUP = 16
 
 export interface TrimQuery {
-  readonly stream: Stream
+  readonly stream: StreamValue
   readonly trim: Trim
   /** Entries that are added before it is carried out. */
   readonly added: number
@@ -51,7 +50,7 @@ export function findTrimmable(query: TrimQuery): Trimmable {
   return searchGroups({
     stream,
     // Among few groups it does where very many entries are pending.
-    mayLast: true,
+    mayLast: stream.record === undefined,
     name: () => `trim ${JSON.stringify([trim, added, from])}`,
     make: () => new TrimSearch(query),
   }).result()
@@ -61,9 +60,9 @@ interface Chunk {
   /** Ascending, and their places. */
   ids: StreamId[]
   places: number[]
-  readonly groups: Iterator<ConsumerGroup>
+  readonly groups: Iterator<StreamGroup>
   /** Whose turn it is; it stays so when it has to be read in parts. */
-  group: ConsumerGroup | undefined
+  group: StreamGroup | undefined
 }
 
 /** Which entries a group has pending, by place. */
@@ -141,7 +140,7 @@ class Looked {
 class TrimSearch implements GroupSearch {
   #from!: StreamId | undefined
   #looked!: Looked
-  #found!: Map<ConsumerGroup, Found>
+  #found!: Map<StreamGroup, Found>
   #chunk: Chunk | undefined
   #chunkSize!: number
   /** Places of what lost all references that were known. */
@@ -223,14 +222,14 @@ class TrimSearch implements GroupSearch {
     const { groupCount } = query.stream
     const max = groupCount < GROUPS_MIN ? CHUNK_MAX : Math.min(Math.max(groupCount, CHUNK_MAX), CHUNK_MAX_MANY_GROUPS)
     this.#chunkSize = Math.min(Math.max(needed * 2, this.#chunkSize * 2, CHUNK_MIN), max)
-    const ids = idsFrom(query.stream, from, end, this.#chunkSize)
+    const ids = query.stream.idsIn(from, end, this.#chunkSize)
     const last = ids.at(-1)
     if (last !== undefined) this.#from = nextId(last)
     return ids
   }
 
   /** Notes what `group` has pending of the chunk; returns how much that is. */
-  #look(group: ConsumerGroup, chunk: Chunk): number {
+  #look(group: StreamGroup, chunk: Chunk): number {
     const pending = group.pendingAmong(chunk.ids)
     if (pending.count === 0) return 0
     const found = this.#found.get(group) ?? { places: [], state: group.pelState() }
@@ -280,7 +279,7 @@ class TrimSearch implements GroupSearch {
   }
 }
 
-function nextGroup(chunk: Chunk): ConsumerGroup | undefined {
+function nextGroup(chunk: Chunk): StreamGroup | undefined {
   if (chunk.group !== undefined) return chunk.group
   const next = chunk.groups.next()
   if (next.done !== true) chunk.group = next.value
@@ -309,19 +308,6 @@ function lastFreeId({ stream, trim }: TrimQuery): StreamId | undefined {
     if (end !== undefined && compareIds(lastDeliveredId, end) < 0) end = lastDeliveredId
   }
   return end
-}
-
-/** IDs of the first `max` entries of [from, end]. */
-export function idsFrom(stream: Stream, from: StreamId, end: StreamId, max: number): StreamId[] {
-  const ids: StreamId[] = []
-  for (const run of stream.runsFrom(from, max)) {
-    for (let i = 0; i < run.entries; i++) {
-      const id = run.page.keyAt(run.index + i)
-      if (compareIds(id, end) > 0) return ids
-      ids.push(id)
-    }
-  }
-  return ids
 }
 
 /** Where `id` stands among `ids`, which ascend, from place `from` on. */

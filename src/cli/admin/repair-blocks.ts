@@ -1,0 +1,79 @@
+// Repairs the shared blocks of a store. A packed record is whole or lost; no older one ever takes its place.
+
+import { CorruptionError, unlessDamaged } from '../../base/errors.js'
+import { quoted } from '../../integrity/finding-text.js'
+import type { Finding } from '../../integrity/key-check.js'
+import { packedValueOf } from '../../keyspace/stored-keys.js'
+import type { Environment } from '../../storage/lmdb/environment.js'
+import { weightOf } from '../../storage/packed/block-format.js'
+import { BlockGroup } from '../../storage/packed/block-group.js'
+import { BlockTable, readGroup } from '../../storage/packed/block-table.js'
+import { StoredBlock } from '../../storage/packed/stored-blocks.js'
+import { Table } from '../../storage/row.js'
+import type { KeyValue } from '../../types/key-value.js'
+import type { RepairRows } from './repair-rows.js'
+
+export class BlockRepair {
+  /** The values that were taken out of their blocks, by slot and name. */
+  readonly #taken = new Map<string, KeyValue>()
+  readonly #environment: Environment
+  readonly #rows: RepairRows
+  readonly #done: string[]
+  readonly #table = new BlockTable()
+
+  constructor(environment: Environment, rows: RepairRows, done: string[]) {
+    this.#environment = environment
+    this.#rows = rows
+    this.#done = done
+  }
+
+  /** Removes damaged records, and those of keys that also have a directory row: see take(). */
+  run(findings: readonly Finding[]): void {
+    const table = this.#table
+    table.load(this.#environment, (_, number) => this.#group(number))
+    const damaged = new Set(findings.map(({ record }) => record && `${record.block}:${record.index}`))
+    const marked = new Set(
+      findings.map(({ directoryKey, key }) => directoryKey && `${directoryKey.readUInt32BE()}:${key}`),
+    )
+    for (const number of [...table.blocks()]) this.#block(number, damaged, marked)
+    for (const rows of [Table.Records, Table.KeyLists]) {
+      for (const key of this.#environment.keys(rows)) {
+        if (key.length !== 4 || !table.has(key.readUInt32BE())) this.#rows.put(rows, key, undefined)
+      }
+    }
+    Array.from(table.encoding((rows, key, value) => this.#rows.put(rows, key, value as Buffer | undefined)))
+  }
+
+  /** What the block had of a key in quarantine, with rows of its own. */
+  take(slot: number, name: string): KeyValue | undefined {
+    return this.#taken.get(`${slot}:${name}`)?.paged!()
+  }
+
+  #group(number: number): BlockGroup {
+    // Both copies are written anew.
+    this.#table.markChanged(number)
+    const group = unlessDamaged(() => readGroup(this.#environment, number), undefined)
+    if (group === undefined) this.#done.push(`block group ${number}: its keys are lost, and their names unknown`)
+    return group ?? new BlockGroup()
+  }
+
+  #block(number: number, damaged: ReadonlySet<unknown>, marked: ReadonlySet<unknown>): void {
+    const table = this.#table
+    const block = new StoredBlock(this.#environment, number, table.groupOf(number))
+    try {
+      for (const keys = block.keys(); block.nextLive(keys);) {
+        const id = `${keys.slot}:${keys.name}`
+        if (damaged.has(`${number}:${keys.index}`)) {
+          if (!marked.has(id)) this.#done.push(`key ${quoted(keys.name)}: nothing could be saved`)
+        } else if (marked.has(id)) this.#taken.set(id, packedValueOf(this.#rows, block, keys)())
+        else continue
+        table.markDead(number, keys.index, weightOf(keys.recordBytes, keys.nameBytes))
+      }
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error
+      const count = table.groupOf(number).liveRecordsOf(number)
+      this.#done.push(`block ${number}: its ${count} keys are lost, and their names unknown`)
+      table.remove(number)
+    }
+  }
+}

@@ -1,0 +1,101 @@
+// Reclaims the space of dead records: it marks the live records of sparse blocks dirty, so that the next checkpoint
+// moves them and deletes the blocks. It needs no state of its own in the store, and a crash only undoes its last round.
+
+import { CorruptionError, unlessDamaged } from '../base/errors.js'
+import { blockKey } from '../storage/packed/block-format.js'
+import type { PackedStore } from '../storage/packed/packed-store.js'
+import { StoredBlock } from '../storage/packed/stored-blocks.js'
+import type { RowRef } from '../storage/cache/page-misses.js'
+import { Table } from '../storage/row.js'
+import { hashBytes } from './key-hash.js'
+import { Mark, NO_RECORD } from './key-records.js'
+import type { SlotContext } from './slot.js'
+
+/** Dead records may take this share of the live ones, and so many bytes more. */
+export interface GarbageLimit {
+  readonly share: number
+  readonly bytes: number
+}
+
+export interface SparseBlock {
+  readonly number: number
+  readonly serial: number
+}
+
+const BLOCKS_PER_FETCH = 32
+/** A round ends this far below the limit, so that the next one is not due at once. */
+const TARGET_SHARE = 0.85
+
+export class BlockCleaner {
+  /** Of the records that it has moved, ever. */
+  movedBytes = 0
+  readonly #context: SlotContext
+  readonly #store: PackedStore
+  /** Serials of blocks with a live record that cannot be read. They stay until their keys are deleted. */
+  readonly #stuck = new Set<number>()
+
+  constructor(context: SlotContext, store: PackedStore) {
+    this.#context = context
+    this.#store = store
+  }
+
+  /** The blocks to clean now, whose live records take about `bytesMax` at most, and whether that is too few. */
+  choose({ share, bytes }: GarbageLimit, bytesMax: number): { blocks: SparseBlock[]; isPartial: boolean } {
+    const { table, dirtyBytes, cutBytes } = this.#store
+    // Dirty records are live too, although their stored copies are not.
+    const allowed = (table.liveWeight + dirtyBytes + cutBytes) * share + bytes
+    let excess = table.weight - table.liveWeight - allowed
+    if (excess <= 0) return { blocks: [], isPartial: false }
+    excess += allowed * (1 - TARGET_SHARE)
+    const isReadable = (block: number): boolean =>
+      table.isStored(block) && !this.#stuck.has(table.groupOf(block).serialOf(block))
+    const blocks: SparseBlock[] = []
+    // While the limit is exceeded, some block is below the mean.
+    for (const number of table.sparsest(bytesMax, 1 / (1 + share * TARGET_SHARE), isReadable)) {
+      const group = table.groupOf(number)
+      blocks.push({ number, serial: group.serialOf(number) })
+      if ((excess -= group.weightOf(number) - group.liveWeightOf(number)) <= 0) break
+    }
+    return { blocks, isPartial: excess > 0 }
+  }
+
+  /** Each step runs between commands, and may give the rows to fetch before the next. */
+  *clean(blocks: readonly SparseBlock[]): Generator<RowRef[] | undefined, void, undefined> {
+    for (let at = 0; at < blocks.length; at += BLOCKS_PER_FETCH) {
+      const some = blocks.slice(at, at + BLOCKS_PER_FETCH)
+      yield some.flatMap(({ number }) =>
+        [Table.KeyLists, Table.Records].map(table => ({ table, key: blockKey(number) })),
+      )
+      for (const block of some) yield this.#clean(block)
+    }
+  }
+
+  #clean({ number, serial }: SparseBlock): undefined {
+    const { table } = this.#store
+    if (!table.has(number) || table.groupOf(number).serialOf(number) !== serial) return
+    const block = new StoredBlock(this.#context.rows, number, table.groupOf(number))
+    if (!unlessDamaged(() => this.#moveRecords(block), false)) this.#stuck.add(serial)
+  }
+
+  /** False if some could not be read. */
+  #moveRecords(block: StoredBlock): boolean {
+    let isWhole = true
+    const keys = block.keys()
+    while (block.nextLive(keys)) {
+      const { bytes, nameAt, nameBytes, place, recordBytes } = keys
+      const slot = this.#context.slots.get(keys.slot)
+      const ref = slot?.directory.findBytes(hashBytes(bytes, nameAt, nameBytes), bytes, nameAt, nameBytes) ?? NO_RECORD
+      if (slot === undefined || ref === NO_RECORD || !slot.directory.records.has(ref, Mark.Packed)) continue
+      const stored = slot.packed.storedPlaceOf(ref)
+      if (stored.block !== block.number || stored.place !== place) continue
+      try {
+        slot.packed.rewrite(ref, () => block.rowWith(place, recordBytes))
+        this.movedBytes += recordBytes
+      } catch (error) {
+        if (!(error instanceof CorruptionError)) throw error
+        isWhole = false
+      }
+    }
+    return isWhole
+  }
+}

@@ -1,0 +1,108 @@
+// The packed keys of one slot: keeps its directory and the store of packed records pointing at each other.
+
+import { assert } from '../base/assert.js'
+import type { ListedKey } from '../storage/packed/block-builder.js'
+import type { Cell } from '../storage/packed/cell-arena.js'
+import type { PackedRecord } from '../storage/packed/packed-record.js'
+import type { PackedStore, RecordHome, StoredPlace } from '../storage/packed/packed-store.js'
+import type { KeyDirectory } from './key-directory.js'
+import type { KeyEntry } from './key-entry.js'
+import { Field, Mark } from './key-records.js'
+import type { KeyRecords, RecordRef } from './key-records.js'
+
+export class PackedKeys implements RecordHome {
+  readonly #store: PackedStore
+  readonly #directory: KeyDirectory
+  readonly #records: KeyRecords
+  readonly #slot: number
+  readonly #home: number
+
+  constructor(store: PackedStore, directory: KeyDirectory, slot: number) {
+    this.#store = store
+    this.#directory = directory
+    this.#records = directory.records
+    this.#slot = slot
+    this.#home = store.addHome(this)
+  }
+
+  /** Makes `record` that of the entry's key, which has none. */
+  attach(entry: KeyEntry, record: PackedRecord): void {
+    const cell = this.#store.adopt(record, this.#home, entry.ref, entry.name.length)
+    this.#records.setCell(entry.ref, entry.spec.code, cell)
+    record.owner = entry
+  }
+
+  /** @throws PageMiss, CorruptionError */
+  open(entry: KeyEntry): PackedRecord {
+    const record = this.#store.open(this.#residentCell(entry.ref))
+    record.owner = entry
+    return record
+  }
+
+  /** @throws PageMiss, CorruptionError: the record is rewritten with its key */
+  touch(ref: RecordRef): void {
+    this.#store.touch(this.#residentCell(ref))
+  }
+
+  /** Deletes the key's record, without reading it. The directory must still have the key as it was. */
+  discard(ref: RecordRef): void {
+    const records = this.#records
+    if (records.has(ref, Mark.Resident)) this.#store.remove(records.get(ref, Field.Address))
+    else this.#store.removeStored(records.stored(ref), records.nameBytes(ref))
+  }
+
+  /** Of a key that is closed. Nothing happens while its record is dirty. */
+  evict(ref: RecordRef): void {
+    if (this.#records.has(ref, Mark.Resident)) this.#store.evict(this.#records.get(ref, Field.Address))
+  }
+
+  /** Block 0 while the record is dirty. */
+  storedPlaceOf(ref: RecordRef): StoredPlace {
+    const records = this.#records
+    if (!records.has(ref, Mark.Resident)) return records.stored(ref)
+    return this.#store.storedPlaceOf(records.get(ref, Field.Address))
+  }
+
+  /** Has the next checkpoint write the record anew. @param block gives the verified row of its block, if needed */
+  rewrite(ref: RecordRef, block: () => Buffer): void {
+    const records = this.#records
+    if (!records.has(ref, Mark.Resident)) {
+      this.moved(ref, this.#store.loadFrom(block(), this.#home, ref, records.nameBytes(ref), records.stored(ref)))
+    }
+    this.touch(ref)
+  }
+
+  /** A key's directory record has moved to `ref`. */
+  relocated(ref: RecordRef): void {
+    if (this.#records.has(ref, Mark.Resident)) this.#store.setKey(this.#records.get(ref, Field.Address), ref)
+  }
+
+  dispose(): void {
+    this.#store.removeHome(this.#home)
+  }
+
+  moved(ref: RecordRef, cell: Cell): void {
+    this.#records.setCell(ref, this.#records.typeCode(ref), cell)
+  }
+
+  evicted(ref: RecordRef, { block, place, length }: StoredPlace): void {
+    assert(block !== 0, 'a clean record is stored')
+    this.#records.setStored(ref, this.#records.typeCode(ref), block, place, length)
+  }
+
+  describe(ref: RecordRef, key: ListedKey): void {
+    key.slot = this.#slot
+    key.typeCode = this.#records.typeCode(ref)
+    key.expireAtMs = this.#directory.expiries.get(ref)
+    key.fieldsExpireAtMs = this.#directory.fieldExpiries.get(ref)
+    this.#records.lendName(ref, key)
+  }
+
+  #residentCell(ref: RecordRef): Cell {
+    const records = this.#records
+    if (!records.has(ref, Mark.Resident)) {
+      this.moved(ref, this.#store.load(this.#home, ref, records.nameBytes(ref), records.stored(ref)))
+    }
+    return records.get(ref, Field.Address)
+  }
+}

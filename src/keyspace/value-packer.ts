@@ -1,0 +1,55 @@
+// Packs the small values that have rows of their own, as all have in a store of an earlier format. One checkpoint stores
+// a key's record and deletes its rows, so a crash leaves each key in one form or the other.
+
+import { CorruptionError } from '../base/errors.js'
+import { nameOf, PageMiss } from '../storage/cache/page-misses.js'
+import type { RowRef } from '../storage/cache/page-misses.js'
+import type { Database, Keyspace } from './keyspace.js'
+
+const KEYS_PER_STEP = 64
+
+type Steps<T> = Generator<readonly RowRef[] | undefined, T, undefined>
+
+/** Each step runs between commands, and may give rows to fetch. False if some values were in use, and passed over. */
+export function* packSmallValues(keyspace: Keyspace): Steps<boolean> {
+  let isComplete = true
+  for (const first of [...keyspace.allDatabases()].filter(db => db.size > 0)) {
+    const slot = first.slotNumber
+    let db: Database | undefined = first
+    let cursor = 0n
+    do {
+      const found = db.look(cursor, KEYS_PER_STEP)
+      for (const { name, isPacked } of found.entries) {
+        if (!isPacked && !(yield* packKey(keyspace, db, name))) isComplete = false
+      }
+      cursor = found.cursor
+      yield
+      // SWAPDB or FLUSHDB has given it other keys.
+      if (db.slotNumber !== slot) [db, isComplete] = [undefined, false]
+    } while (db !== undefined && cursor !== 0n)
+  }
+  return isComplete
+}
+
+/** False if the value is in use. */
+function* packKey(keyspace: Keyspace, db: Database, name: string): Steps<boolean> {
+  const { misses } = keyspace.rows
+  const arrived = new Set<string>()
+  for (;;) {
+    yield
+    let miss: PageMiss
+    misses.arm(arrived)
+    try {
+      keyspace.releaseCursors()
+      return db.pack(name)
+    } catch (error) {
+      if (error instanceof CorruptionError) return true
+      if (!(error instanceof PageMiss)) throw error
+      miss = error
+    } finally {
+      misses.disarm()
+    }
+    for (const row of miss.rows) arrived.add(nameOf(row))
+    if (!miss.atOnce) yield miss.rows
+  }
+}

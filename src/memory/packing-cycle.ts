@@ -1,0 +1,130 @@
+// Runs the background work on packed records in short slices: the cleaner, and the conversion of small values that
+// have rows of their own. Neither is journaled, and neither changes what a client sees.
+
+import type { Clock } from '../base/clock.js'
+import type { GarbageLimit } from '../keyspace/block-cleaner.js'
+import type { Keyspace } from '../keyspace/keyspace.js'
+import { packSmallValues } from '../keyspace/value-packer.js'
+import type { RowRef } from '../storage/cache/page-misses.js'
+import type { Store } from '../storage/store.js'
+
+export interface PackingHost {
+  readonly clock: Clock
+  /** The present ones: a reload brings others. */
+  store(): Store
+  keyspace(): Keyspace
+  /** The memory that dirty data may take. */
+  pinnedBytesMax(): number
+  background(work: () => void): void
+  mayRun(): boolean
+}
+
+/** Yields between short steps, with the rows to fetch before the next one. */
+type Task = Generator<readonly RowRef[] | undefined, void, undefined>
+
+const IDLE_MS = 100
+const SLICE_US = 1000
+/** The cleaner has to keep up with writers. The conversion is in no hurry. */
+const CLEANER_PAUSE_MS = 0
+const PACKER_PAUSE_MS = 4
+const GARBAGE: GarbageLimit = { share: 0.6, bytes: 4 << 20 }
+const GARBAGE_ON_FULL_DISK: GarbageLimit = { share: 1 / 8, bytes: 0 }
+/** Of the room for dirty data, in memory and on the disk. */
+const ROUND_SHARE = 1 / 4
+
+export class PackingCycle {
+  readonly #host: PackingHost
+  #store: Store | undefined
+  #cleaner: Task | undefined
+  #packer: Task | undefined
+  #hasPacked = false
+  /** What moved in a round counts only after a checkpoint, so the next round waits for one. */
+  #cleanedAt = -1
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(host: PackingHost) {
+    this.#host = host
+  }
+
+  start(): void {
+    this.#runIn(IDLE_MS)
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer)
+    this.#timer = undefined
+  }
+
+  /** Values above a lower bound get rows of their own when they next grow. */
+  setBytesMax(bytes: number): void {
+    const { packed } = this.#host.store()
+    if (bytes > packed.bytesMax) {
+      packed.table.converted = this.#hasPacked = false
+      this.#packer = undefined
+    }
+    packed.bytesMax = bytes
+  }
+
+  #runIn(ms: number): void {
+    this.#timer = setTimeout(() => this.#run(), ms).unref()
+  }
+
+  #run(): void {
+    const task = this.#host.mayRun() ? this.#dueTask() : undefined
+    if (task === undefined) return this.#runIn(IDLE_MS)
+    const pauseMs = task === this.#cleaner ? CLEANER_PAUSE_MS : PACKER_PAUSE_MS
+    const rows = this.#slice(task)
+    if (rows === undefined) return this.#runIn(pauseMs)
+    // A read that fails here fails again in the task, which deals with it.
+    const goOn = (): void => void (this.#timer !== undefined && this.#runIn(0))
+    this.#host.store().fetch(rows).then(goOn, goOn)
+  }
+
+  #dueTask(): Task | undefined {
+    const store = this.#host.store()
+    if (store !== this.#store) {
+      this.#store = store
+      this.#cleaner = this.#packer = undefined
+      this.#hasPacked = false
+      this.#cleanedAt = -1
+    }
+    if (store.closed || !store.lastCheckpointOk) return undefined
+    if (store.cleanedCheckpoints !== this.#cleanedAt) this.#cleaner ??= this.#clean(store)
+    if (this.#cleaner !== undefined) return this.#cleaner
+    const { table, bytesMax } = store.packed
+    if (bytesMax === 0) table.converted = false
+    if (bytesMax === 0 || table.converted || this.#hasPacked) return undefined
+    if (store.congested || store.growthRefusal(0) !== undefined) return undefined
+    return (this.#packer ??= this.#pack(store))
+  }
+
+  #slice(task: Task): readonly RowRef[] | undefined {
+    const { clock } = this.#host
+    const untilUs = clock.monotonicUs() + SLICE_US
+    let rows: readonly RowRef[] | undefined
+    this.#host.background(() => {
+      let step = task.next()
+      while (step.done !== true && step.value === undefined && clock.monotonicUs() < untilUs) step = task.next()
+      rows = step.value ?? undefined
+    })
+    return rows
+  }
+
+  *#clean(store: Store): Task {
+    const { disk, packed } = store
+    const isIdle = packed.dirtyBytes === 0
+    const bytesMax = Math.min(this.#host.pinnedBytesMax(), disk.checkpointBytes) * ROUND_SHARE
+    const { cleaner } = this.#host.keyspace()
+    const { blocks, isPartial } = cleaner!.choose(disk.fault === undefined ? GARBAGE : GARBAGE_ON_FULL_DISK, bytesMax)
+    yield* cleaner!.clean(blocks)
+    if (blocks.length > 0 && (isPartial || isIdle || disk.fault !== undefined)) store.wantCheckpoint()
+    this.#cleanedAt = store.cleanedCheckpoints
+    this.#cleaner = undefined
+  }
+
+  *#pack(store: Store): Task {
+    store.packed.table.converted = yield* packSmallValues(this.#host.keyspace())
+    this.#hasPacked = true
+    this.#packer = undefined
+  }
+}

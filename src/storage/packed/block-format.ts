@@ -1,0 +1,124 @@
+// The two rows of a shared block: its records, each with a checksum, and the list of their keys. Frozen; see
+// docs/format/packed.md.
+
+import { CorruptionError } from '../../base/errors.js'
+import { crc32c } from '../../native/crc32c.js'
+
+export const RECORD_CRC_BYTES = 4
+export const BLOCK_RECORDS_MAX = 1024
+/** A key with a longer name is not packed. */
+export const PACKED_NAME_BYTES_MAX = 1024
+
+export const KEY_LIST_VERSION = 1
+export const KEY_LIST = { VERSION: 0, SERIAL: 1, COUNT: 5, KEYS: 7 } as const
+/** Then the slot, the expiry and the first expiry of a field, each only if flagged, and the name. */
+export const LISTED_KEY = { FLAGS: 0, RECORD_BYTES: 1, NAME_BYTES: 3, REST: 5 } as const
+export const LISTED_FLAG = { TYPE_MASK: 15, SLOT: 16, EXPIRES: 32, FIELDS_EXPIRE: 64 } as const
+export const LISTED_KEY_BYTES_MAX = LISTED_KEY.REST + 4 + 8 + 8 + PACKED_NAME_BYTES_MAX
+
+/** What a key counts beside its record and its name: its checksum, and its share of the list with one expiry. */
+const KEY_OVERHEAD_BYTES = RECORD_CRC_BYTES + LISTED_KEY.REST + 8
+
+/** The space that a key takes in a block, about. */
+export function weightOf(recordBytes: number, nameBytes: number): number {
+  return recordBytes + nameBytes + KEY_OVERHEAD_BYTES
+}
+
+export function blockKey(block: number): Buffer {
+  const key = Buffer.allocUnsafe(4)
+  key.writeUInt32BE(block)
+  return key
+}
+
+/** A record's index in its block and its offset there, as one integer. */
+export function placeOf(index: number, offset: number): number {
+  return (index << 16) | offset
+}
+
+export function indexIn(place: number): number {
+  return place >>> 16
+}
+
+export function offsetIn(place: number): number {
+  return place & 0xffff
+}
+
+/** It includes where the record lies, so that no other record passes for it, even in an older block of that number. */
+export function recordChecksum(bytes: Uint8Array, from: number, length: number, serial: number, place: number): number {
+  return crc32c(bytes, from, from + length) ^ Math.imul(serial, 0x9e3779b1) ^ place
+}
+
+/** @param block undefined when the row is missing */
+export function holdsRecord(block: Uint8Array | undefined, serial: number, place: number, length: number): boolean {
+  const from = offsetIn(place)
+  const end = from + length
+  if (block === undefined || end + RECORD_CRC_BYTES > block.length) return false
+  const stored = block[end] | (block[end + 1] << 8) | (block[end + 2] << 16) | (block[end + 3] << 24)
+  return stored === recordChecksum(block, from, length, serial, place)
+}
+
+export function lostRecord(block: number, place: number): CorruptionError {
+  return new CorruptionError(`The checksum of record ${indexIn(place)} of block ${block} does not hold.`)
+}
+
+/** Reads a key list. After next() the fields describe one key, whose name is bytes[nameAt, nameAt + nameBytes). */
+export class KeyListReader {
+  readonly serial: number
+  readonly count: number
+  index = -1
+  slot = 0
+  typeCode = 0
+  place = 0
+  recordBytes = 0
+  nameAt = 0
+  nameBytes = 0
+  expireAtMs = 0
+  fieldsExpireAtMs = 0
+  #at: number = KEY_LIST.KEYS
+  #offset = 0
+
+  /** @throws CorruptionError */
+  constructor(
+    readonly block: number,
+    readonly bytes: Buffer,
+  ) {
+    if (bytes.length < KEY_LIST.KEYS || bytes[KEY_LIST.VERSION] !== KEY_LIST_VERSION) throw this.#malformed()
+    this.serial = bytes.readInt32BE(KEY_LIST.SERIAL)
+    this.count = bytes.readUInt16BE(KEY_LIST.COUNT)
+  }
+
+  get name(): string {
+    return this.bytes.latin1Slice(this.nameAt, this.nameAt + this.nameBytes)
+  }
+
+  /** False after the last key. @throws CorruptionError */
+  next(): boolean {
+    const { bytes } = this
+    let at = this.#at
+    if (++this.index >= this.count) {
+      if (at !== bytes.length) throw this.#malformed()
+      return false
+    }
+    const flags = bytes[at + LISTED_KEY.FLAGS]
+    this.typeCode = flags & LISTED_FLAG.TYPE_MASK
+    this.recordBytes = (bytes[at + LISTED_KEY.RECORD_BYTES] << 8) | bytes[at + LISTED_KEY.RECORD_BYTES + 1]
+    this.nameBytes = (bytes[at + LISTED_KEY.NAME_BYTES] << 8) | bytes[at + LISTED_KEY.NAME_BYTES + 1]
+    at += LISTED_KEY.REST
+    const slotBytes = (flags & LISTED_FLAG.SLOT) === 0 ? 0 : 4
+    const expiryBytes = (flags & LISTED_FLAG.EXPIRES) === 0 ? 0 : 8
+    const fieldsBytes = (flags & LISTED_FLAG.FIELDS_EXPIRE) === 0 ? 0 : 8
+    this.nameAt = at + slotBytes + expiryBytes + fieldsBytes
+    this.#at = this.nameAt + this.nameBytes
+    if (this.#at > bytes.length || this.#offset > 0xffff) throw this.#malformed()
+    if (slotBytes > 0) this.slot = bytes.readUInt32BE(at)
+    this.expireAtMs = expiryBytes === 0 ? 0 : bytes.readDoubleBE(at + slotBytes)
+    this.fieldsExpireAtMs = fieldsBytes === 0 ? 0 : bytes.readDoubleBE(at + slotBytes + expiryBytes)
+    this.place = placeOf(this.index, this.#offset)
+    this.#offset += this.recordBytes + RECORD_CRC_BYTES
+    return true
+  }
+
+  #malformed(): CorruptionError {
+    return new CorruptionError(`The key list of block ${this.block} is malformed.`)
+  }
+}

@@ -1,0 +1,22 @@
+// The words at the start of a cell, before its record. In memory only.
+
+export const enum Header {
+  /** The directory record of its key; never 0. */
+  Key = 0,
+  /** Whose directory that is; see PackedStore.addHome(). */
+  Home = 1,
+  /** Of its last change. It is clean once the checkpoint of that epoch is committed. */
+  Epoch = 2,
+  /** Its position in the dirty list of that epoch. */
+  DirtyAt = 3,
+  /** Where its present bytes are stored, or are being stored; block 0 for nowhere. */
+  Block = 4,
+  Place = 5,
+  Length = 6,
+  /** The length of its key's name, and below it one bit: used since eviction last passed it. */
+  Name = 7,
+}
+
+export const HEADER_WORDS = 8
+export const HEADER_BYTES = 4 * HEADER_WORDS
+export const REFERENCED = 1

@@ -1,0 +1,348 @@
+// Keeps packed records: in the arena while they are dirty or in use, and in shared blocks from their checkpoint on. The
+// key directory points to one or the other. Why: docs/design/packed.md.
+//
+// Invariants: (1) a dirty record is in the arena, and in the dirty list of its epoch; (2) a record's stored copy dies
+// in the epoch of its first change, so one checkpoint stores both facts; (3) cells move or are evicted only while no
+// cursor is open.
+
+import { assert } from '../../base/assert.js'
+import { copyIntoView } from '../../base/copy-bytes.js'
+import type { PageMisses } from '../cache/page-misses.js'
+import { BlockBuilder, bytesFilling } from './block-builder.js'
+import type { ListedKey } from './block-builder.js'
+import { blockKey, holdsRecord, indexIn, lostRecord, offsetIn, weightOf } from './block-format.js'
+import { BlockTable } from './block-table.js'
+import { byteOf, CellArena, NO_CELL, wordOf } from './cell-arena.js'
+import type { Cell } from './cell-arena.js'
+import { Header, HEADER_BYTES, HEADER_WORDS, REFERENCED } from './cell-header.js'
+import { IntList } from './int-list.js'
+import { PackedCut } from './packed-cut.js'
+import type { CutParts } from './packed-cut.js'
+import { PackedRecord } from './packed-record.js'
+import type { CellKeeper } from './packed-record.js'
+
+/** A directory whose keys have packed records. `key` is its own reference to one of them. */
+export interface RecordHome {
+  moved(key: number, cell: Cell): void
+  evicted(key: number, stored: StoredPlace): void
+  describe(key: number, into: ListedKey): void
+}
+
+export interface StoredPlace {
+  readonly block: number
+  /** See placeOf(). */
+  readonly place: number
+  readonly length: number
+}
+
+export interface PackedHost {
+  /** Cells count as held bytes. */
+  readonly cache: { heldBytes: number }
+  readonly misses: PageMisses
+  /**
+   * A row of Table.Records, valid until anything else is read; undefined when it is missing.
+   * @throws PageMiss, and CorruptionError unless `isIntact` accepts it
+   */
+  borrowBlock(key: Buffer, isIntact: (row: Buffer) => boolean): Buffer | undefined
+}
+
+const BLOCK_PAGES = 8
+const EVICTION_VISITS_MAX = 4096
+const COMPACTION_STEP_BYTES = 256 * 1024
+/** A record moves to a smaller cell when it fills less than this share of its own. */
+const FILL_MIN = 0.4
+const SHRUNK_BYTES_MIN = 512
+
+export class PackedStore implements CellKeeper, CutParts {
+  /** packed-max-bytes: a value that grows beyond it gets rows of its own. */
+  bytesMax = 0
+  blockBytesMax = bytesFilling(BLOCK_PAGES)
+  /** Of the cells that changed in this epoch, and of those in the running checkpoint. */
+  dirtyBytes = 0
+  cutBytes = 0
+  readonly arena = new CellArena()
+  readonly table = new BlockTable()
+  readonly builder = new BlockBuilder()
+  readonly #host: PackedHost
+  readonly #homes: (RecordHome | undefined)[] = []
+  #epoch = 1
+  /** Records whose epoch is this or less are clean. */
+  #cleanEpoch = 0
+  #dirty = new IntList()
+  /** Until its fate is known, and then until its deaths are applied. */
+  #cut: PackedCut | undefined
+  #committedCut: PackedCut | undefined
+
+  constructor(host: PackedHost) {
+    this.#host = host
+  }
+
+  get hasChanges(): boolean {
+    return this.dirtyBytes > 0 || (this.#cut === undefined && this.table.hasChanges)
+  }
+
+  get cleanBytes(): number {
+    return this.arena.usedBytes - this.dirtyBytes - this.cutBytes
+  }
+
+  /** The free pages of a full disk may be too scattered for anything longer than one. */
+  set singlePages(single: boolean) {
+    this.blockBytesMax = bytesFilling(single ? 1 : BLOCK_PAGES)
+  }
+
+  /** Returns the number by which other methods know it. */
+  addHome(home: RecordHome): number {
+    const free = this.#homes.indexOf(undefined)
+    const number = free < 0 ? this.#homes.length : free
+    this.#homes[number] = home
+    return number
+  }
+
+  removeHome(number: number): void {
+    this.#homes[number] = undefined
+  }
+
+  /** The directory refers to the cell's key as `key` from now on. */
+  setKey(cell: Cell, key: number): void {
+    this.arena.chunkOf(cell).words[wordOf(cell) + Header.Key] = key
+  }
+
+  /** Moves a record that no key has into a dirty cell. */
+  adopt(record: PackedRecord, home: number, key: number, nameBytes: number): Cell {
+    assert(record.cell === NO_CELL && !record.isClosed, 'a record belongs to one key')
+    const cell = this.#fill(home, key, nameBytes, record.bytes, record.at, record.length)
+    this.touch(cell)
+    this.#point(record, cell)
+    return cell
+  }
+
+  /** Reads a stored record into a clean cell. @throws PageMiss, CorruptionError */
+  load(home: number, key: number, nameBytes: number, { block, place, length }: StoredPlace): Cell {
+    const serial = this.table.groupOf(block).serialOf(block)
+    const row = this.#host.borrowBlock(blockKey(block), bytes => holdsRecord(bytes, serial, place, length))
+    if (row === undefined) throw lostRecord(block, place)
+    return this.loadFrom(row, home, key, nameBytes, { block, place, length })
+  }
+
+  /** As load(), from the row of its block, in which it was verified. */
+  loadFrom(row: Buffer, home: number, key: number, nameBytes: number, { block, place, length }: StoredPlace): Cell {
+    const cell = this.#fill(home, key, nameBytes, row, offsetIn(place), length)
+    const { words } = this.arena.chunkOf(cell)
+    words[wordOf(cell) + Header.Block] = block
+    words[wordOf(cell) + Header.Place] = place
+    return cell
+  }
+
+  open(cell: Cell): PackedRecord {
+    const record = new PackedRecord()
+    this.#point(record, cell)
+    this.arena.chunkOf(cell).words[wordOf(cell) + Header.Name] |= REFERENCED
+    return record
+  }
+
+  /** Block 0 while it is dirty. */
+  storedPlaceOf(cell: Cell): StoredPlace {
+    const { words } = this.arena.chunkOf(cell)
+    const at = wordOf(cell)
+    return { block: words[at + Header.Block], place: words[at + Header.Place], length: words[at + Header.Length] }
+  }
+
+  /** Call before the record, or what the directory says about its key, changes. */
+  touch(cell: Cell): void {
+    this.#host.misses.disarm()
+    const { words, size } = this.arena.chunkOf(cell)
+    const at = wordOf(cell)
+    if (words[at + Header.Epoch] === this.#epoch) return
+    this.#supersede(cell)
+    words[at + Header.Epoch] = this.#epoch
+    words[at + Header.DirtyAt] = this.#dirty.push(cell)
+    this.dirtyBytes += size.cellBytes
+  }
+
+  resize(record: PackedRecord, length: number): void {
+    const { capacity } = record
+    if (length > capacity || (length < capacity * FILL_MIN && capacity > SHRUNK_BYTES_MIN)) this.#move(record, length)
+    record.length = length
+    this.arena.chunkOf(record.cell).words[wordOf(record.cell) + Header.Length] = length
+  }
+
+  /** Deletes a record. The directory must still describe its key. */
+  remove(cell: Cell): void {
+    this.#host.misses.disarm()
+    const { words, size } = this.arena.chunkOf(cell)
+    const at = wordOf(cell)
+    if (words[at + Header.Epoch] === this.#epoch) {
+      const dirty = this.#dirty
+      dirty.set(words[at + Header.DirtyAt], NO_CELL)
+      while (dirty.length > 0 && dirty.at(dirty.length - 1) === NO_CELL) dirty.length--
+      this.dirtyBytes -= size.cellBytes
+    } else this.#supersede(cell)
+    this.#free(cell)
+  }
+
+  /** Deletes a record that is not in the arena, without reading it. */
+  removeStored({ block, place, length }: StoredPlace, nameBytes: number): void {
+    this.#host.misses.disarm()
+    this.#markDead(block, place, weightOf(length, nameBytes))
+  }
+
+  /** Frees a cell that has no cursor. False while it is dirty. */
+  evict(cell: Cell): boolean {
+    const { words } = this.arena.chunkOf(cell)
+    const at = wordOf(cell)
+    if (words[at + Header.Epoch] > this.#cleanEpoch) return false
+    this.#homes[words[at + Header.Home]]!.evicted(words[at + Header.Key], this.storedPlaceOf(cell))
+    this.#free(cell)
+    return true
+  }
+
+  /** Evicts by CLOCK. Returns the bytes freed, but at least 1 while clean records are left to visit. */
+  evictSome(bytes: number): number {
+    const { arena } = this
+    const before = arena.usedBytes
+    for (let visits = 0; visits < EVICTION_VISITS_MAX && this.cleanBytes > 0; visits++) {
+      const cell = arena.next()
+      const { words } = arena.chunkOf(cell)
+      const at = wordOf(cell) + Header.Name
+      if ((words[at] & REFERENCED) !== 0) words[at] &= ~REFERENCED
+      else if (this.evict(cell) && before - arena.usedBytes >= bytes) break
+    }
+    return Math.max(before - arena.usedBytes, this.cleanBytes > 0 ? 1 : 0)
+  }
+
+  /** Gives the memory of some free cells back. */
+  compactSome(): void {
+    this.arena.compact(COMPACTION_STEP_BYTES, cell => this.#announce(cell))
+  }
+
+  describeKey(cell: Cell, key: ListedKey): void {
+    const { words } = this.arena.chunkOf(cell)
+    this.#homes[words[wordOf(cell) + Header.Home]]!.describe(words[wordOf(cell) + Header.Key], key)
+  }
+
+  /** Ends the epoch. The cut before must have been settled. */
+  cut(): PackedCut {
+    assert(this.#cut === undefined && this.#committedCut === undefined, 'one checkpoint runs at a time')
+    this.#cut = new PackedCut(this, this.#epoch++, this.#dirty)
+    this.#dirty = new IntList()
+    this.cutBytes = this.dirtyBytes
+    this.dirtyBytes = 0
+    return this.#cut
+  }
+
+  /** Call when readers see the committed checkpoint, until it returns false. */
+  settleSome(max: number): boolean {
+    if (this.#cut !== undefined) {
+      this.#committedCut = this.#cut
+      this.#cleanEpoch = this.#cut.epoch
+      this.#cut = undefined
+      this.cutBytes = 0
+      this.table.committed()
+    }
+    if (this.#committedCut?.applyDeaths(max) === true) return true
+    this.#committedCut = undefined
+    return false
+  }
+
+  /** The checkpoint has failed: its records are dirty again. */
+  giveBack(): void {
+    const cut = this.#cut!
+    this.#cut = undefined
+    cut.abort()
+    cut.applyDeaths(Infinity)
+    for (let i = 0; i < cut.cells.length; i++) {
+      const cell = cut.cells.at(i)
+      if (cell === NO_CELL) continue
+      const { words } = this.arena.chunkOf(cell)
+      const at = wordOf(cell)
+      words[at + Header.Block] = 0
+      words[at + Header.Epoch] = this.#epoch
+      words[at + Header.DirtyAt] = this.#dirty.push(cell)
+    }
+    this.dirtyBytes += this.cutBytes
+    this.cutBytes = 0
+  }
+
+  /** The record's present bytes belong to an earlier epoch, and end with this one. */
+  #supersede(cell: Cell): void {
+    const { words, size } = this.arena.chunkOf(cell)
+    const at = wordOf(cell)
+    const cut = this.#cut
+    if (cut !== undefined && words[at + Header.Epoch] === cut.epoch) {
+      cut.capture(cell)
+      cut.cells.set(words[at + Header.DirtyAt], NO_CELL)
+      this.cutBytes -= size.cellBytes
+    }
+    const block = words[at + Header.Block]
+    if (block === 0) return
+    this.#markDead(block, words[at + Header.Place], weightOf(words[at + Header.Length], words[at + Header.Name] >>> 1))
+    words[at + Header.Block] = 0
+  }
+
+  #markDead(block: number, place: number, weight: number): void {
+    if (this.#cut === undefined) this.table.markDead(block, indexIn(place), weight)
+    else this.#cut.deferDeath(block, indexIn(place), weight)
+  }
+
+  /** A clean cell that is stored nowhere. */
+  #fill(home: number, key: number, nameBytes: number, source: Buffer, from: number, length: number): Cell {
+    const cell = this.#allocate(length)
+    const { words, bytes, view } = this.arena.chunkOf(cell)
+    const at = wordOf(cell)
+    words[at + Header.Key] = key
+    words[at + Header.Home] = home
+    words[at + Header.Epoch] = words[at + Header.Block] = 0
+    words[at + Header.Length] = length
+    words[at + Header.Name] = nameBytes << 1
+    copyIntoView(source, from, from + length, bytes, view, byteOf(cell) + HEADER_BYTES)
+    return cell
+  }
+
+  /** Of a record that is dirty in this epoch. Keeps as many of its bytes as fit `length`. */
+  #move(record: PackedRecord, length: number): void {
+    const old = record.cell
+    const source = this.arena.chunkOf(old)
+    const cell = this.#allocate(length)
+    const target = this.arena.chunkOf(cell)
+    for (let i = 0; i < HEADER_WORDS; i++) target.words[wordOf(cell) + i] = source.words[wordOf(old) + i]
+    const end = record.at + Math.min(record.length, length)
+    copyIntoView(source.bytes, record.at, end, target.bytes, target.view, byteOf(cell) + HEADER_BYTES)
+    this.dirtyBytes += target.size.cellBytes - source.size.cellBytes
+    this.#free(old)
+    this.#announce(cell)
+    this.#point(record, cell)
+  }
+
+  /** Updates whatever refers to a cell that has moved. */
+  #announce(cell: Cell): void {
+    const { words } = this.arena.chunkOf(cell)
+    const at = wordOf(cell)
+    const epoch = words[at + Header.Epoch]
+    if (epoch === this.#epoch) this.#dirty.set(words[at + Header.DirtyAt], cell)
+    else if (epoch === this.#cut?.epoch) this.#cut.cells.set(words[at + Header.DirtyAt], cell)
+    this.#homes[words[at + Header.Home]]!.moved(words[at + Header.Key], cell)
+  }
+
+  #point(record: PackedRecord, cell: Cell): void {
+    const { bytes, view, words, size } = this.arena.chunkOf(cell)
+    record.bytes = bytes
+    record.view = view
+    record.at = byteOf(cell) + HEADER_BYTES
+    record.length = words[wordOf(cell) + Header.Length]
+    record.capacity = size.cellBytes - HEADER_BYTES
+    record.cell = cell
+    record.keeper = this
+  }
+
+  #allocate(length: number): Cell {
+    const before = this.arena.usedBytes
+    const cell = this.arena.allocate(HEADER_BYTES + length)
+    this.#host.cache.heldBytes += this.arena.usedBytes - before
+    return cell
+  }
+
+  #free(cell: Cell): void {
+    this.#host.cache.heldBytes -= this.arena.chunkOf(cell).size.cellBytes
+    this.arena.free(cell)
+  }
+}

@@ -1,0 +1,103 @@
+// What the compact forms of collections share. Each is a cursor over a record that holds a version, the form, and then
+// the items; the same bytes are a packed record or the row of an object in Heads.
+
+import { latin1Of, putLatin1 } from '../base/copy-bytes.js'
+import { PackedRecord } from '../storage/packed/packed-record.js'
+import { lengthAt, putLength, skipLength } from '../storage/pages/length-prefix.js'
+
+export const COLLECTION_VERSION = 1
+export const COLLECTION = { VERSION: 0, FORM: 1, BODY: 2 } as const
+/** A compact form that Redis does not bound may always grow to here: its row fits one page of LMDB. */
+const COMPACT_BYTES_MIN = 3_900
+/** Above it, a loop over the characters of a name is slower than making a string. */
+const COMPARED_CHARS_MAX = 128
+
+/** How far a compact form that Redis does not bound may grow. */
+export function compactBytesMax(packedBytesMax: number): number {
+  return Math.max(packedBytesMax, COMPACT_BYTES_MIN)
+}
+
+/** @param body copied */
+export function recordOf(form: number, body: Uint8Array): PackedRecord {
+  const record = PackedRecord.scratch(COLLECTION.BODY + body.length)
+  const { bytes, at } = record
+  bytes[at + COLLECTION.VERSION] = COLLECTION_VERSION
+  bytes[at + COLLECTION.FORM] = form
+  if (body.length === 1) bytes[at + COLLECTION.BODY] = body[0]
+  else bytes.set(body, at + COLLECTION.BODY)
+  return record
+}
+
+export function formOf({ bytes, at }: PackedRecord): number {
+  return bytes[at + COLLECTION.FORM]
+}
+
+export function setForm(record: PackedRecord, form: number): void {
+  if (formOf(record) === form) return
+  record.willChange()
+  record.bytes[record.at + COLLECTION.FORM] = form
+}
+
+/** The body of a form that begins with a varint count, while it is empty. */
+export const NO_ITEMS = Uint8Array.of(0)
+
+export function countOf({ bytes, at }: PackedRecord): number {
+  return lengthAt(bytes, at + COLLECTION.BODY)
+}
+
+/** Where the items after that count begin in `record.bytes`. */
+export function firstItemAt({ bytes, at }: PackedRecord): number {
+  return skipLength(bytes, at + COLLECTION.BODY)
+}
+
+/** May move the items. */
+export function setCount(record: PackedRecord, count: number): void {
+  const before = firstItemAt(record) - record.at - COLLECTION.BODY
+  const at = record.splice(COLLECTION.BODY, before, sizedBytes(count) - count)
+  putLength(record.bytes, at, count)
+}
+
+/** What `length` bytes take with their length before them. */
+export function sizedBytes(length: number): number {
+  let digits = 1
+  for (let rest = length; rest >= 128; rest = Math.floor(rest / 128)) digits++
+  return digits + length
+}
+
+/** Where the sized bytes at `at` end. */
+export function skipSized(bytes: Buffer, at: number): number {
+  const first = bytes[at]
+  return first < 128 ? at + 1 + first : skipLength(bytes, at) + lengthAt(bytes, at)
+}
+
+export function sizedText(bytes: Buffer, at: number): string {
+  return latin1Of(bytes, skipLength(bytes, at), skipSized(bytes, at))
+}
+
+export function isSizedText(bytes: Buffer, at: number, text: string): boolean {
+  const { length } = text
+  if (length >= COMPARED_CHARS_MAX) return lengthAt(bytes, at) === length && sizedText(bytes, at) === text
+  if (bytes[at] !== length) return false
+  // Names often share a prefix.
+  for (let i = length - 1; i >= 0; i--) if (bytes[at + 1 + i] !== text.charCodeAt(i)) return false
+  return true
+}
+
+/** The sign of the sized bytes at `at` minus `text`. */
+export function compareSizedText(bytes: Buffer, at: number, text: string): number {
+  const length = lengthAt(bytes, at)
+  const from = skipLength(bytes, at)
+  for (let i = 0, end = Math.min(length, text.length); i < end; i++) {
+    const difference = bytes[from + i] - text.charCodeAt(i)
+    if (difference !== 0) return difference
+  }
+  return length - text.length
+}
+
+/** Returns where it ends. */
+export function putSized(bytes: Buffer, at: number, content: string | Buffer): number {
+  const from = putLength(bytes, at, content.length)
+  if (typeof content === 'string') return putLatin1(content, bytes, from)
+  bytes.set(content, from)
+  return from + content.length
+}

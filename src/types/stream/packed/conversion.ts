@@ -1,0 +1,99 @@
+// Copies a stream from one form to the other, exactly: with its macro nodes, counters, consumer numbers and the order of
+// released entries.
+
+import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { packedBytesMax } from '../../key-value.js'
+import type { ConsumerGroup } from '../groups/group.js'
+import { PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
+import type { OpenNode } from '../stream-head.js'
+import type { StreamValue } from '../stream-value.js'
+import type { Stream } from '../stream.js'
+import { CONSUMER, GROUP, HEADER, INDEX, NODE } from './layout.js'
+import { appendEntry } from './packed-entries.js'
+import type { PackedGroup } from './packed-group.js'
+import { addNode, closeNode, isOpen, nodesOf } from './packed-nodes.js'
+import { PACKED_LIMITS } from './packed-stream.js'
+import type { PackedStream } from './packed-stream.js'
+
+const LINE_FEED = 10
+
+type VisitEntry = (id: StreamId, pairs: number, bytes: Buffer, from: number, to: number) => void
+
+/** Shows each entry as StreamValue.append() takes it. */
+function eachEntry(stream: StreamValue, visit: VisitEntry): void {
+  const ids = stream.idsIn(ID_MIN, ID_MAX, stream.length).values()
+  for (const slice of stream.range(ID_MIN, ID_MAX, stream.length)) {
+    for (const { bytes, from, to } of slice.singly()) {
+      // The entry is '*2', '$<bytes>', the ID, '*<strings>', fields and values.
+      let at = from
+      for (let lines = 0; lines < 3; lines++) at = bytes.indexOf(LINE_FEED, at) + 1
+      const fieldsAt = bytes.indexOf(LINE_FEED, at) + 1
+      visit(ids.next().value!, Number(bytes.latin1Slice(at + 1, fieldsAt - 2)) / 2, bytes, fieldsAt, to)
+    }
+  }
+}
+
+/** @param target new and empty */
+export function copyToPages(source: PackedStream, target: Stream): Stream {
+  eachEntry(source, (id, pairs, bytes, from, to) => target.adoptEntry(id, pairs, bytes, from, to))
+  for (const node of nodesOf(source.record)) target.adoptNode(node)
+  if (!isOpen(source.record)) target.closeNode()
+  target.setId(source.lastId, source.entriesAdded, source.maxDeletedId)
+  for (const group of source.groups()) {
+    const copy = target.createGroup(group.name, group.lastDeliveredId, group.entriesRead)
+    copy.restoreCounters(group)
+    const contents = copy.contentsToRestore()
+    for (const { number, name, seenMs, activeMs } of group.consumers()) {
+      const consumer = contents.consumers().create(number, name, seenMs)
+      if (activeMs !== undefined) consumer.setActive(activeMs)
+    }
+    if (group.pendingCount > 0) contents.restorePending(group.pendingRecords())
+  }
+  return target
+}
+
+/** Whether a stream in pages would be packed, with room to grow. @throws PageMiss, CorruptionError */
+export function isSmall(stream: Stream): boolean {
+  const bytesMax = packedBytesMax(stream.rows)
+  if (stream.policy !== undefined || stream.usesIdempotence || stream.dropped.size > 0) return false
+  if (stream.length >= PACKED_LIMITS.entries || stream.groupCount >= PACKED_LIMITS.groups) return false
+  let bytes = HEADER.BYTES + stream.entryBytes + stream.length * INDEX.BYTES + stream.nodeCount * NODE.BYTES
+  if (bytes > bytesMax) return false
+  const groups = stream.groups()
+  const sum = (of: (group: ConsumerGroup) => number): number => groups.reduce((all, group) => all + of(group), 0)
+  const pending = sum(group => group.pendingCount)
+  if (pending >= PACKED_LIMITS.pending || sum(group => group.consumerCount) >= PACKED_LIMITS.consumers) return false
+  bytes += (stream.openNode?.masterFields.length ?? 0) + pending * PEL_RECORD_BYTES
+  for (const group of groups) {
+    bytes += GROUP.NAME + group.name.length
+    for (const { name } of group.consumers()) bytes += CONSUMER.NAME + name.length
+  }
+  return bytes <= bytesMax
+}
+
+/** @param source isSmall() @param target new and empty @throws PageMiss, CorruptionError */
+export function copyToRecord(source: Stream, nodes: Iterable<OpenNode>, target: PackedStream): PackedStream {
+  const { record } = target
+  eachEntry(source, (id, pairs, bytes, from, to) => appendEntry(record, id, pairs, bytes, from, to))
+  for (const node of nodes) addNode(record, node)
+  if (source.openNode === undefined) closeNode(record)
+  target.setId(source.lastId, source.entriesAdded, source.maxDeletedId)
+  for (const group of source.groups()) {
+    copyGroup(group, target.createGroup(group.name, group.lastDeliveredId, group.entriesRead))
+  }
+  return target
+}
+
+function copyGroup(source: ConsumerGroup, target: PackedGroup): void {
+  target.restoreCounters(source.counters)
+  for (const { number, name, seenMs, activeMs } of source.consumers()) {
+    const consumer = target.addConsumer(number, name, seenMs)
+    if (activeMs !== undefined) consumer.setActive(activeMs)
+  }
+  let place = source.counters.nextRelease - source.releasedCount
+  // Only the order of the places shows, and that is the order in which the released entries come here.
+  for (const { id, owner, deliveredMs, deliveries } of source.oldestPending(Infinity)) {
+    target.put(id, owner?.number ?? RELEASED, owner === undefined ? place++ : deliveredMs, deliveries)
+  }
+}

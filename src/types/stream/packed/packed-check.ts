@@ -1,0 +1,84 @@
+// Verifies that the record of a packed stream agrees with itself. Its checksum has held, so a finding is our defect.
+
+import { CorruptionError } from '../../../base/errors.js'
+import { compareIds, equalIds, ID_MIN } from '../../../base/stream-id.js'
+import type { PackedRecord } from '../../../storage/packed/packed-record.js'
+import { EntryCursor } from '../../../storage/pages/wire-entry.js'
+import { PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
+import { PENDING } from './group-cursor.js'
+import {
+  compareWith,
+  CONSUMER,
+  GROUP,
+  groupsOffset,
+  HEADER,
+  headerField,
+  indexOffset,
+  PACKED_STREAM_VERSION,
+  readId,
+} from './layout.js'
+import { entryOffset, idAtRank, rankOf } from './packed-entries.js'
+import { nodesOf } from './packed-nodes.js'
+
+function expect(condition: boolean, what: string): void {
+  if (!condition) throw new CorruptionError(`packed stream ${what}`)
+}
+
+/** @throws CorruptionError */
+export function checkPackedStream(record: PackedRecord): void {
+  expect(record.length >= HEADER.BYTES && groupsOffset(record) <= record.length, 'is cut off')
+  expect(record.bytes[record.at + HEADER.VERSION] === PACKED_STREAM_VERSION, 'has an unknown version')
+  checkEntries(record)
+  let entries = 0
+  for (const { firstId, live } of nodesOf(record)) {
+    expect(rankOf(record, firstId) === entries, 'has macro nodes that miscount its entries')
+    entries += live
+  }
+  expect(entries === headerField(record, HEADER.LENGTH), 'has macro nodes that miscount its entries')
+  let offset = groupsOffset(record)
+  for (let left = headerField(record, HEADER.GROUPS); left > 0; left--) offset += checkGroup(record, offset)
+  expect(offset === record.length, 'has bytes behind its groups')
+}
+
+function checkEntries(record: PackedRecord): void {
+  const { bytes, view, at } = record
+  const cursor = new EntryCursor(bytes, at + HEADER.BYTES, at + indexOffset(record))
+  let before = ID_MIN
+  for (let rank = 0; rank < headerField(record, HEADER.LENGTH); rank++) {
+    cursor.next()
+    const id = idAtRank(record, rank)
+    expect(equalIds(cursor, id) && cursor.at === at + entryOffset(record, rank + 1), 'has a wrong index')
+    expect(compareIds(before, id) < 0, 'has entries out of order')
+    before = id
+  }
+  expect(cursor.at === cursor.end, 'has a wrong index')
+  expect(compareWith(view, at + HEADER.LAST_ID, before) >= 0, 'reaches beyond its last ID')
+}
+
+/** Returns the group's length. */
+function checkGroup(record: PackedRecord, offset: number): number {
+  const { view } = record
+  const start = record.at + offset
+  expect(offset + GROUP.NAME <= record.length, 'is cut off')
+  const length = view.getUint16(start + GROUP.GROUP_BYTES)
+  expect(offset + length <= record.length, 'is cut off')
+  const end = start + length
+  const owners = new Set<number>()
+  let at = start + GROUP.NAME + view.getUint16(start + GROUP.NAME_BYTES)
+  for (let left = view.getUint16(start + GROUP.CONSUMERS); left > 0; left--) {
+    expect(at + CONSUMER.NAME <= end, 'has a group that is cut off')
+    owners.add(view.getUint32(at + CONSUMER.NUMBER))
+    at += CONSUMER.NAME + view.getUint16(at + CONSUMER.NAME_BYTES)
+  }
+  expect(at + view.getUint16(start + GROUP.PENDING) * PEL_RECORD_BYTES === end, 'has a group of the wrong length')
+  let released = 0
+  for (const first = at; at < end; at += PEL_RECORD_BYTES) {
+    const owner = view.getUint32(at + PENDING.CONSUMER)
+    if (owner === RELEASED) released++
+    else expect(owners.has(owner), 'has a pending entry of an unknown consumer')
+    const ascends = at === first || compareWith(view, at - PEL_RECORD_BYTES, readId(view, at)) < 0
+    expect(ascends, 'has pending entries out of order')
+  }
+  expect(released === view.getUint16(start + GROUP.RELEASED), 'miscounts its released entries')
+  return length
+}

@@ -1,0 +1,185 @@
+// A consumer group of a packed stream. It has no policy: setting one promotes the stream.
+
+import { putLatin1 } from '../../../base/copy-bytes.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { Rows } from '../../../storage/rows.js'
+import type { Count } from '../count.js'
+import type { WireSlice } from '../entries/entry-run.js'
+import { atMost, deliveryOf, entriesReadAfter, lagOf, positionAfter } from '../groups/read-progress.js'
+import type { GroupCounters } from '../groups/read-progress.js'
+import type { GroupConsumer, StreamGroup, StreamValue } from '../stream-value.js'
+import type { GroupsHome } from './group-cursor.js'
+import {
+  addToField,
+  CONSUMER,
+  GROUP,
+  groupsOffset,
+  HEADER,
+  KNOWN,
+  readCount,
+  readId,
+  writeCount,
+  writeId,
+} from './layout.js'
+import { idAtRank, rankOf, sliceOf } from './packed-entries.js'
+import { PackedPel } from './packed-pel.js'
+
+export class PackedGroup extends PackedPel implements StreamGroup {
+  readonly #stream: StreamValue
+
+  constructor(stream: StreamValue & GroupsHome, name: string, offset: number) {
+    super(stream, name, offset)
+    this.#stream = stream
+  }
+
+  /** Adds an empty group whose name belongs at `offset`. The caller sets its ID. */
+  static insert(stream: StreamValue & GroupsHome, name: string, offset: number): PackedGroup {
+    const { record } = stream
+    const length = GROUP.NAME + name.length
+    const at = record.splice(groupsOffset(record) + offset, 0, length)
+    const { bytes, view } = record
+    view.setUint16(at + GROUP.GROUP_BYTES, length)
+    view.setUint16(at + GROUP.NAME_BYTES, name.length)
+    for (let i: number = GROUP.CONSUMERS; i <= GROUP.KNOWN; i++) bytes[at + i] = 0
+    view.setUint32(at + GROUP.NEXT_CONSUMER, 1)
+    view.setFloat64(at + GROUP.NEXT_RELEASE, 1)
+    putLatin1(name, bytes, at + GROUP.NAME)
+    addToField(record, HEADER.GROUPS, 1)
+    stream.generation++
+    return new PackedGroup(stream, name, offset)
+  }
+
+  get rows(): Rows {
+    return this.#stream.rows
+  }
+
+  get policy(): undefined {
+    return undefined
+  }
+
+  get delivery(): undefined {
+    return undefined
+  }
+
+  get dropped(): boolean {
+    return false
+  }
+
+  get consumerCreatedMs(): number {
+    return 0
+  }
+
+  get lastDeliveredId(): StreamId {
+    return readId(this.record.view, this.at + GROUP.LAST_DELIVERED_ID)
+  }
+
+  get entriesRead(): Count | undefined {
+    return this.#count(GROUP.ENTRIES_READ, KNOWN.ENTRIES_READ)
+  }
+
+  get position(): Count | undefined {
+    return this.#count(GROUP.POSITION, KNOWN.POSITION)
+  }
+
+  memoryUsage(): number {
+    return this.record.view.getUint16(this.at + GROUP.GROUP_BYTES)
+  }
+
+  catchUp(): void {}
+
+  estimatedLag(): Count | undefined {
+    return lagOf(this.#stream, this.lastDeliveredId, this.entriesRead)
+  }
+
+  lag(): number {
+    return this.#stream.length - this.#deliveredRank
+  }
+
+  hasNew(): boolean {
+    return this.lag() > 0
+  }
+
+  firstUndeliveredId(): StreamId | undefined {
+    return this.hasNew() ? idAtRank(this.record, this.#deliveredRank) : undefined
+  }
+
+  setId(id: StreamId, entriesRead: Count | undefined): void {
+    this.#setProgress(id, entriesRead, atMost(entriesRead, this.#stream.entriesAdded))
+  }
+
+  raiseLastDeliveredId(id: StreamId): void {
+    this.#setProgress(id, this.entriesRead, this.position)
+  }
+
+  /** The stream says that no more than `entriesAdded` were ever added. */
+  boundPosition(entriesAdded: Count): void {
+    this.#setProgress(this.lastDeliveredId, this.entriesRead, atMost(this.position, entriesAdded))
+  }
+
+  restoreCounters({ position, nextConsumer, nextRelease }: GroupCounters): void {
+    this.#setProgress(this.lastDeliveredId, this.entriesRead, position)
+    this.record.view.setUint32(this.at + GROUP.NEXT_CONSUMER, nextConsumer)
+    this.record.view.setFloat64(this.at + GROUP.NEXT_RELEASE, nextRelease)
+  }
+
+  inspectConsumers(visit: (consumer: GroupConsumer) => void): void {
+    for (const consumer of this.consumers()) visit(consumer)
+  }
+
+  ensureConsumer(name: string, nowMs: number): { consumer: GroupConsumer; created: boolean } {
+    const known = this.consumer(name)
+    if (known !== undefined) return { consumer: known, created: false }
+    const number = this.nextConsumer
+    const consumer = this.addConsumer(number, name, nowMs)
+    this.record.view.setUint32(this.at + GROUP.NEXT_CONSUMER, number + 1)
+    return { consumer, created: true }
+  }
+
+  deleteConsumer(name: string): number | undefined {
+    const consumer = this.consumer(name)
+    if (consumer === undefined) return undefined
+    const pending = this.removeOwned(consumer.number)
+    this.splice(this.at + this.findConsumer(name), CONSUMER.NAME + name.length, 0, GROUP.CONSUMERS, -1)
+    return pending
+  }
+
+  deliver(consumer: GroupConsumer, max: number, nowMs: number, noAck: boolean): WireSlice[] {
+    const stream = this.#stream
+    const { record, lastDeliveredId } = this
+    const from = rankOf(record, lastDeliveredId, true)
+    const to = Math.min(from + max, stream.length)
+    if (to <= from) return []
+    const delivery = deliveryOf(stream, idAtRank(record, from), idAtRank(record, to - 1), to - from)
+    const entriesRead = entriesReadAfter(stream, this.entriesRead, delivery)
+    this.#setProgress(delivery.lastId, entriesRead, positionAfter(stream, this.position, lastDeliveredId, delivery))
+    if (!noAck) this.addDelivered(from, to, consumer.number, nowMs)
+    return [sliceOf(record, from, to)]
+  }
+
+  upcoming(max: number): WireSlice[] {
+    const from = this.#deliveredRank
+    const to = Math.min(from + max, this.#stream.length)
+    return to <= from ? [] : [sliceOf(this.record, from, to)]
+  }
+
+  get #deliveredRank(): number {
+    return rankOf(this.record, this.lastDeliveredId, true)
+  }
+
+  #count(field: number, bit: number): Count | undefined {
+    const { at } = this
+    const { view } = this.record
+    return (view.getUint8(at + GROUP.KNOWN) & bit) === 0 ? undefined : readCount(view, at + field)
+  }
+
+  #setProgress(lastDeliveredId: StreamId, entriesRead: Count | undefined, position: Count | undefined): void {
+    this.record.willChange()
+    const { at } = this
+    const { view } = this.record
+    const known = (entriesRead === undefined ? 0 : KNOWN.ENTRIES_READ) | (position === undefined ? 0 : KNOWN.POSITION)
+    view.setUint8(at + GROUP.KNOWN, known)
+    writeId(view, at + GROUP.LAST_DELIVERED_ID, lastDeliveredId)
+    writeCount(view, at + GROUP.ENTRIES_READ, entriesRead ?? 0)
+    writeCount(view, at + GROUP.POSITION, position ?? 0)
+  }
+}

@@ -1,0 +1,350 @@
+// A small stream with its groups, consumers and pending entries: a cursor over one record. It never changes form by
+// itself: a command that may add to it asks hasRoom() first, and promotes it if there is none.
+
+import { assert } from '../../../base/assert.js'
+import { latin1Of } from '../../../base/copy-bytes.js'
+import { compareIds, ID_MIN, idOf, nextId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { Inspection } from '../../../storage/btree/inspection.js'
+import { PackedRecord } from '../../../storage/packed/packed-record.js'
+import type { Rows } from '../../../storage/rows.js'
+import { PACKED_VALUE_BYTES } from '../../collection-value.js'
+import { packedBytesMax } from '../../key-value.js'
+import type { KeyValue } from '../../key-value.js'
+import { addCounts } from '../count.js'
+import type { Count } from '../count.js'
+import type { WireSlice } from '../entries/entry-run.js'
+import type { StreamCapacity } from '../stream-capacity.js'
+import { digestStream } from '../stream-digest.js'
+import type { StreamValue } from '../stream-value.js'
+import { partialOf } from '../trim/node-rules.js'
+import type { MacroNode, NodeLimits } from '../trim/node-rules.js'
+import type { Trim } from '../trim/trim.js'
+import { findGroup } from './group-cursor.js'
+import type { GroupsHome } from './group-cursor.js'
+import {
+  addToField,
+  compareWith,
+  GROUP,
+  groupsOffset,
+  HEADER,
+  headerField,
+  PACKED_STREAM_VERSION,
+  readCount,
+  readId,
+  writeCount,
+  writeId,
+} from './layout.js'
+import { checkPackedStream } from './packed-check.js'
+import { ABSENT, appendEntry, findEntry, idAtRank, rankOf, removeEntries, sliceOf } from './packed-entries.js'
+import { PackedGroup } from './packed-group.js'
+import { applyTrim, countAppended, countRemoved, dropNodesAbove, nodesOf, planTrim } from './packed-nodes.js'
+
+/**
+ * Beyond these, searches and moves in one record would cost more than pages do. One command can make every entry
+ * pending after hasRoom(), so the first also bounds how far a record can exceed packed-max-bytes.
+ */
+export const PACKED_LIMITS = { entries: 256, groups: 32, consumers: 128, pending: 512 } as const
+const TWO_32 = 4294967296
+
+/** Makes the paged form, which in turn makes this one. */
+export type Promote = (stream: PackedStream) => KeyValue
+
+export class PackedStream implements StreamValue, GroupsHome {
+  generation = 0
+  readonly #promote: Promote
+  /** The groups that were looked up, so that each has one cursor. */
+  #firstGroup: PackedGroup | undefined = undefined
+  #otherGroups: Map<string, PackedGroup> | undefined = undefined
+
+  constructor(
+    readonly rows: Rows,
+    readonly record: PackedRecord,
+    promote: Promote,
+  ) {
+    this.#promote = promote
+  }
+
+  static emptyRecord(): PackedRecord {
+    const record = PackedRecord.scratch(HEADER.BYTES)
+    for (let offset = 0; offset < HEADER.BYTES; offset += 4) record.view.setInt32(record.at + offset, 0)
+    record.bytes[record.at + HEADER.VERSION] = PACKED_STREAM_VERSION
+    return record
+  }
+
+  get type(): 'stream' {
+    return 'stream'
+  }
+
+  get encoding(): string {
+    return 'stream'
+  }
+
+  get object(): undefined {
+    return undefined
+  }
+
+  get policy(): undefined {
+    return undefined
+  }
+
+  get usesIdempotence(): boolean {
+    return false
+  }
+
+  get length(): number {
+    return headerField(this.record, HEADER.LENGTH)
+  }
+
+  get entryBytes(): number {
+    return headerField(this.record, HEADER.ENTRY_BYTES)
+  }
+
+  get nodeCount(): number {
+    return headerField(this.record, HEADER.NODES)
+  }
+
+  get groupCount(): number {
+    return headerField(this.record, HEADER.GROUPS)
+  }
+
+  get firstId(): StreamId {
+    return this.length === 0 ? ID_MIN : idAtRank(this.record, 0)
+  }
+
+  get lastId(): StreamId {
+    return readId(this.record.view, this.record.at + HEADER.LAST_ID)
+  }
+
+  get maxDeletedId(): StreamId {
+    return readId(this.record.view, this.record.at + HEADER.MAX_DELETED_ID)
+  }
+
+  get entriesAdded(): Count {
+    return readCount(this.record.view, this.record.at + HEADER.ENTRIES_ADDED)
+  }
+
+  /** Whether it stays packed for a command that adds an entry, a group or a consumer of about `bytes`. */
+  hasRoom(bytes: number): boolean {
+    const { record } = this
+    if (record.length + bytes > packedBytesMax(this.rows)) return false
+    if (this.length >= PACKED_LIMITS.entries || this.groupCount >= PACKED_LIMITS.groups) return false
+    const { view } = record
+    let consumers = 0
+    let pending = 0
+    const end = record.at + record.length
+    for (let at = record.at + groupsOffset(record); at < end; at += view.getUint16(at + GROUP.GROUP_BYTES)) {
+      consumers += view.getUint16(at + GROUP.CONSUMERS)
+      pending += view.getUint16(at + GROUP.PENDING)
+    }
+    return consumers < PACKED_LIMITS.consumers && pending < PACKED_LIMITS.pending
+  }
+
+  idAt(nowMs: number): StreamId | undefined {
+    const { lastId } = this
+    // A double rounds what is above 2^53, but never below it.
+    return nowMs > lastId.msHi * TWO_32 + lastId.msLo ? idOf(nowMs) : nextId(lastId)
+  }
+
+  append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number, limits: NodeLimits): void {
+    const { record } = this
+    assert(compareWith(record.view, record.at + HEADER.LAST_ID, id) < 0, 'an ID is above the last one')
+    countAppended(record, id, pairs, fields, from, limits)
+    appendEntry(record, id, pairs, fields, from, to)
+    writeId(record.view, record.at + HEADER.LAST_ID, id)
+    writeCount(record.view, record.at + HEADER.ENTRIES_ADDED, addCounts(this.entriesAdded, 1))
+  }
+
+  deleteAll(ids: readonly StreamId[]): boolean[] {
+    const { record } = this
+    return ids.map(id => {
+      const rank = findEntry(record, id)
+      if (rank === ABSENT) return false
+      removeEntries(record, rank, rank + 1)
+      countRemoved(record, id)
+      if (compareIds(id, this.maxDeletedId) > 0) writeId(record.view, record.at + HEADER.MAX_DELETED_ID, id)
+      return true
+    })
+  }
+
+  trim(trim: Trim): number {
+    if (trim.by === 'maxlen' && this.length <= trim.length) return 0
+    const plan = planTrim(this.record, trim)
+    const partial = partialOf(trim, plan, this)
+    if (plan.closedNodes === 0 && partial === 0) return 0
+    removeEntries(this.record, 0, plan.entries + partial)
+    applyTrim(this.record, plan, partial)
+    return plan.entries + partial
+  }
+
+  setId(lastId: StreamId, entriesAdded: Count | undefined, maxDeletedId: StreamId | undefined): void {
+    const { record } = this
+    record.willChange()
+    dropNodesAbove(record, lastId)
+    writeId(record.view, record.at + HEADER.LAST_ID, lastId)
+    if (maxDeletedId !== undefined) writeId(record.view, record.at + HEADER.MAX_DELETED_ID, maxDeletedId)
+    if (entriesAdded === undefined) return
+    writeCount(record.view, record.at + HEADER.ENTRIES_ADDED, entriesAdded)
+    for (const group of this.groups()) group.boundPosition(entriesAdded)
+  }
+
+  has(id: StreamId): boolean {
+    return findEntry(this.record, id) !== ABSENT
+  }
+
+  get(id: StreamId): WireSlice | undefined {
+    const rank = findEntry(this.record, id)
+    return rank === ABSENT ? undefined : sliceOf(this.record, rank, rank + 1)
+  }
+
+  first(): WireSlice | undefined {
+    return this.length === 0 ? undefined : sliceOf(this.record, 0, 1)
+  }
+
+  last(): WireSlice | undefined {
+    return this.length === 0 ? undefined : sliceOf(this.record, this.length - 1, this.length)
+  }
+
+  rank(id: StreamId): number {
+    return rankOf(this.record, id)
+  }
+
+  countRange(start: StreamId, end: StreamId): number {
+    return Math.max(rankOf(this.record, end, true) - this.rank(start), 0)
+  }
+
+  countAfter(id: StreamId): number {
+    return this.length - rankOf(this.record, id, true)
+  }
+
+  range(start: StreamId, end: StreamId, max: number): WireSlice[] {
+    const from = this.rank(start)
+    const to = Math.min(rankOf(this.record, end, true), from + max)
+    return to <= from ? [] : [sliceOf(this.record, from, to)]
+  }
+
+  rangeReverse(start: StreamId, end: StreamId, max: number): WireSlice[] {
+    const slices: WireSlice[] = []
+    const from = this.rank(start)
+    for (let to = rankOf(this.record, end, true); to > from && slices.length < max; to--) {
+      slices.push(sliceOf(this.record, to - 1, to))
+    }
+    return slices
+  }
+
+  idsIn(start: StreamId, end: StreamId, max: number): StreamId[] {
+    const from = this.rank(start)
+    return Array.from({ length: Math.min(this.countRange(start, end), max) }, (_, i) => idAtRank(this.record, from + i))
+  }
+
+  *macroNodes(): Generator<MacroNode> {
+    for (const { firstId, live, masterFields } of nodesOf(this.record)) {
+      yield { firstId, live, masterFields: masterFields || undefined }
+    }
+  }
+
+  capacity(): StreamCapacity {
+    const groups = this.groups()
+    const sum = (of: (group: PackedGroup) => number): number => groups.reduce((all, group) => all + of(group), 0)
+    return {
+      payloadEntries: this.length,
+      payloadBytes: this.entryBytes,
+      payloadBytesCached: this.entryBytes,
+      groups: groups.length,
+      consumers: sum(group => group.consumerCount),
+      pending: sum(group => group.pendingCount),
+      deliveryBytes: sum(group => group.memoryUsage()),
+    }
+  }
+
+  group(name: string): PackedGroup | undefined {
+    const known = this.#firstGroup?.name === name ? this.#firstGroup : this.#otherGroups?.get(name)
+    if (known !== undefined) return known
+    const offset = findGroup(this.record, name)
+    return offset < 0 ? undefined : this.#remember(new PackedGroup(this, name, offset))
+  }
+
+  groups(): PackedGroup[] {
+    const { bytes, view, at: start, length } = this.record
+    const groups: PackedGroup[] = []
+    for (
+      let at = start + groupsOffset(this.record);
+      at < start + length;
+      at += view.getUint16(at + GROUP.GROUP_BYTES)
+    ) {
+      groups.push(
+        this.group(latin1Of(bytes, at + GROUP.NAME, at + GROUP.NAME + view.getUint16(at + GROUP.NAME_BYTES)))!,
+      )
+    }
+    return groups
+  }
+
+  eachGroup(): Iterator<PackedGroup> {
+    return this.groups().values()
+  }
+
+  eachGroupLazily(): Iterator<PackedGroup> {
+    return this.eachGroup()
+  }
+
+  inspectGroups(visit: (group: PackedGroup) => void): void {
+    for (const group of this.groups()) visit(group)
+  }
+
+  createGroup(name: string, lastDeliveredId: StreamId, entriesRead: Count | undefined): PackedGroup {
+    const offset = findGroup(this.record, name)
+    assert(offset < 0, 'the group is new')
+    const group = this.#remember(PackedGroup.insert(this, name, ~offset))
+    group.setId(lastDeliveredId, entriesRead)
+    return group
+  }
+
+  destroyGroup(name: string): boolean {
+    const { record } = this
+    const group = this.group(name)
+    if (group === undefined) return false
+    record.splice(group.at - record.at, group.memoryUsage(), 0)
+    addToField(record, HEADER.GROUPS, -1)
+    this.generation++
+    if (group === this.#firstGroup) this.#firstGroup = undefined
+    else this.#otherGroups?.delete(name)
+    return true
+  }
+
+  paged(): KeyValue {
+    return this.#promote(this)
+  }
+
+  copy(): PackedStream {
+    return new PackedStream(this.rows, this.record.copy(), this.#promote)
+  }
+
+  memoryUsage(): number {
+    return PACKED_VALUE_BYTES + this.record.length
+  }
+
+  digest(feed: (bytes: Uint8Array) => void): void {
+    digestStream(this, feed)
+  }
+
+  check(inspection: Inspection): void {
+    inspection.attempt(() => checkPackedStream(this.record))
+  }
+
+  /** It is one record: whole or lost. */
+  salvaged(): KeyValue {
+    return this.copy()
+  }
+
+  unload(): boolean {
+    return true
+  }
+
+  drop(): void {}
+
+  #remember(group: PackedGroup): PackedGroup {
+    if (this.#firstGroup === undefined) this.#firstGroup = group
+    else (this.#otherGroups ??= new Map()).set(group.name, group)
+    return group
+  }
+}

@@ -1,0 +1,196 @@
+// What commands can do with a stream, whether it is packed or in pages. Policies, idempotence and long reads exist only
+// in pages: see Stream.
+
+import type { StreamId } from '../../base/stream-id.js'
+import type { StreamIdList } from '../../base/stream-id-list.js'
+import type { Rows } from '../../storage/rows.js'
+import type { KeyValue } from '../key-value.js'
+import type { Count } from './count.js'
+import type { GroupDelivery } from './delivery/group-delivery.js'
+import type { WireSlice } from './entries/entry-run.js'
+import type { StreamCounters } from './groups/read-progress.js'
+import type { PelState } from './pel/pel.js'
+import type { Look, LookQuery } from './pel/pel-look.js'
+import type { Claimable, Located, Pending } from './pel/pending.js'
+import type { PolicyRecord } from './policy/policy-record.js'
+import type { StreamPolicy } from './policy/stream-policy.js'
+import type { StreamCapacity } from './stream-capacity.js'
+import type { MacroNode, NodeLimits } from './trim/node-rules.js'
+import type { Trim } from './trim/trim.js'
+
+export interface StreamValue extends KeyValue, StreamCounters {
+  readonly rows: Rows
+  readonly policy: StreamPolicy | undefined
+  /** Whether anything was ever set or noted about idempotence. */
+  readonly usesIdempotence: boolean
+  readonly entryBytes: number
+  /** Macro nodes, as XINFO's radix-tree-keys shows them. */
+  readonly nodeCount: number
+  readonly groupCount: number
+
+  /** The ID that XADD makes at Unix ms `nowMs`; undefined after the last possible one. */
+  idAt(nowMs: number): StreamId | undefined
+  /**
+   * Appends an entry, whose ID must be above lastId.
+   * @param pairs of field and value, which `fields[from, to)` holds as RESP bulk strings; they are copied
+   */
+  append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number, limits: NodeLimits): void
+  /** XDEL of `ids`, which ascend; whether each was there. */
+  deleteAll(ids: readonly StreamId[]): boolean[]
+  /** Returns the number of entries removed. */
+  trim(trim: Trim): number
+  /** XSETID, checked by the caller. */
+  setId(lastId: StreamId, entriesAdded: Count | undefined, maxDeletedId: StreamId | undefined): void
+
+  has(id: StreamId): boolean
+  get(id: StreamId): WireSlice | undefined
+  first(): WireSlice | undefined
+  last(): WireSlice | undefined
+  /** Number of entries below `id`. */
+  rank(id: StreamId): number
+  /** Number of entries in [start, end]. */
+  countRange(start: StreamId, end: StreamId): number
+  /** Number of entries above `id`. */
+  countAfter(id: StreamId): number
+  /** At most `max` entries of [start, end] in ascending order, in slices as long as possible. */
+  range(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
+  /** As range(), descending, one entry per slice. */
+  rangeReverse(start: StreamId, end: StreamId, max: number): Iterable<WireSlice>
+  /** IDs of the first `max` entries of [start, end]. */
+  idsIn(start: StreamId, end: StreamId, max: number): StreamId[]
+  /** Ascending. The stream must not change meanwhile. */
+  macroNodes(): Iterable<MacroNode>
+  /** What is kept for replay, and what for deliveries. */
+  capacity(): StreamCapacity
+
+  group(name: string): StreamGroup | undefined
+  /** Names ascending by bytes. */
+  groups(): readonly StreamGroup[]
+  /** In no order; those that come or go meanwhile may be among them. */
+  eachGroup(): Iterator<StreamGroup>
+  /** As eachGroup(), loading each only when its turn comes. */
+  eachGroupLazily(): Iterator<StreamGroup>
+  /** Visits each group, in no order, without keeping it loaded. `visit` must change nothing. */
+  inspectGroups(visit: (group: StreamGroup) => void): void
+  /** The name must be new. @param entriesRead undefined when it is unknown */
+  createGroup(name: string, lastDeliveredId: StreamId, entriesRead: Count | undefined): StreamGroup
+  /** False when there is no such group. @param bury gets what takes long to drop, as a stream that nobody knows */
+  destroyGroup(name: string, bury?: (rest: KeyValue) => void): boolean
+}
+
+/** Consumers that its methods take are its own. */
+export interface StreamGroup {
+  /** latin1. */
+  readonly name: string
+  readonly rows: Rows
+  readonly policy: PolicyRecord | undefined
+  /** Undefined for a group that never had a policy. */
+  readonly delivery: GroupDelivery | undefined
+  /** It or its stream is gone: only the figures that it had can be asked for. */
+  readonly dropped: boolean
+  readonly lastDeliveredId: StreamId
+  /** As Redis 7.0 counts; undefined when it is unknown. */
+  readonly entriesRead: Count | undefined
+  /** Entries ever added up to lastDeliveredId: entries-read without the ways in which Redis 7.0 loses it. */
+  readonly position: Count | undefined
+  readonly pendingCount: number
+  /** Pending entries that nobody owns. */
+  readonly releasedCount: number
+  readonly consumerCount: number
+  /** Unix ms of its newest consumer, if that was created since the group was loaded. */
+  readonly consumerCreatedMs: number
+
+  /** Bytes of its consumers and pending entries, about. */
+  memoryUsage(): number
+  /** Takes out what was dropped from all groups since it was last looked at. */
+  catchUp(): void
+  /** As Redis 7.0's rule computes it; undefined for null. */
+  estimatedLag(): Count | undefined
+  /** Entries that are there for XREADGROUP to deliver. */
+  lag(): number
+  hasNew(): boolean
+  /** The first entry after lastDeliveredId. */
+  firstUndeliveredId(): StreamId | undefined
+  /** An entry of the stream, or one that was redriven to this group. */
+  entry(id: StreamId): WireSlice | undefined
+  setId(id: StreamId, entriesRead: Count | undefined): void
+  /** As setId(), of an ID that XCLAIM learns from a replica: what was counted stays. */
+  raiseLastDeliveredId(id: StreamId): void
+
+  consumer(name: string): GroupConsumer | undefined
+  /** Names ascending by bytes. */
+  consumers(): readonly GroupConsumer[]
+  /** As StreamValue.inspectGroups(). */
+  inspectConsumers(visit: (consumer: GroupConsumer) => void): void
+  /** The consumer, and whether it is new: then it was seen at `nowMs` and never active. */
+  ensureConsumer(name: string, nowMs: number): { consumer: GroupConsumer; created: boolean }
+  /** Drops its pending entries too; returns how many those were, undefined when there is no such consumer. */
+  deleteConsumer(name: string): number | undefined
+
+  /**
+   * XREADGROUP '>': takes at most `max` entries after lastDeliveredId, moves lastDeliveredId and entriesRead, and puts
+   * them into the PEL unless `noAck` (an entry that is pending already moves to this consumer, count 1, as in Redis).
+   * Returns the slices in order; empty when there is nothing new.
+   */
+  deliver(consumer: GroupConsumer, max: number, nowMs: number, noAck: boolean): WireSlice[]
+  /** What deliver() would give now. */
+  upcoming(max: number): Iterable<WireSlice>
+
+  pending(id: StreamId): Pending | undefined
+  /** As pending(), with its place. */
+  locatePending(id: StreamId): Located | undefined
+  firstPendingId(): StreamId | undefined
+  lastPendingId(): StreamId | undefined
+  /** Pending entries of [start, end], ascending, of one consumer or of all. They may change while they are taken. */
+  pendingRange(start: StreamId, end: StreamId, consumer?: GroupConsumer): Iterable<Pending>
+  /** As pendingRange(), without what was delivered after `deliveredMaxMs`. A released entry counts as before. */
+  pendingIdleRange(start: StreamId, end: StreamId, deliveredMaxMs: number, consumer?: GroupConsumer): Iterable<Pending>
+  /** How many entries of [start, end] are pending. */
+  countPending(start: StreamId, end: StreamId): number
+  /** As pendingIdleRange(), of all, in the order in which they are to be claimed. They must not change meanwhile. */
+  oldestPending(deliveredMaxMs: number): Iterable<Pending>
+  /** As oldestPending(), without the entries that a policy holds, which come last there. */
+  oldestUnheld(deliveredMaxMs: number): Iterable<Pending>
+  /** As oldestPending(), of those whose entry is in the stream. */
+  claimable(deliveredMaxMs: number): Iterable<Claimable<WireSlice>>
+  /** Nothing that claimable() gives was delivered before, Unix ms; beyond all times when there is none. */
+  claimableSinceMs(): number
+  /** What an XAUTOCLAIM finds. */
+  lookForIdle(query: LookQuery): Look
+  /** Those of `ids`, which ascend, that are pending. */
+  pendingAmong(ids: readonly StreamId[]): StreamIdList
+  /** For a search that spans commands. Undefined is a state that it is never at. */
+  pelState(): PelState | undefined
+  /** Whether nothing that is pending can have changed since pelState(). */
+  isAt(state: PelState | undefined): boolean
+
+  ack(id: StreamId): boolean
+  /** Returns how many were pending. */
+  ackAll(ids: StreamIdList): number
+  /** Forgets what is pending of [start, end]; returns how many that was. */
+  dropPending(start: StreamId, end: StreamId): number
+  /** Creates or overwrites the pending entry `id`. Call settlePending() after the last of many. */
+  setPending(id: StreamId, owner: GroupConsumer, deliveredMs: number, deliveries: Count): void
+  /** As setPending(), of one that was located. */
+  setLocated(found: Located, owner: GroupConsumer, deliveredMs: number, deliveries: Count): void
+  /** Keeps what searches look at tight. */
+  settlePending(): void
+  /** Takes the entry, pending or not, from whoever owns it, and puts it behind all that were released before. */
+  release(id: StreamId, deliveries: Count): void
+}
+
+export interface GroupConsumer {
+  /** latin1. */
+  readonly name: string
+  /** Within the group, from 1. */
+  readonly number: number
+  readonly pendingCount: number
+  /** Last attempt to interact, Unix ms. */
+  readonly seenMs: number
+  /** Last successful interaction, Unix ms; undefined for never. */
+  readonly activeMs: number | undefined
+  setSeen(nowMs: number): void
+  setActive(nowMs: number): void
+  /** The IDs of its pending entries, ascending. It must have some. */
+  ownedIds(): Iterable<StreamId>
+}
