@@ -47,6 +47,7 @@
         "src/storage/crc32c.cc",
         "src/storage/file_lock.cc",
         "src/storage/file_system.cc",
+        "src/storage/huffman.cc",
         "src/storage/journal_index.cc",
         "src/storage/journal_write.cc",
         "src/storage/lmdb_error_bound.cc",

@@ -18,6 +18,7 @@
 #include "storage/file_lock.h"
 #include "storage/file_system.h"
 #include "runtime/heap_trim_door.h"
+#include "storage/huffman.h"
 #include "storage/journal_index.h"
 #include "storage/journal_write.h"
 #include "storage/lmdb_error_bound.h"
@@ -60,16 +61,60 @@ struct Arguments {
   }
 };
 
+// The bytes of argument `index` that the two arguments after it bound.
+bool Range(const Arguments& args, size_t index, uint8_t** bytes, size_t* length) {
+  int64_t from = 0;
+  int64_t to = 0;
+  if (!args.Bytes(index, bytes, length) || !args.Integer(index + 1, &from) || !args.Integer(index + 2, &to) ||
+      from < 0 || to < from || static_cast<uint64_t>(to) > *length) {
+    return false;
+  }
+  *bytes += from;
+  *length = static_cast<size_t>(to - from);
+  return true;
+}
+
 // crc32c(bytes, from, to): checksum of bytes[from, to)
 napi_value Crc32cOf(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
   uint8_t* bytes = nullptr;
   size_t length = 0;
+  if (!Range(args, 0, &bytes, &length)) return Number(env, -EINVAL);
+  return Number(env, millrace::Crc32c(0, bytes, length));
+}
+
+// huffmanEncode(source, from, to, block, at): bytes written, 0, or -EINVAL
+napi_value HuffmanEncode(napi_env env, napi_callback_info info) {
+  const Arguments args(env, info);
+  uint8_t* source = nullptr;
+  uint8_t* block = nullptr;
+  size_t length = 0;
+  size_t capacity = 0;
+  int64_t at = 0;
+  if (!Range(args, 0, &source, &length) || !args.Bytes(3, &block, &capacity) || !args.Integer(4, &at) ||
+      at < static_cast<int64_t>(millrace::kHuffmanCodeBytes) ||
+      static_cast<uint64_t>(at) + length + millrace::kHuffmanSlackBytes > capacity) {
+    return Number(env, -EINVAL);
+  }
+  return Number(env, static_cast<int64_t>(millrace::HuffmanEncode(block, source, length, block + at)));
+}
+
+// huffmanDecode(block, from, to, target, length): 0, or -EINVAL
+napi_value HuffmanDecode(napi_env env, napi_callback_info info) {
+  const Arguments args(env, info);
+  uint8_t* block = nullptr;
+  uint8_t* target = nullptr;
+  size_t bytes = 0;
+  size_t capacity = 0;
   int64_t from = 0;
   int64_t to = 0;
-  if (!args.Bytes(0, &bytes, &length) || !args.Integer(1, &from) || !args.Integer(2, &to)) return Number(env, -EINVAL);
-  if (from < 0 || to < from || static_cast<uint64_t>(to) > length) return Number(env, -EINVAL);
-  return Number(env, millrace::Crc32c(0, bytes + from, static_cast<size_t>(to - from)));
+  int64_t length = 0;
+  const bool decoded = args.Bytes(0, &block, &bytes) && args.Integer(1, &from) && args.Integer(2, &to) &&
+                       from >= static_cast<int64_t>(millrace::kHuffmanCodeBytes) && from <= to &&
+                       static_cast<uint64_t>(to) <= bytes && args.Bytes(3, &target, &capacity) &&
+                       args.Integer(4, &length) && length >= 0 && static_cast<uint64_t>(length) <= capacity &&
+                       millrace::HuffmanDecode(block, block + from, to - from, target, length);
+  return Number(env, decoded ? 0 : -EINVAL);
 }
 
 // writeRecords(fd, bytes, length, offset): bytes written, or -errno
@@ -437,6 +482,8 @@ napi_value Exchange(napi_env env, napi_callback_info info) {
 
 napi_value Init(napi_env env, napi_value exports) {
   const bool complete = Export(env, exports, "crc32c", Crc32cOf) &&
+                        Export(env, exports, "huffmanEncode", HuffmanEncode) &&
+                        Export(env, exports, "huffmanDecode", HuffmanDecode) &&
                         Export(env, exports, "writeRecords", WriteRecords) &&
                         Export(env, exports, "indexRecords", IndexRecords) &&
                         Export(env, exports, "mapFile", MapFile) &&

@@ -125,7 +125,7 @@ export class KeyCheck {
     this.inspection.attempt(() => {
       let weight = 0
       for (const keys = block.keys(); block.nextLive(keys); count++) {
-        weight += weightOf(keys.recordBytes, keys.nameBytes)
+        weight += weightOf(keys.storedBytes, keys.nameBytes)
         this.#packedKey(block, keys)
       }
       if (weight !== block.liveWeight) this.inspection.found(`block ${block.number} counts its live bytes wrongly`)

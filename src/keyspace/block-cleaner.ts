@@ -27,8 +27,6 @@ const BLOCKS_PER_FETCH = 32
 const TARGET_SHARE = 0.85
 
 export class BlockCleaner {
-  /** Of the records that it has moved, ever. */
-  movedBytes = 0
   readonly #context: SlotContext
   readonly #store: PackedStore
   /** Serials of blocks with a live record that cannot be read. They stay until their keys are deleted. */
@@ -59,18 +57,29 @@ export class BlockCleaner {
     return { blocks, isPartial: excess > 0 }
   }
 
-  /** Each step runs between commands, and may give the rows to fetch before the next. */
-  *clean(blocks: readonly SparseBlock[]): Generator<RowRef[] | undefined, void, undefined> {
+  /**
+   * Each step runs between commands, and may give the rows to fetch before the next. False if it has stopped early,
+   * because the records that it moved take `bytesMax` in memory.
+   */
+  *clean(blocks: readonly SparseBlock[], bytesMax: number): Generator<RowRef[] | undefined, boolean, undefined> {
+    let movedBytes = 0
     for (let at = 0; at < blocks.length; at += BLOCKS_PER_FETCH) {
       const some = blocks.slice(at, at + BLOCKS_PER_FETCH)
       yield some.flatMap(({ number }) =>
         [Table.KeyLists, Table.Records].map(table => ({ table, key: blockKey(number) })),
       )
-      for (const block of some) yield this.#clean(block)
+      for (const block of some) {
+        if (movedBytes > bytesMax) return false
+        const before = this.#store.dirtyBytes
+        this.#clean(block)
+        movedBytes += this.#store.dirtyBytes - before
+        yield
+      }
     }
+    return true
   }
 
-  #clean({ number, serial }: SparseBlock): undefined {
+  #clean({ number, serial }: SparseBlock): void {
     const { table } = this.#store
     if (!table.has(number) || table.groupOf(number).serialOf(number) !== serial) return
     const block = new StoredBlock(this.#context.rows, number, table.groupOf(number))
@@ -82,15 +91,14 @@ export class BlockCleaner {
     let isWhole = true
     const keys = block.keys()
     while (block.nextLive(keys)) {
-      const { bytes, nameAt, nameBytes, place, recordBytes } = keys
+      const { bytes, nameAt, nameBytes, place, storedBytes } = keys
       const slot = this.#context.slots.get(keys.slot)
       const ref = slot?.directory.findBytes(hashBytes(bytes, nameAt, nameBytes), bytes, nameAt, nameBytes) ?? NO_RECORD
       if (slot === undefined || ref === NO_RECORD || !slot.directory.records.has(ref, Mark.Packed)) continue
       const stored = slot.packed.storedPlaceOf(ref)
       if (stored.block !== block.number || stored.place !== place) continue
       try {
-        slot.packed.rewrite(ref, () => block.rowWith(place, recordBytes))
-        this.movedBytes += recordBytes
+        slot.packed.rewrite(ref, () => block.record(place, storedBytes))
       } catch (error) {
         if (!(error instanceof CorruptionError)) throw error
         isWhole = false

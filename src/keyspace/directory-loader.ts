@@ -115,7 +115,7 @@ export class DirectoryLoader {
       }
       const { records } = directory
       const ref = records.addBytes(hashBytes(bytes, nameAt, nameBytes), bytes, nameAt, nameBytes)
-      records.setStored(ref, typeCode, block.number, keys.place, keys.recordBytes)
+      records.setStored(ref, typeCode, block.number, keys.place, keys.storedBytes)
       records.set(ref, Field.Stamp, this.#stamp)
       directory.expiries.set(ref, keys.expireAtMs)
       directory.fieldExpiries.set(ref, keys.fieldsExpireAtMs)

@@ -24,6 +24,8 @@ const BUCKETS_MIN = 4
 const HASH_SPACE = 2 ** 32
 /** Buckets a SCAN visits per key it was asked for, as in Redis. */
 const SCAN_BUCKETS_PER_KEY = 10
+const SPLITS_AT_ONCE = 32
+const ahead = new Int32Array(SPLITS_AT_ONCE)
 
 export class KeyDirectory {
   readonly records: KeyRecords
@@ -88,7 +90,7 @@ export class KeyDirectory {
 
   /** The name must be absent. */
   insert(hash: number, name: string): RecordRef {
-    if (this.size >= this.#buckets.length) this.#split()
+    if (this.size >= this.#buckets.length) this.#splitSome()
     const ref = this.records.add(hash, name)
     this.#link(ref)
     this.hashSlots?.add(ref)
@@ -221,6 +223,17 @@ export class KeyDirectory {
     if (added > this.#mask) this.#mask = this.#mask * 2 + 1
     this.#setHead(added, NO_RECORD)
     return added
+  }
+
+  /** Several at once, so that their first records are waited for together. */
+  #splitSome(): void {
+    const next = this.#buckets.length & (this.#mask >>> 1)
+    const count = Math.min(SPLITS_AT_ONCE, this.size >>> 6)
+    for (let i = 0; i < count; i++) ahead[i] = this.#head(this.#bucketOf(next + i))
+    for (let depth = 0; depth < 2; depth++) {
+      for (let i = 0; i < count; i++) if (ahead[i] !== NO_RECORD) ahead[i] = this.records.get(ahead[i], Field.Next)
+    }
+    for (let i = 0; i < Math.max(count, 1); i++) this.#split()
   }
 
   #split(): void {

@@ -63,11 +63,11 @@ export class PackedKeys implements RecordHome {
     return this.#store.storedPlaceOf(records.get(ref, Field.Address))
   }
 
-  /** Has the next checkpoint write the record anew. @param block gives the verified row of its block, if needed */
-  rewrite(ref: RecordRef, block: () => Buffer): void {
+  /** Has the next checkpoint write the record anew. @param read gives the stored record, if needed */
+  rewrite(ref: RecordRef, read: () => Buffer): void {
     const records = this.#records
     if (!records.has(ref, Mark.Resident)) {
-      this.moved(ref, this.#store.loadFrom(block(), this.#home, ref, records.nameBytes(ref), records.stored(ref)))
+      this.moved(ref, this.#store.loadFrom(read(), this.#home, ref, records.nameBytes(ref), records.stored(ref)))
     }
     this.touch(ref)
   }

@@ -5,6 +5,7 @@ import { CorruptionError, unlessDamaged } from '../base/errors.js'
 import type { KeyListReader } from '../storage/packed/block-format.js'
 import { readGroup, readSummary } from '../storage/packed/block-table.js'
 import type { RowSource } from '../storage/packed/block-table.js'
+import { PackedRecord } from '../storage/packed/packed-record.js'
 import { blocksOf } from '../storage/packed/stored-blocks.js'
 import type { StoredBlock } from '../storage/packed/stored-blocks.js'
 import { Table } from '../storage/row.js'
@@ -38,11 +39,11 @@ export function countStoredKeys(store: RowSource & { countOf(table: Table): numb
 
 /** The value of the key that `keys` stands at. It may be read later. */
 export function packedValueOf(rows: Rows, block: StoredBlock, keys: KeyListReader): () => KeyValue {
-  const { typeCode, place, recordBytes } = keys
+  const { typeCode, place, storedBytes } = keys
   return () => {
     const spec = typeByCode(typeCode)
     if (spec?.unpack === undefined) throw new CorruptionError(`type ${typeCode} is unknown`)
-    return spec.unpack(rows, block.record(place, recordBytes))
+    return spec.unpack(rows, PackedRecord.copyOf(block.record(place, storedBytes)))
   }
 }
 

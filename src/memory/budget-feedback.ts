@@ -6,7 +6,6 @@ const GROW_BELOW = 0.78
 const TRIM_ABOVE = 0.82
 const SHRINK_ABOVE = 0.87
 const COLLECT_ABOVE = 0.93
-const SHRINK_HEAP_ABOVE = 0.95
 /** Growth since a collection that makes another one worthwhile. */
 const COLLECT_GROWTH = 1.025
 const COLLECT_GROWTH_OVER_BUDGET = 1.25
@@ -29,8 +28,8 @@ export interface FeedbackHost {
   heapUsage(): number
   /** Starts returning the allocator's free memory. */
   trim(): void
-  /** Collects garbage and returns free memory before it returns. */
-  collect(shrinkHeap: boolean): void
+  /** Collects garbage and returns free memory. */
+  collect(): Promise<void>
 }
 
 export class BudgetFeedback {
@@ -47,6 +46,7 @@ export class BudgetFeedback {
   #trimAtMs = 0
   /** The lowest usage since the last forced collection. */
   #lowUsage = 0
+  #isCollecting = false
   #retryAtMs = 0
   #retryMs = RETRY_MS_MIN
 
@@ -70,7 +70,7 @@ export class BudgetFeedback {
     this.#adjustScale(nowMs, highest, isFull)
     this.#lowUsage = Math.min(this.#lowUsage, usage)
     if (usage <= COLLECT_ABOVE) this.#retryMs = RETRY_MS_MIN
-    else if (this.#mayCollect(nowMs, usage)) return this.#collect(nowMs)
+    else if (this.#mayCollect(nowMs, usage)) return void this.#collect(nowMs)
     if (usage <= TRIM_ABOVE || nowMs < this.#trimAtMs) return
     this.#trimAtMs = nowMs + TRIM_PAUSE_MS
     this.#host.trim()
@@ -91,14 +91,16 @@ export class BudgetFeedback {
 
   /** Memory that is really in use, by a huge command for example, must not cause one pause after another. */
   #mayCollect(nowMs: number, usage: number): boolean {
+    if (this.#isCollecting) return false
     const growth = this.#lowUsage > 1 ? COLLECT_GROWTH_OVER_BUDGET : COLLECT_GROWTH
     return usage > this.#lowUsage * growth || nowMs >= this.#retryAtMs
   }
 
-  #collect(nowMs: number): void {
-    this.#host.collect(false)
-    if (this.#host.usage() > SHRINK_HEAP_ABOVE) this.#host.collect(true)
+  async #collect(nowMs: number): Promise<void> {
+    this.#isCollecting = true
     this.collections++
+    await this.#host.collect()
+    this.#isCollecting = false
     this.#lowUsage = this.#host.usage()
     this.#retryMs = Math.min(this.#retryMs * 2, RETRY_MS_MAX)
     this.#retryAtMs = nowMs + this.#retryMs

@@ -24,7 +24,7 @@ const SINK_BYTES = BUSY_STEP_BYTES / 8
 /** A slice, and the pause behind it. */
 const SLICE_US = 500
 const SLICE_PAUSE_MS = 5
-/** V8 frees buffers that it has collected in a thread of its own. */
+/** The collection runs in the next turn of the event loop, and V8 frees its buffers in another thread. */
 const AFTER_COLLECTION_MS = 100
 
 export interface IdleMemoryHost {
@@ -36,7 +36,7 @@ export interface IdleMemoryHost {
   trim(): boolean
   /** A slice of a pass that gives back so much at most; true while it is not over. */
   trimSome(bytesMax: number, usMax: number): boolean
-  collectGarbage(): void
+  collectGarbage(): unknown
   /** Calls `work` later. */
   later(work: () => void, ms: number): NodeJS.Timeout
   /** What a piece of work kept others waiting for. */

@@ -5,7 +5,6 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Clock } from '../base/clock.js'
 import { availableMemory } from '../base/process-limits.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
-import { limitGarbage } from '../runtime/garbage-limit.js'
 import { anonymousBytes, heapLimitBytes, heapUsedBytes } from '../runtime/process-memory.js'
 import { ARENA_BYTES_MAX } from '../storage/packed/cell-arena.js'
 import type { Store } from '../storage/store.js'
@@ -40,7 +39,7 @@ export interface BudgetHost {
   /** False while the store is being replaced or a script is running. */
   mayUnload(): boolean
   trim(): void
-  collect(shrinkHeap: boolean): void
+  collect(): Promise<void>
 }
 
 export class MemoryBudget {
@@ -73,10 +72,10 @@ export class MemoryBudget {
         return bytes / this.#heapLimitBytes
       },
       trim: () => host.trim(),
-      collect: shrinkHeap => {
+      collect: () => {
         // Deleted values stay reachable until their checkpoint.
         host.store().wantCheckpoint()
-        host.collect(shrinkHeap)
+        return host.collect()
       },
     })
     this.#restartFeedback()
@@ -130,7 +129,7 @@ export class MemoryBudget {
     await unload()
     // The store reports a failed checkpoint itself.
     if (hasExcess()) await host.store().checkpoint().then(unload, unload)
-    if (this.measuresProcess && this.#usage() > 1) host.collect(true)
+    if (this.measuresProcess && this.#usage() > 1) await host.collect()
   }
 
   /** Call between commands, every few of them. True when there is more to unload. */
@@ -225,6 +224,5 @@ export class MemoryBudget {
     if (!store.checkpointRunning || store.cleanedCheckpoints !== this.#cleanedCheckpoints) this.#writersPlan = plan
     this.#cleanedCheckpoints = store.cleanedCheckpoints
     store.limitMemory({ ...plan, pinnedBytes: this.#writersPlan.pinnedBytes })
-    limitGarbage(plan.garbageBytes)
   }
 }

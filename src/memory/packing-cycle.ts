@@ -116,8 +116,8 @@ export class PackingCycle {
     const bytesMax = Math.min(this.#host.pinnedBytesMax(), disk.checkpointBytes) * ROUND_SHARE
     const { cleaner } = this.#host.keyspace()
     const { blocks, isPartial } = cleaner!.choose(disk.fault === undefined ? GARBAGE : GARBAGE_ON_FULL_DISK, bytesMax)
-    yield* cleaner!.clean(blocks)
-    if (blocks.length > 0 && (isPartial || isIdle || disk.fault !== undefined)) store.wantCheckpoint()
+    const isDone = (yield* cleaner!.clean(blocks, bytesMax)) && !isPartial
+    if (blocks.length > 0 && (!isDone || isIdle || disk.fault !== undefined)) store.wantCheckpoint()
     this.#cleanedAt = store.cleanedCheckpoints
     this.#cleaner = undefined
   }

@@ -26,6 +26,8 @@ export interface Addon
     ReactorAddon,
     TurnMeterAddon {
   crc32c(bytes: Uint8Array, from: number, to: number): number
+  huffmanEncode(source: Buffer, from: number, to: number, block: Buffer, at: number): number
+  huffmanDecode(block: Buffer, from: number, to: number, target: Buffer, length: number): number
   writeRecords(fd: number, bytes: Uint8Array, length: number, offset: number): number
   beginWriteBack(fd: number): void
   canMap(bytes: number): boolean

@@ -1,40 +1,25 @@
-// Has V8 collect garbage now. Used by: young-heap, exec/idle-memory.
+// Asks V8 for a full garbage collection through the inspector protocol, which needs no flag and opens no port.
 
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
+import { createRequire } from 'node:module'
 
-type Collect = (only?: { type: 'minor' } | { type: 'major'; flavor: 'last-resort' }) => void
+let running: Promise<void> | undefined
 
-let collect: Collect | undefined
-
-/** V8 has no other door to a collection than the function that this flag brings into contexts made from then on. */
-function door(): Collect {
-  setFlagsFromString('--expose-gc')
-  const found = runInNewContext('gc') as Collect
-  setFlagsFromString('--no-expose-gc')
-  return found
-}
-
-/** Of the whole heap, in one pause. */
-export function collectGarbage(): void {
-  collect ??= door()
-  collect()
-}
-
-/** As collectGarbage(), and waits until unreachable buffers are freed, which the next collection of any kind does. */
-export function collectAndFree(): void {
-  collectGarbage()
-  collectYoung()
-}
-
-/** Slower, and also releases the empty pages that newer versions of V8 keep. Older ones ignore the flavor. */
-export function collectAndShrink(): void {
-  collect ??= door()
-  collect({ type: 'major', flavor: 'last-resort' })
-}
-
-/** Of new objects alone. */
-export function collectYoung(): void {
-  collect ??= door()
-  collect({ type: 'minor' })
+/** Resolves when the heap has shrunk and unreachable buffers are freed. Does nothing in a Node without inspector. */
+export function collectGarbage(): Promise<void> {
+  if (!process.features.inspector) return Promise.resolve()
+  return (running ??= new Promise(resolve => {
+    const { Session } = createRequire(import.meta.url)('node:inspector') as typeof import('node:inspector')
+    const session = new Session()
+    session.connect()
+    // The immediate also wakes the event loop, which runs the collection as a task.
+    setImmediate(() => undefined)
+    session.post('HeapProfiler.collectGarbage', () => {
+      // V8 holds a lock of the session while it calls back.
+      setImmediate(() => {
+        session.disconnect()
+        running = undefined
+        resolve()
+      })
+    })
+  }))
 }

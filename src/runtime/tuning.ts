@@ -1,12 +1,10 @@
-// The entry point for V8, allocator and thread tuning. Results never depend on it; docs/design/runtime.md says what
+// The entry point for allocator and thread tuning. Results never depend on it; docs/design/runtime.md says what
 // each part gains.
 
 import type { ResourceLimits } from 'node:worker_threads'
-import { HeapGrowth } from './heap-growth.js'
 import { trimHeapEnds } from './heap-trim.js'
 import { lowerV8Threads } from './thread-priority.js'
 import { disableTuning, isTuningEnabled } from './tuning-switch.js'
-import { YoungHeap } from './young-heap.js'
 
 /** Runs `start` in a tuned process. Call once, and only where the server owns the process. */
 export async function withRuntimeTuning<T>(enabled: boolean, start: () => Promise<T>): Promise<T> {
@@ -14,8 +12,6 @@ export async function withRuntimeTuning<T>(enabled: boolean, start: () => Promis
     disableTuning()
     return start()
   }
-  new HeapGrowth().start()
-  new YoungHeap().start()
   const started = await start()
   // These would slow recovery, which has no clients to yield to.
   lowerV8Threads()

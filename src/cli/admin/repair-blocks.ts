@@ -67,7 +67,7 @@ export class BlockRepair {
           if (!marked.has(id)) this.#done.push(`key ${quoted(keys.name)}: nothing could be saved`)
         } else if (marked.has(id)) this.#taken.set(id, packedValueOf(this.#rows, block, keys)())
         else continue
-        table.markDead(number, keys.index, weightOf(keys.recordBytes, keys.nameBytes))
+        table.markDead(number, keys.index, weightOf(keys.storedBytes, keys.nameBytes))
       }
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error

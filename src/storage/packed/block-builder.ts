@@ -1,7 +1,9 @@
 // Gathers records and their keys into one shared block after another.
 
 import { copyIntoView, viewOf } from '../../base/copy-bytes.js'
+import { CODE_BYTES, ENCODING_SLACK_BYTES, huffmanEncode } from '../../native/huffman.js'
 import { LentImage, LMDB_OVERFLOW_HEADER_BYTES, LMDB_PAGE_BYTES } from '../row.js'
+import { BlockCode } from './block-code.js'
 import {
   BLOCK_RECORDS_MAX,
   KEY_LIST,
@@ -10,14 +12,16 @@ import {
   LISTED_KEY,
   LISTED_KEY_BYTES_MAX,
   placeOf,
-  RECORD_CRC_BYTES,
   recordChecksum,
+  STORED_RECORD,
   weightOf,
 } from './block-format.js'
 import { CELL_BYTES_MAX } from './cell-arena.js'
 
 /** The checksum that the store adds to every row. */
 const ROW_CRC_BYTES = 4
+const ENCODED_BYTES_MIN = 32
+export const NO_ROOM = -1
 
 /** The longest row that takes so many pages of LMDB. */
 export function bytesFilling(pages: number): number {
@@ -42,7 +46,11 @@ export class BlockBuilder {
   count = 0
   /** Of its keys together. */
   weight = 0
-  readonly #records = Buffer.allocUnsafeSlow(CELL_BYTES_MAX)
+  /** Of the last record. */
+  storedBytes = 0
+  readonly #code = new BlockCode()
+  /** A record is encoded before it is known to fit. */
+  readonly #records = Buffer.allocUnsafeSlow(2 * CELL_BYTES_MAX + CODE_BYTES + ENCODING_SLACK_BYTES)
   readonly #recordsView = viewOf(this.#records)
   #recordsEnd = 0
   readonly #list = Buffer.allocUnsafeSlow(CELL_BYTES_MAX)
@@ -53,25 +61,34 @@ export class BlockBuilder {
   begin(block: number, serial: number): void {
     this.block = block
     this.serial = serial
-    this.count = this.weight = this.#recordsEnd = this.#slot = 0
+    this.count = this.weight = this.#slot = 0
+    this.#code.writeTo(this.#records)
+    this.#recordsEnd = CODE_BYTES
     this.#listEnd = KEY_LIST.KEYS
   }
 
-  /** @param bytesMax of either row */
-  hasRoom(recordBytes: number, bytesMax: number): boolean {
-    if (this.#recordsEnd + recordBytes + RECORD_CRC_BYTES > bytesMax || this.count === BLOCK_RECORDS_MAX) return false
-    return this.#listEnd + LISTED_KEY_BYTES_MAX <= bytesMax
-  }
-
-  /** Returns the record's place. */
-  add(key: ListedKey, source: Buffer, from: number, length: number): number {
+  /**
+   * Returns the record's place, or NO_ROOM. The first record always has room.
+   * @param bytesMax of either row
+   */
+  add(key: ListedKey, source: Buffer, from: number, length: number, bytesMax: number): number {
     const offset = this.#recordsEnd
+    const bodyAt = offset + STORED_RECORD.BODY
+    const isWorthIt = this.#code.isUseful && length >= ENCODED_BYTES_MIN
+    const encoded = isWorthIt ? huffmanEncode(source, from, from + length, this.#records, bodyAt) : 0
+    const end = bodyAt + (encoded > 0 ? encoded : length)
+    const isFull = end > bytesMax || this.count === BLOCK_RECORDS_MAX || this.#listEnd + LISTED_KEY_BYTES_MAX > bytesMax
+    if (isFull && this.count > 0) return NO_ROOM
+    const view = this.#recordsView
+    if (encoded <= 0) copyIntoView(source, from, from + length, this.#records, view, bodyAt)
     const place = placeOf(this.count++, offset)
-    copyIntoView(source, from, from + length, this.#records, this.#recordsView, offset)
-    this.#recordsView.setInt32(offset + length, recordChecksum(this.#records, offset, length, this.serial, place), true)
-    this.#recordsEnd = offset + length + RECORD_CRC_BYTES
-    this.weight += weightOf(length, key.nameBytes)
-    this.#addKey(key, length)
+    view.setInt32(offset + STORED_RECORD.CHECKSUM, recordChecksum(source, from, length, this.serial, place))
+    view.setUint16(offset + STORED_RECORD.LENGTH, length)
+    this.#code.sample(source, from, from + length)
+    this.#recordsEnd = end
+    this.storedBytes = end - offset
+    this.weight += weightOf(this.storedBytes, key.nameBytes)
+    this.#addKey(key)
     return place
   }
 
@@ -87,7 +104,7 @@ export class BlockBuilder {
     }
   }
 
-  #addKey(key: ListedKey, recordBytes: number): void {
+  #addKey(key: ListedKey): void {
     const view = this.#listView
     const start = this.#listEnd
     let flags = key.typeCode
@@ -108,7 +125,7 @@ export class BlockBuilder {
       at += 8
     }
     view.setUint8(start + LISTED_KEY.FLAGS, flags)
-    view.setUint16(start + LISTED_KEY.RECORD_BYTES, recordBytes)
+    view.setUint16(start + LISTED_KEY.STORED_BYTES, this.storedBytes)
     view.setUint16(start + LISTED_KEY.NAME_BYTES, key.nameBytes)
     this.#listEnd = copyIntoView(key.bytes, key.nameAt, key.nameAt + key.nameBytes, this.#list, view, at)
   }

@@ -1,10 +1,13 @@
 // The two rows of a shared block: its records, each with a checksum, and the list of their keys. Frozen; see
 // docs/format/packed.md.
 
+import { copyBytes } from '../../base/copy-bytes.js'
 import { CorruptionError } from '../../base/errors.js'
 import { crc32c } from '../../native/crc32c.js'
+import { CODE_BYTES, huffmanDecode } from '../../native/huffman.js'
 
-export const RECORD_CRC_BYTES = 4
+/** The body is the record itself if it has its length, and otherwise its Huffman encoding. */
+export const STORED_RECORD = { CHECKSUM: 0, LENGTH: 4, BODY: 6 } as const
 export const BLOCK_RECORDS_MAX = 1024
 /** A key with a longer name is not packed. */
 export const PACKED_NAME_BYTES_MAX = 1024
@@ -12,16 +15,16 @@ export const PACKED_NAME_BYTES_MAX = 1024
 export const KEY_LIST_VERSION = 1
 export const KEY_LIST = { VERSION: 0, SERIAL: 1, COUNT: 5, KEYS: 7 } as const
 /** Then the slot, the expiry and the first expiry of a field, each only if flagged, and the name. */
-export const LISTED_KEY = { FLAGS: 0, RECORD_BYTES: 1, NAME_BYTES: 3, REST: 5 } as const
+export const LISTED_KEY = { FLAGS: 0, STORED_BYTES: 1, NAME_BYTES: 3, REST: 5 } as const
 export const LISTED_FLAG = { TYPE_MASK: 15, SLOT: 16, EXPIRES: 32, FIELDS_EXPIRE: 64 } as const
 export const LISTED_KEY_BYTES_MAX = LISTED_KEY.REST + 4 + 8 + 8 + PACKED_NAME_BYTES_MAX
 
-/** What a key counts beside its record and its name: its checksum, and its share of the list with one expiry. */
-const KEY_OVERHEAD_BYTES = RECORD_CRC_BYTES + LISTED_KEY.REST + 8
+/** What a key counts beside its record and its name: its share of the list with one expiry. */
+const KEY_OVERHEAD_BYTES = LISTED_KEY.REST + 8
 
 /** The space that a key takes in a block, about. */
-export function weightOf(recordBytes: number, nameBytes: number): number {
-  return recordBytes + nameBytes + KEY_OVERHEAD_BYTES
+export function weightOf(storedBytes: number, nameBytes: number): number {
+  return storedBytes + nameBytes + KEY_OVERHEAD_BYTES
 }
 
 export function blockKey(block: number): Buffer {
@@ -48,13 +51,21 @@ export function recordChecksum(bytes: Uint8Array, from: number, length: number, 
   return crc32c(bytes, from, from + length) ^ Math.imul(serial, 0x9e3779b1) ^ place
 }
 
-/** @param block undefined when the row is missing */
-export function holdsRecord(block: Uint8Array | undefined, serial: number, place: number, length: number): boolean {
-  const from = offsetIn(place)
-  const end = from + length
-  if (block === undefined || end + RECORD_CRC_BYTES > block.length) return false
-  const stored = block[end] | (block[end + 1] << 8) | (block[end + 2] << 16) | (block[end + 3] << 24)
-  return stored === recordChecksum(block, from, length, serial, place)
+const decoded = Buffer.allocUnsafeSlow(1 << 16)
+
+/**
+ * The record at `place`, valid until the next call; undefined if it is damaged.
+ * @param block undefined when the row is missing
+ */
+export function decodeRecord(block: Buffer | undefined, serial: number, place: number, storedBytes: number): Buffer | undefined {
+  const at = offsetIn(place)
+  const [from, to] = [at + STORED_RECORD.BODY, at + storedBytes]
+  if (block === undefined || to < from || to > block.length) return undefined
+  const length = (block[at + STORED_RECORD.LENGTH] << 8) | block[at + STORED_RECORD.LENGTH + 1]
+  if (to - from === length) copyBytes(block, from, to, decoded, 0)
+  else if (huffmanDecode(block, from, to, decoded, length) < 0) return undefined
+  const checksum = (block[at] << 24) | (block[at + 1] << 16) | (block[at + 2] << 8) | block[at + 3]
+  return checksum === recordChecksum(decoded, 0, length, serial, place) ? decoded.subarray(0, length) : undefined
 }
 
 export function lostRecord(block: number, place: number): CorruptionError {
@@ -69,13 +80,13 @@ export class KeyListReader {
   slot = 0
   typeCode = 0
   place = 0
-  recordBytes = 0
+  storedBytes = 0
   nameAt = 0
   nameBytes = 0
   expireAtMs = 0
   fieldsExpireAtMs = 0
   #at: number = KEY_LIST.KEYS
-  #offset = 0
+  #offset = CODE_BYTES
 
   /** @throws CorruptionError */
   constructor(
@@ -101,7 +112,7 @@ export class KeyListReader {
     }
     const flags = bytes[at + LISTED_KEY.FLAGS]
     this.typeCode = flags & LISTED_FLAG.TYPE_MASK
-    this.recordBytes = (bytes[at + LISTED_KEY.RECORD_BYTES] << 8) | bytes[at + LISTED_KEY.RECORD_BYTES + 1]
+    this.storedBytes = (bytes[at + LISTED_KEY.STORED_BYTES] << 8) | bytes[at + LISTED_KEY.STORED_BYTES + 1]
     this.nameBytes = (bytes[at + LISTED_KEY.NAME_BYTES] << 8) | bytes[at + LISTED_KEY.NAME_BYTES + 1]
     at += LISTED_KEY.REST
     const slotBytes = (flags & LISTED_FLAG.SLOT) === 0 ? 0 : 4
@@ -114,7 +125,7 @@ export class KeyListReader {
     this.expireAtMs = expiryBytes === 0 ? 0 : bytes.readDoubleBE(at + slotBytes)
     this.fieldsExpireAtMs = fieldsBytes === 0 ? 0 : bytes.readDoubleBE(at + slotBytes + expiryBytes)
     this.place = placeOf(this.index, this.#offset)
-    this.#offset += this.recordBytes + RECORD_CRC_BYTES
+    this.#offset += this.storedBytes
     return true
   }
 

@@ -13,10 +13,24 @@ export const enum Header {
   Block = 4,
   Place = 5,
   Length = 6,
-  /** The length of its key's name, and below it one bit: used since eviction last passed it. */
-  Name = 7,
+  /** See sizesOf(). The lowest bit is REFERENCED. */
+  Sizes = 7,
 }
 
 export const HEADER_WORDS = 8
 export const HEADER_BYTES = 4 * HEADER_WORDS
+/** It was used since eviction last passed it. */
 export const REFERENCED = 1
+
+/** @param storedBytes what it takes in its block */
+export function sizesOf(storedBytes: number, nameBytes: number): number {
+  return (storedBytes << 16) | (nameBytes << 1)
+}
+
+export function storedBytesIn(sizes: number): number {
+  return sizes >>> 16
+}
+
+export function nameBytesIn(sizes: number): number {
+  return (sizes & 0xffff) >>> 1
+}

@@ -9,13 +9,13 @@ import { crc32c } from '../../native/crc32c.js'
 import { verifiesCheckpoints } from '../checkpoint/snapshot-verifier.js'
 import { Table } from '../row.js'
 import type { LentImage } from '../row.js'
-import { ListedKey } from './block-builder.js'
+import { ListedKey, NO_ROOM } from './block-builder.js'
 import type { BlockBuilder } from './block-builder.js'
 import { blockKey } from './block-format.js'
 import type { BlockTable, PutRow } from './block-table.js'
 import { byteOf, NO_CELL, wordOf } from './cell-arena.js'
 import type { Cell, CellArena } from './cell-arena.js'
-import { Header, HEADER_BYTES } from './cell-header.js'
+import { Header, HEADER_BYTES, REFERENCED, sizesOf } from './cell-header.js'
 import { IntList } from './int-list.js'
 
 export interface CutParts {
@@ -76,15 +76,19 @@ export class PackedCut {
       const isSame = this.#expected[words[at + Header.DirtyAt]] === this.#checksum(cell)
       assert(isSame, "a packed key changed after the checkpoint's snapshot point without being marked dirty first")
     }
+    const from = byteOf(cell) + HEADER_BYTES
     const length = words[at + Header.Length]
-    if (builder.block !== 0 && !builder.hasRoom(length, blockBytesMax)) this.#endBlock()
-    if (builder.block === 0) {
+    this.#parts.describeKey(cell, key)
+    let place = builder.block === 0 ? NO_ROOM : builder.add(key, bytes, from, length, blockBytesMax)
+    if (place === NO_ROOM) {
+      this.#endBlock()
       builder.begin(table.freeNumber(), table.nextSerial())
       this.#blocks.add(builder.block)
+      place = builder.add(key, bytes, from, length, blockBytesMax)
     }
-    this.#parts.describeKey(cell, key)
     words[at + Header.Block] = builder.block
-    words[at + Header.Place] = builder.add(key, bytes, byteOf(cell) + HEADER_BYTES, length)
+    words[at + Header.Place] = place
+    words[at + Header.Sizes] = sizesOf(builder.storedBytes, key.nameBytes) | (words[at + Header.Sizes] & REFERENCED)
   }
 
   deferDeath(block: number, index: number, weight: number): void {

@@ -10,11 +10,11 @@ import { copyIntoView } from '../../base/copy-bytes.js'
 import type { PageMisses } from '../cache/page-misses.js'
 import { BlockBuilder, bytesFilling } from './block-builder.js'
 import type { ListedKey } from './block-builder.js'
-import { blockKey, holdsRecord, indexIn, lostRecord, offsetIn, weightOf } from './block-format.js'
+import { blockKey, decodeRecord, indexIn, lostRecord, weightOf } from './block-format.js'
 import { BlockTable } from './block-table.js'
 import { byteOf, CellArena, NO_CELL, wordOf } from './cell-arena.js'
 import type { Cell } from './cell-arena.js'
-import { Header, HEADER_BYTES, HEADER_WORDS, REFERENCED } from './cell-header.js'
+import { Header, HEADER_BYTES, HEADER_WORDS, nameBytesIn, REFERENCED, sizesOf, storedBytesIn } from './cell-header.js'
 import { IntList } from './int-list.js'
 import { PackedCut } from './packed-cut.js'
 import type { CutParts } from './packed-cut.js'
@@ -32,6 +32,7 @@ export interface StoredPlace {
   readonly block: number
   /** See placeOf(). */
   readonly place: number
+  /** What it takes in the block. */
   readonly length: number
 }
 
@@ -117,26 +118,29 @@ export class PackedStore implements CellKeeper, CutParts {
   }
 
   /** Reads a stored record into a clean cell. @throws PageMiss, CorruptionError */
-  load(home: number, key: number, nameBytes: number, { block, place, length }: StoredPlace): Cell {
+  load(home: number, key: number, nameBytes: number, stored: StoredPlace): Cell {
+    const { block, place, length } = stored
     const serial = this.table.groupOf(block).serialOf(block)
-    const row = this.#host.borrowBlock(blockKey(block), bytes => holdsRecord(bytes, serial, place, length))
-    if (row === undefined) throw lostRecord(block, place)
-    return this.loadFrom(row, home, key, nameBytes, { block, place, length })
+    let record: Buffer | undefined
+    this.#host.borrowBlock(blockKey(block), row => (record = decodeRecord(row, serial, place, length)) !== undefined)
+    if (record === undefined) throw lostRecord(block, place)
+    return this.loadFrom(record, home, key, nameBytes, stored)
   }
 
-  /** As load(), from the row of its block, in which it was verified. */
-  loadFrom(row: Buffer, home: number, key: number, nameBytes: number, { block, place, length }: StoredPlace): Cell {
-    const cell = this.#fill(home, key, nameBytes, row, offsetIn(place), length)
+  /** As load(), of a record that was read and verified. */
+  loadFrom(record: Buffer, home: number, key: number, nameBytes: number, { block, place, length }: StoredPlace): Cell {
+    const cell = this.#fill(home, key, nameBytes, record, 0, record.length)
     const { words } = this.arena.chunkOf(cell)
     words[wordOf(cell) + Header.Block] = block
     words[wordOf(cell) + Header.Place] = place
+    words[wordOf(cell) + Header.Sizes] = sizesOf(length, nameBytes)
     return cell
   }
 
   open(cell: Cell): PackedRecord {
     const record = new PackedRecord()
     this.#point(record, cell)
-    this.arena.chunkOf(cell).words[wordOf(cell) + Header.Name] |= REFERENCED
+    this.arena.chunkOf(cell).words[wordOf(cell) + Header.Sizes] |= REFERENCED
     return record
   }
 
@@ -144,7 +148,7 @@ export class PackedStore implements CellKeeper, CutParts {
   storedPlaceOf(cell: Cell): StoredPlace {
     const { words } = this.arena.chunkOf(cell)
     const at = wordOf(cell)
-    return { block: words[at + Header.Block], place: words[at + Header.Place], length: words[at + Header.Length] }
+    return { block: words[at + Header.Block], place: words[at + Header.Place], length: storedBytesIn(words[at + Header.Sizes]) }
   }
 
   /** Call before the record, or what the directory says about its key, changes. */
@@ -203,7 +207,7 @@ export class PackedStore implements CellKeeper, CutParts {
     for (let visits = 0; visits < EVICTION_VISITS_MAX && this.cleanBytes > 0; visits++) {
       const cell = arena.next()
       const { words } = arena.chunkOf(cell)
-      const at = wordOf(cell) + Header.Name
+      const at = wordOf(cell) + Header.Sizes
       if ((words[at] & REFERENCED) !== 0) words[at] &= ~REFERENCED
       else if (this.evict(cell) && before - arena.usedBytes >= bytes) break
     }
@@ -275,7 +279,8 @@ export class PackedStore implements CellKeeper, CutParts {
     }
     const block = words[at + Header.Block]
     if (block === 0) return
-    this.#markDead(block, words[at + Header.Place], weightOf(words[at + Header.Length], words[at + Header.Name] >>> 1))
+    const sizes = words[at + Header.Sizes]
+    this.#markDead(block, words[at + Header.Place], weightOf(storedBytesIn(sizes), nameBytesIn(sizes)))
     words[at + Header.Block] = 0
   }
 
@@ -293,7 +298,7 @@ export class PackedStore implements CellKeeper, CutParts {
     words[at + Header.Home] = home
     words[at + Header.Epoch] = words[at + Header.Block] = 0
     words[at + Header.Length] = length
-    words[at + Header.Name] = nameBytes << 1
+    words[at + Header.Sizes] = sizesOf(0, nameBytes)
     copyIntoView(source, from, from + length, bytes, view, byteOf(cell) + HEADER_BYTES)
     return cell
   }

@@ -2,11 +2,10 @@
 
 import { CorruptionError } from '../../base/errors.js'
 import { Table } from '../row.js'
-import { blockKey, holdsRecord, KeyListReader, lostRecord, offsetIn } from './block-format.js'
+import { blockKey, decodeRecord, KeyListReader, lostRecord } from './block-format.js'
 import { GROUP_BLOCKS } from './block-group.js'
 import type { BlockGroup } from './block-group.js'
 import type { RowSource } from './block-table.js'
-import { PackedRecord } from './packed-record.js'
 
 export class StoredBlock {
   readonly #source: RowSource
@@ -44,16 +43,12 @@ export class StoredBlock {
     return false
   }
 
-  /** The row of its records, once the one at `place` is verified. @throws CorruptionError */
-  rowWith(place: number, length: number): Buffer {
+  /** Valid until the next record of any block is read. @throws CorruptionError */
+  record(place: number, storedBytes: number): Buffer {
     const row = (this.#records ??= this.#source.read(Table.Records, blockKey(this.number)))
-    if (!holdsRecord(row, this.#group.serialOf(this.number), place, length)) throw lostRecord(this.number, place)
-    return row!
-  }
-
-  /** @throws CorruptionError */
-  record(place: number, length: number): PackedRecord {
-    return PackedRecord.copyOf(this.rowWith(place, length), offsetIn(place), offsetIn(place) + length)
+    const record = decodeRecord(row, this.#group.serialOf(this.number), place, storedBytes)
+    if (record === undefined) throw lostRecord(this.number, place)
+    return record
   }
 }
 
