@@ -1,7 +1,8 @@
-#!/usr/bin/env -S node --v8-pool-size=1
+#!/usr/bin/env -S node --v8-pool-size=1 --max-semi-space-size=4
 // The built program: runs main and all that it imports, which scripts/build.mjs has joined and compiled to bytecode
 // (docs/design/runtime.md). Under another Node, or with other flags, the source is compiled instead.
-// With more helper threads than one, V8's collections wait for those that have no core.
+// With more helper threads than one, V8's collections wait for those that have no core. Node 24 would let the young
+// generation take 128 MiB.
 
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -18,7 +19,8 @@ type Program = (require: (name: string) => unknown, programUrl: string) => void
 const filename = fileURLToPath(new URL('program.js', import.meta.url))
 // V8 checks only its version number and flags, which differently patched Node releases can share.
 const runtime = JSON.stringify([process.platform, process.arch, process.versions])
-const cachedData = readFileSync(`${filename}.runtime`, 'utf8') === runtime ? readFileSync(`${filename}.v8`) : undefined
+const bytecode = `${filename}${process.execArgv.includes('--max-semi-space-size=4') ? '.capped' : ''}.v8`
+const cachedData = readFileSync(`${filename}.runtime`, 'utf8') === runtime ? readFileSync(bytecode) : undefined
 const script = new Script(readFileSync(filename, 'latin1'), { filename, cachedData })
 const require = createRequire(import.meta.url)
 const program = script.runInThisContext() as Program

@@ -6,12 +6,14 @@ import t from 'tap'
 
 const cwd = fileURLToPath(new URL('../dist', import.meta.url))
 const node = (...args: string[]) => execFileSync(process.execPath, args, { cwd, encoding: 'utf8', env: {} })
-const IS_REFUSED = `new vm.Script(fs.readFileSync('program.js', 'latin1'), {
-  cachedData: fs.readFileSync('program.js.v8') }).cachedDataRejected`
+const isRefused = (bytecode: string) => `new vm.Script(fs.readFileSync('program.js', 'latin1'), {
+  cachedData: fs.readFileSync('${bytecode}') }).cachedDataRejected`
 
 t.test('V8 takes the bytecode of the build; where it does not, the program runs all the same', async t => {
-  t.equal(node('-p', IS_REFUSED), 'false\n')
-  t.equal(node('--no-opt', '-p', IS_REFUSED), 'true\n')
+  const flags = readFileSync(`${cwd}/millrace.js`, 'utf8').split('\n')[0].split(' ').slice(3)
+  t.equal(node('-p', isRefused('program.js.v8')), 'false\n')
+  t.equal(node(...flags, '-p', isRefused('program.js.capped.v8')), 'false\n')
+  t.equal(node('--no-opt', '-p', isRefused('program.js.v8')), 'true\n')
   t.match(node('--no-opt', 'millrace.js', '--version'), /^millrace \d/)
 })
 

@@ -113,11 +113,6 @@ export class Database {
     return this.#slot.keys.expect(name)
   }
 
-  /** See KeyDirectory.prefetch(). */
-  prefetch(hashes: Int32Array, count: number): void {
-    this.#slot.directory.prefetch(hashes, count, this.#slot.rows.packed?.arena)
-  }
-
   /** See Keyspace.releaseCursors(). */
   releaseCursors(): void {
     this.#keyspace.releaseCursors()

@@ -4,14 +4,12 @@
 // the hashes that share their low bits, which is one contiguous range in bit-reversed order. SCAN walks that order,
 // which no split, merge or move of a record changes.
 
-import { wordOf } from '../storage/packed/cell-arena.js'
-import type { CellArena } from '../storage/packed/cell-arena.js'
 import { CellArray } from './cell-array.js'
 import { CHUNK_BYTES } from './directory-memory.js'
 import type { DirectoryMemory } from './directory-memory.js'
 import { ExpiryHeap } from './expiry.js'
 import { HashSlotIndex, LINK_BYTES } from './hash-slot-index.js'
-import { Field, KeyRecords, Mark, NO_RECORD } from './key-records.js'
+import { Field, KeyRecords, NO_RECORD } from './key-records.js'
 import type { RecordRef } from './key-records.js'
 
 /** Upper bound per key, without its name: header 32, padding 3, buckets 5, and 12 for each kind of deadline. */
@@ -72,20 +70,6 @@ export class KeyDirectory {
       ref = records.get(ref, Field.Next)
     }
     return ref
-  }
-
-  /**
-   * Brings the keys with the first `count` of these hashes into the processor's cache. A loop for each step, so that
-   * the same steps of all keys are waited for together. Leaves any numbers in `wanted`, or the reads would be left out.
-   */
-  prefetch(wanted: Int32Array, count: number, arena: CellArena | undefined): void {
-    const { records } = this
-    for (let k = 0; k < count; k++) wanted[k] = this.#head(this.#bucketOf(wanted[k]))
-    for (let k = 0; k < count; k++) {
-      const ref = wanted[k]
-      wanted[k] = ref !== NO_RECORD && records.has(ref, Mark.Resident) ? records.get(ref, Field.Address) : 0
-    }
-    for (let k = 0; k < count; k++) if (wanted[k] !== 0) wanted[k] = arena!.chunkOf(wanted[k]).words[wordOf(wanted[k])]
   }
 
   /** The name must be absent. */

@@ -23,11 +23,8 @@ export interface ReactorAddon {
 
 /** Who owns a socket. What these methods throw ends the process. */
 export interface SocketUser {
-  /**
-   * bytes[from, to) arrived; the buffer may be written to there, until this returns. Up to `othersTo` there follows
-   * what the next users will be told.
-   */
-  received(bytes: Buffer, from: number, to: number, othersTo: number): void
+  /** bytes[from, to) arrived; the buffer may be written to there, until this returns. */
+  received(bytes: Buffer, from: number, to: number): void
   /** The peer sends nothing more. */
   ended(): void
   /** The connection broke, or the kernel refused to watch it. Only close() is left to be called. */
@@ -117,24 +114,17 @@ export class Reactor {
   /** Tells what the turn has brought and is not told yet; also from inside a user's call, about the others. */
   tell(): void {
     const events = this.#events
-    const othersTo = this.#at < this.#count ? this.#endOfEvent(this.#count - 1) : 0
     while (this.#at < this.#count) {
       const at = this.#at++ * EVENT.WORDS
       const user = this.#users[events[at + EVENT.SLOT]]
       if (user === undefined) continue
       const result = events[at + EVENT.RESULT]
       const offset = events[at + EVENT.OFFSET]
-      if (result > 0) user.received(this.#input, offset, offset + result, othersTo)
+      if (result > 0) user.received(this.#input, offset, offset + result)
       else if (result === 0) user.ended()
       else if (result === WRITABLE) user.writable()
       else user.broke(-result)
     }
-  }
-
-  /** In the input; below 1 for an event without bytes. */
-  #endOfEvent(index: number): number {
-    const at = index * EVENT.WORDS
-    return this.#events[at + EVENT.OFFSET] + this.#events[at + EVENT.RESULT]
   }
 
   #onTurn(count: number): void {

@@ -24,17 +24,12 @@ export interface NetCounters {
   rejectedConnections: number
 }
 
-/** Up to here what a socket brings is mostly one command. */
-const LONE_BYTES_MAX = 256
-
 /** What all connections of a listener share. */
 export interface ConnectionHost {
   readonly counters: NetCounters
   readonly reactor: Reactor
   /** Whole seconds, counted up by the listener: a clock that costs nothing to read. */
   readonly second: number
-  /** Short arrivals until a handler is shown what follows them. */
-  foreseen: number
   /** The connection is gone. */
   closed(connection: Connection): void
 }
@@ -73,8 +68,6 @@ export class Connection implements Transport, SocketUser, Sender {
   #endsAfterSend = false
   #inputEnded = false
   #paused = false
-  /** Requests until the handler is shown what follows them. */
-  #foreseen = 0
 
   constructor(accepted: AcceptedSocket, host: ConnectionHost, limits: ParserLimits) {
     this.#host = host
@@ -202,14 +195,10 @@ export class Connection implements Transport, SocketUser, Sender {
     if (length > 0) this.received(buffer, 0, length)
   }
 
-  received(bytes: Buffer, from: number, to: number, othersTo = to): void {
+  received(bytes: Buffer, from: number, to: number): void {
     if (this.#ending) return
     this.lastActiveSecond = this.#host.second
     this.#host.counters.netInputBytes += to - from
-    // Clients that wait for each reply are a pipeline too, taken together.
-    if (to - from <= LONE_BYTES_MAX && --this.#host.foreseen <= 0 && othersTo > to) {
-      this.#host.foreseen = this.#handler.onPipeline?.(bytes, from, othersTo) ?? 0
-    }
     try {
       this.#parser.feed(bytes, from, to)
     } catch (error) {
@@ -251,7 +240,6 @@ export class Connection implements Transport, SocketUser, Sender {
     while (!this.#stopped && !this.#ending) {
       const request = this.#nextRequest()
       if (request === undefined) break
-      if (--this.#foreseen <= 0) this.#foreseen = parser.showRest(this.#handler)
       this.#resumed = false
       if (this.#handler.onRequest(request) === 'stop') this.#stopped = !this.#resumed
     }

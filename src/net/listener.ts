@@ -71,7 +71,6 @@ const LOOK_BYTES = 64 * 1024
 
 export class Listener implements ConnectionHost {
   second = 0
-  foreseen = 0
   readonly counters: NetCounters
   readonly reactor: Reactor
 

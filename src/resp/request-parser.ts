@@ -119,11 +119,6 @@ export class RequestParser {
     return this.#nextSlowly()
   }
 
-  /** Straight after a request: shows `reader` what lies behind it, and returns what that says; 0 when nothing does. */
-  showRest(reader: { onPipeline?(bytes: Buffer, from: number, to: number): number }): number {
-    return this.#from === this.#end ? 0 : (reader.onPipeline?.(this.#buffer, this.#from, this.#end) ?? 0)
-  }
-
   #nextSlowly(): Request | undefined {
     while (this.fault === undefined && this.#from < this.#end) {
       if (this.#argsAnnounced > 0) return this.#readArguments() ? this.#finish() : undefined

@@ -1,7 +1,7 @@
 // What the compact forms of collections share. Each is a cursor over a record that holds a version, the form, and then
 // the items; the same bytes are a packed record or the row of an object in Heads.
 
-import { latin1Of, putLatin1 } from '../base/copy-bytes.js'
+import { copyBytes, latin1Of, putLatin1 } from '../base/copy-bytes.js'
 import { PackedRecord } from '../storage/packed/packed-record.js'
 import { lengthAt, putLength, skipLength } from '../storage/pages/length-prefix.js'
 
@@ -11,6 +11,21 @@ export const COLLECTION = { VERSION: 0, FORM: 1, BODY: 2 } as const
 const COMPACT_BYTES_MIN = 3_900
 /** Above it, a loop over the characters of a name is slower than making a string. */
 const COMPARED_CHARS_MAX = 128
+
+/** Part of a buffer that is valid while the command runs. Cheaper to make than a Buffer or a string. */
+export class BorrowedBytes {
+  constructor(
+    readonly bytes: Buffer,
+    readonly from: number,
+    readonly length: number,
+  ) {}
+}
+
+export function owned<T>(content: T | BorrowedBytes): T | string {
+  return content instanceof BorrowedBytes
+    ? latin1Of(content.bytes, content.from, content.from + content.length)
+    : content
+}
 
 /** How far a compact form that Redis does not bound may grow. */
 export function compactBytesMax(packedBytesMax: number): number {
@@ -95,9 +110,11 @@ export function compareSizedText(bytes: Buffer, at: number, text: string): numbe
 }
 
 /** Returns where it ends. */
-export function putSized(bytes: Buffer, at: number, content: string | Buffer): number {
+export function putSized(bytes: Buffer, at: number, content: string | Buffer | BorrowedBytes): number {
   const from = putLength(bytes, at, content.length)
   if (typeof content === 'string') return putLatin1(content, bytes, from)
-  bytes.set(content, from)
+  if (content instanceof BorrowedBytes)
+    copyBytes(content.bytes, content.from, content.from + content.length, bytes, from)
+  else bytes.set(content, from)
   return from + content.length
 }

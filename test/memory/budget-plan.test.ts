@@ -37,9 +37,9 @@ t.test('the default is half of the memory, between the minimum and 1 GiB', async
 t.test('the parts fit the budget and the heap', async t => {
   for (const memoryBudget of [256 * MIB, 1024 * MIB, 2 ** 63]) {
     for (const heap of [64 * MIB, 4096 * MIB]) {
-      const { totalBytes, dataBytes, pinnedBytes, transactionBytes, garbageBytes } = plan({ memoryBudget }, heap)
+      const { totalBytes, dataBytes, pinnedBytes, transactionBytes } = plan({ memoryBudget }, heap)
       t.equal(totalBytes, memoryBudget)
-      t.ok(dataBytes + transactionBytes + garbageBytes < memoryBudget)
+      t.ok(dataBytes + transactionBytes < memoryBudget * 0.8)
       t.ok(pinnedBytes < dataBytes && dataBytes < heap / 2)
     }
   }

@@ -88,25 +88,6 @@ t.test('pipelined commands are answered in order, however they are cut', async t
   t.ok(handler.transport.fd > 0)
 })
 
-t.test('single commands that arrive together are shown as a pipeline, as often as the handler asks', async t => {
-  const { listener, handlers, client } = await start(t)
-  const clients = [client, await RespClient.connect(listener.port), await RespClient.connect(listener.port)]
-  t.teardown(() => clients.forEach(each => each.close()))
-  await Promise.all(clients.map(each => each.command('ECHO', 'ready')))
-  const shown: string[] = []
-  for (const handler of handlers as ClientHandler[]) {
-    handler.onPipeline = (bytes, from, to) => (shown.push(bytes.latin1Slice(from, to)), 31)
-  }
-  const round = async (who: RespClient[]) => (await Promise.all(who.map((each, i) => each.text('ECHO', i)))).join('')
-  for (let i = 0; i < 10; i++) await round([client])
-  t.same(shown, [], 'not one that comes alone')
-  const replies = new Set<string>()
-  for (let i = 0; i < 100; i++) replies.add(await round(clients))
-  t.same([...replies], ['$1\r\n0\r\n$1\r\n1\r\n$1\r\n2\r\n'])
-  t.ok(shown.length > 0 && shown.length <= 10, `${shown.length} times for 300 commands`)
-  for (const text of shown) t.match(text, /^(\*2\r\n\$4\r\nECHO\r\n\$1\r\n\d\r\n){2,3}$/)
-})
-
 t.test('a stopped client is not parsed until it is resumed, and nothing it sent is lost', async t => {
   const { client, handler } = await start(t)
   client.send(encodeCommand(['HOLD']))

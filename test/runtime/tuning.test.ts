@@ -39,9 +39,9 @@ async function tuningCalls(t: Test, args: string[]) {
   return [...new Set(readFileSync(join(dir, 'calls'), 'utf8').match(/.+/g))].sort()
 }
 
-t.test('V8, the allocator and threads are tuned by default', async t => {
+t.test('the allocator and threads are tuned by default, and no V8 flag is set', async t => {
   const calls = await tuningCalls(t, [])
-  t.same(calls, ['main setFlagsFromString', 'main standBack', 'main trimHeapEnds', 'worker standBack'])
+  t.same(calls, ['main standBack', 'main trimHeapEnds', 'worker standBack'])
 })
 
 t.test('runtime-tuning no turns that off in every thread; the older directives are accepted', async t => {

@@ -3,6 +3,8 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { LongDouble } from '../../base/long-double.js'
 import { counterText, int64Of } from '../../base/numbers.js'
+import { BorrowedBytes } from '../../types/compact-record.js'
+import { TEXT_BYTES_MAX } from '../../types/string/string-form.js'
 import type { Content } from '../../types/hashed/fields.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -16,19 +18,28 @@ import { contentOf } from '../string/string-store.js'
 interface SetOptions {
   readonly key: string
   readonly fields: readonly string[]
-  readonly values: readonly Content[]
+  readonly values: readonly GivenValue[]
+}
+
+/** A short value goes from the request straight into a compact hash. */
+type GivenValue = Content | BorrowedBytes
+
+function takeValue(args: Args): GivenValue {
+  const { request, at } = args
+  if (request.lengths[at] > TEXT_BYTES_MAX) return contentOf(args)
+  return new BorrowedBytes(request.buffer, request.starts[at], request.lengths[args.at++])
 }
 
 function parseSet(args: Args, name: string): SetOptions {
   const key = args.key()
   if (args.remaining % 2 === 1) throw new ReplyError(replyErrors.wrongArity(name))
   // One pair is what most bring, see Args.texts().
-  if (args.remaining === 2) return { key, fields: [args.text()], values: [contentOf(args)] }
+  if (args.remaining === 2) return { key, fields: [args.text()], values: [takeValue(args)] }
   const fields: string[] = []
-  const values: Content[] = []
+  const values: GivenValue[] = []
   while (args.remaining > 0) {
     fields.push(args.text())
-    values.push(contentOf(args))
+    values.push(takeValue(args))
   }
   return { key, fields, values }
 }

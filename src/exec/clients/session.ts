@@ -13,7 +13,6 @@ import type { Session, TrackingState } from '../../commands/table/server.js'
 import type { LargeRequest } from '../../resp/large-request.js'
 import type { Request } from '../../resp/request.js'
 import type { Keyspace } from '../../keyspace/keyspace.js'
-import { prefetchKeys } from './key-prefetch.js'
 import type { Waiter } from './blocked-clients.js'
 import { ClientReply } from './client-reply.js'
 import type { ColdRead } from '../scheduler/cold-reads.js'
@@ -254,10 +253,6 @@ export class ClientSession implements Session, ClientHandler, Watcher {
     if (this.replyMode !== 'on') this.reply.truncate(position)
     if (this.replyMode === 'skip') this.replyMode = 'on'
     this.#host.enlist(this)
-  }
-
-  onPipeline(bytes: Buffer, from: number, to: number): number {
-    return prefetchKeys(this.#host.keyspace.database(this.databaseIndex), bytes, from, to)
   }
 
   onFault(text: string): void {

@@ -20,11 +20,6 @@ export interface ClientHandler {
    * what it sent: close once they were handed over. Without this method the connection ends in the next turn.
    */
   onInputEnd?(): void
-  /**
-   * bytes[from, to) are about to be parsed, some of them perhaps for other clients. Returns how many requests are to
-   * pass before it is told again.
-   */
-  onPipeline?(bytes: Buffer, from: number, to: number): number
   /** Bytes came that are no whole command yet and are kept. */
   onPartialInput?(): void
   /** Some of the output left; `unsentBytes` has become smaller. For streaming replies and output limits. */

@@ -6,8 +6,9 @@ import { CODE_BITS_MAX, CODE_BYTES } from '../../native/huffman.js'
 const SYMBOLS = 256
 /** One byte in so many is counted. A prime, so that records of one length are sampled all over. */
 const SAMPLE_STEP = 31
+/** A code that stays the best is reconsidered ever more rarely. */
 const SAMPLES_MIN = 1024
-const SAMPLES_MAX = 8192
+const SAMPLES_MAX = 65_536
 /** Readers keep the tables of one code, so another must be clearly better. */
 const GAIN_MIN = 0.015
 const SAVING_MIN = 0.05
@@ -39,9 +40,10 @@ export class BlockCode {
     const counts = this.#counts
     const bitsWith = (lengths: Uint8Array): number => counts.reduce((sum, count, i) => sum + count * lengths[i], 0)
     const lengths = codeLengths(counts, this.#samples)
-    if (bitsWith(lengths) < bitsWith(this.#lengths) * (1 - GAIN_MIN)) this.#lengths = lengths
+    const isBetter = bitsWith(lengths) < bitsWith(this.#lengths) * (1 - GAIN_MIN)
+    if (isBetter) this.#lengths = lengths
     this.isUseful = bitsWith(this.#lengths) < 8 * this.#samples * (1 - SAVING_MIN)
-    this.#dueAt = SAMPLES_MAX
+    this.#dueAt = isBetter ? 4 * SAMPLES_MIN : Math.min(2 * this.#dueAt, SAMPLES_MAX)
     this.#samples = 0
     counts.fill(0)
   }

@@ -57,7 +57,12 @@ const decoded = Buffer.allocUnsafeSlow(1 << 16)
  * The record at `place`, valid until the next call; undefined if it is damaged.
  * @param block undefined when the row is missing
  */
-export function decodeRecord(block: Buffer | undefined, serial: number, place: number, storedBytes: number): Buffer | undefined {
+export function decodeRecord(
+  block: Buffer | undefined,
+  serial: number,
+  place: number,
+  storedBytes: number,
+): Buffer | undefined {
   const at = offsetIn(place)
   const [from, to] = [at + STORED_RECORD.BODY, at + storedBytes]
   if (block === undefined || to < from || to > block.length) return undefined

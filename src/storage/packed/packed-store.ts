@@ -148,7 +148,11 @@ export class PackedStore implements CellKeeper, CutParts {
   storedPlaceOf(cell: Cell): StoredPlace {
     const { words } = this.arena.chunkOf(cell)
     const at = wordOf(cell)
-    return { block: words[at + Header.Block], place: words[at + Header.Place], length: storedBytesIn(words[at + Header.Sizes]) }
+    return {
+      block: words[at + Header.Block],
+      place: words[at + Header.Place],
+      length: storedBytesIn(words[at + Header.Sizes]),
+    }
   }
 
   /** Call before the record, or what the directory says about its key, changes. */

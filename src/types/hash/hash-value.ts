@@ -6,6 +6,8 @@ import { CorruptionError } from '../../base/errors.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import type { TreeHome } from '../collection-value.js'
+import { owned } from '../compact-record.js'
+import type { BorrowedBytes } from '../compact-record.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import { FORM } from '../hashed/fields.js'
 import type { Content, Fields } from '../hashed/fields.js'
@@ -50,19 +52,19 @@ export class HashValue extends FieldsValue {
    * Adds a field or replaces its value, which is taken over; says whether the field is new. What was to expire no
    * longer does, unless `keepsExpiry`.
    */
-  set(field: string, value: Content, limits: ListpackLimits, keepsExpiry = false): boolean {
+  set(field: string, value: Content | BorrowedBytes, limits: ListpackLimits, keepsExpiry = false): boolean {
     const whole = this.contents
     const expiring = expiringOf(whole)
     const fields = expiring === undefined ? whole : expiring.fields
     if (!(fields instanceof PackedFields)) {
       if (!keepsExpiry) expiring?.persist(field)
-      return fields.set(field, value)
+      return fields.set(field, owned(value))
     }
     const growth = this.#growthOf(fields, field, value)
     this.willChange(whole, growth + FIELD_BYTES)
     if (!keepsExpiry) expiring?.persist(field)
     const target = this.#formFor(fields, field, value, growth, limits)
-    const isNew = target.set(field, value)
+    const isNew = target instanceof PackedFields ? target.set(field, value) : target.set(field, owned(value))
     const tooMany = target.form === FORM.listpack && target.count > limits.entriesMax
     const settled = tooMany ? this.#unlisted(target as PackedFields, 0) : target
     this.didChange(expiring === undefined ? settled : expiring.moved(settled, () => this.home))
@@ -126,7 +128,7 @@ export class HashValue extends FieldsValue {
   }
 
   /** What setting the field adds at most. Near a limit, a value that it replaces is taken into account. */
-  #growthOf(fields: PackedFields, field: string, value: Content): number {
+  #growthOf(fields: PackedFields, field: string, value: Content | BorrowedBytes): number {
     const bytes = field.length + value.length
     const isFar = fields.hasRoom(bytes) && fields.memoryBytes + bytes + FIELD_BYTES <= packedBytesMax(this.rows)
     return isFar ? bytes : bytes - fields.bytesOf(field)
@@ -136,7 +138,7 @@ export class HashValue extends FieldsValue {
   #formFor(
     fields: PackedFields,
     field: string,
-    value: Content,
+    value: Content | BorrowedBytes,
     growth: number,
     limits: ListpackLimits,
   ): PackedFields | FieldTree {

@@ -22,6 +22,7 @@ import {
   sizedText,
   skipSized,
 } from '../compact-record.js'
+import type { BorrowedBytes } from '../compact-record.js'
 import type { FORM } from './fields.js'
 import type { Content, Fields } from './fields.js'
 
@@ -91,7 +92,7 @@ export class PackedFields implements Fields {
     return at === ABSENT ? undefined : sizedText(bytes, skipSized(bytes, at))
   }
 
-  set(field: string, value: Content): boolean {
+  set(field: string, value: Content | BorrowedBytes): boolean {
     const { record } = this
     const at = this.#find(field)
     if (at !== ABSENT) {

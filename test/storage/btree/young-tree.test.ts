@@ -1,5 +1,5 @@
 import t from 'tap'
-import { collectGarbage } from '../../../src/runtime/collector.js'
+import { collectNow } from '../../support/collect-now.js'
 import { idOf } from '../../../src/base/stream-id.js'
 import type { StreamId } from '../../../src/base/stream-id.js'
 import { OrderedPages } from '../../../src/storage/btree/ordered-pages.js'
@@ -127,7 +127,7 @@ t.test('of pages that have left memory it keeps no nodes', async t => {
     rows.flushAndEvict()
   }
   await new Promise(setImmediate)
-  collectGarbage()
+  collectNow()
   t.same(nodes.map(node => node.deref()).filter(node => node !== undefined).length, 1)
   t.equal(young.last()?.pageNo, PAGES)
 })

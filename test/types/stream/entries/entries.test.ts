@@ -1,5 +1,5 @@
 import t from 'tap'
-import { collectGarbage } from '../../../../src/runtime/collector.js'
+import { collectNow } from '../../../support/collect-now.js'
 import { formatId, ID_MAX, ID_MIN, idOf } from '../../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { BLOCK_BYTES_MAX, SLAB_BYTES } from '../../../../src/storage/cache/page-arena.js'
@@ -223,7 +223,7 @@ t.test('the cache knows what a last page has grown to before the tree does', asy
 t.test('entries that were only written and stored take much less of the heap than those that were read', async t => {
   const head = headIn(new MemoryRows())
   const fields = wireOf(['f', 'v'])
-  const heapBytes = (): number => (collectGarbage(), process.memoryUsage().heapUsed)
+  const heapBytes = (): number => (collectNow(), process.memoryUsage().heapUsed)
   const before = heapBytes()
   const all = Array.from({ length: 20_000 }, () => new Entries(head))
   for (const entries of all) {
