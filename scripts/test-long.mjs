@@ -116,6 +116,11 @@ await part('tests, long forms', ['scripts/test.mjs'])
 await part('randomized tests at normal size, 20 seeds each', ['scripts/test.mjs', '--seeds', '20'], {})
 await part('cluster history checker', ['--import', 'tsx', 'test/cluster/checker/run.ts'])
 await part('conformance', ['test/conformance/run.mjs', ...CONFORMANCE])
+for (const PACKED_BOUND of ['0', String(SEED % 2000)]) {
+  await part(`conformance, packed-max-bytes ${PACKED_BOUND}`, ['test/conformance/run.mjs', ...CONFORMANCE], {
+    PACKED_BOUND,
+  })
+}
 await part('conformance, servers started by the suite', ['test/conformance/run.mjs', '--spawn', ...CONFORMANCE])
 console.log(`SEED=${SEED} repeats this run`)
 console.log(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`)

@@ -163,7 +163,7 @@ export class Database {
     return paged
   }
 
-  /** Packs a value that has rows of its own, if it is small. False while it is in use. @throws PageMiss, CorruptionError */
+  /** Packs a paged value if it is small. False while it is in use. @throws PageMiss, CorruptionError */
   pack(key: string): boolean {
     const entry = this.#slot.keys.find(key)
     if (entry === undefined || entry.isPacked || key.length > PACKED_NAME_BYTES_MAX) return true

@@ -1,5 +1,5 @@
-// Packs the small values that have rows of their own, as all have in a store of an earlier format. One checkpoint stores
-// a key's record and deletes its rows, so a crash leaves each key in one form or the other.
+// Packs the small values that have rows of their own, as all have in a store of an earlier format. One checkpoint
+// stores a key's record and deletes its rows, so a crash leaves each key in one form or the other.
 
 import { CorruptionError } from '../base/errors.js'
 import { nameOf, PageMiss } from '../storage/cache/page-misses.js'

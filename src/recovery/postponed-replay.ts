@@ -1,6 +1,6 @@
-// Appends and trims of a stream in pages that a start finds in the journal are not run then: they are noted by their streams and run when
-// somebody first asks for the stream, or between the turns that follow. They change nothing but their stream, and
-// nobody can see a stream before they have run. Used by: recovery-steps. Why: docs/design/recovery.md.
+// Appends and trims of a paged stream that a start finds in the journal are not run then: they are noted by their
+// streams and run when somebody first asks for the stream, or between the turns that follow. They change nothing but
+// their stream, and nobody can see a stream before they have run. Why: docs/design/recovery.md.
 //
 // Invariants: (1) the records of a key run in their order, under the limits of their time; (2) no cut is made while any
 // is left, since the journal would go; (3) whoever is interrupted by them finds clock and counters as they were.

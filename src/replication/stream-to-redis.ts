@@ -6,11 +6,10 @@ import type { StreamId } from '../base/stream-id.js'
 import { idAt } from '../commands/stream/stream-arguments.js'
 import { DELIVERED } from '../commands/stream/stream-outcomes.js'
 import { RELEASED_OWNER } from '../rdb/rdb-dialect.js'
-import { WireCursor } from '../rdb/wire-fields.js'
 import type { Request } from '../resp/request.js'
 import { getCount } from '../types/stream/count.js'
+import { firstIdText } from '../types/stream/entries/entry-run.js'
 import { Stream } from '../types/stream/stream-api.js'
-import type { WireSlice } from '../types/stream/stream-api.js'
 import { argumentsOf, streamOf, streamOptions } from './command-parts.js'
 import type { Command, Effect } from './command-parts.js'
 import { acknowledgedTrim } from './relayed-to-redis.js'
@@ -70,15 +69,8 @@ export function delivery({ request, db, nowMs }: Effect): Command[] {
   const ids =
     count === 1
       ? [formatId(lastId)]
-      : Array.from(streamOf(request, db)!.rangeReverse(ID_MIN, lastId, count), idOfEntry).reverse()
+      : Array.from(streamOf(request, db)!.rangeReverse(ID_MIN, lastId, count), firstIdText).reverse()
   return [['XCLAIM', key, group, consumer, 0, ...ids, 'TIME', nowMs, 'RETRYCOUNT', 1, 'FORCE', 'JUSTID'], advance]
-}
-
-function idOfEntry({ bytes, from }: WireSlice): string {
-  const cursor = new WireCursor(bytes, from)
-  cursor.header()
-  cursor.bulk()
-  return bytes.latin1Slice(cursor.from, cursor.to)
 }
 
 /** XDELEX and XACKDEL. Removing what was already absent is harmless, so the present state is enough. */

@@ -129,8 +129,9 @@ export class ClusterNode extends LocalProcess {
     nodeOptions: readonly string[] = [],
     /** Holds the data instead of `dir`. */
     readonly disk?: SmallDisk,
+    command = millraceCommand(),
   ) {
-    const program = [...(disk?.through ?? []), process.execPath, ...nodeOptions, ...millraceCommand()]
+    const program = [...(disk?.through ?? []), process.execPath, ...nodeOptions, ...command]
     const place = ['--bind', '127.0.0.1', '--port', String(port), '--dir', disk ? join(disk.inside, name) : dir]
     super(name, [...program, ...place, ...args], NODE_READY)
     this.dir = disk ? join(disk.outside, name) : dir
@@ -183,6 +184,8 @@ export interface ClusterOptions {
   readonly args?: readonly string[]
   /** Options of Node.js for every node. */
   readonly nodeOptions?: readonly string[]
+  /** The dist/millrace.js of another release, which the nodes run until upgrade(). */
+  readonly release?: string
   /** One for each node. */
   readonly disks?: readonly SmallDisk[]
   /** Routes the links among nodes, spares and etcd's members through `network`. */
@@ -221,15 +224,31 @@ export class TestCluster {
 
   /** Starts one more spare, without proxies. */
   async addNode(args: readonly string[] = [], port?: number): Promise<ClusterNode> {
-    const { nodeOptions, disks } = this.options
+    const { nodeOptions, disks, release } = this.options
     const disk = disks?.[this.#added]
     const name = `node${this.#added++}`
     const all = ['--cluster-enabled', 'yes', '--cluster-etcd', this.etcd.urls, ...(this.options.args ?? []), ...args]
-    const node = new ClusterNode(name, port ?? (await reservePort()), join(this.#dir, name), all, nodeOptions, disk)
+    const node = new ClusterNode(
+      name,
+      port ?? (await reservePort()),
+      join(this.#dir, name),
+      all,
+      nodeOptions,
+      disk,
+      release === undefined ? undefined : [release],
+    )
     this.spares.push(node)
     this.#t.teardown(() => node.kill())
     await node.start()
     return node
+  }
+
+  /** Starts this build in place of a node that has stopped. */
+  async upgrade(old: ClusterNode): Promise<void> {
+    const args = ['--cluster-enabled', 'yes', '--cluster-etcd', this.etcd.urls, ...(this.options.args ?? [])]
+    const node = (this.nodes[this.nodes.indexOf(old)] = new ClusterNode(old.name, old.port, old.dir, args))
+    this.#t.teardown(() => node.kill())
+    await node.start()
   }
 
   cli(subcommand: string, ...args: string[]): ReturnType<typeof runCli> {

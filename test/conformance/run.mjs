@@ -42,6 +42,7 @@ async function startServer(dir) {
   const args = [join(root, 'dist/millrace.js'), '--port', '0', '--dir', dir, '--enable-debug-command', 'local']
   // The suite asks for Redis' null where a lag cannot be estimated.
   args.push('--stream-exact-lag', 'no')
+  if (process.env.PACKED_BOUND) args.push('--packed-max-bytes', process.env.PACKED_BOUND)
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   let text = ''
   const port = await new Promise((resolve, reject) => {

@@ -3,6 +3,7 @@
 // and the shortest sequence found.
 
 import t from 'tap'
+import { boundSetter, randomBound } from '../support/packed-bound.js'
 import { seeded, Seeded } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
 import { Generator, type Command } from './generator.js'
@@ -33,8 +34,12 @@ t.test('the comparison itself: two redis-servers never differ, and a changed rep
   t.ok(found !== undefined && found.at >= 200, 'readings of two clocks differ')
 })
 
-for (const protocol of [2, 3] as const) {
-  t.test(`replies equal those of Redis ${HAS_REDIS8 ? 8 : 7}, RESP${protocol}`, async t => {
+for (const [protocol, bound] of [
+  [2, 'default'],
+  [3, 'random'],
+  [3, 'zero'],
+] as const) {
+  t.test(`replies equal those of Redis ${HAS_REDIS8 ? 8 : 7}, RESP${protocol}, ${bound} packed-max-bytes`, async t => {
     const redis = await startReference()
     t.teardown(() => redis.stop())
     // Once with strings as they are kept by default, once with nearly all of them in pieces.
@@ -45,7 +50,9 @@ for (const protocol of [2, 3] as const) {
     t.comment(`SEED=${rng.seed}`)
     const pair = await Pair.connect(redis.port, ours.port, protocol, REFERENCE)
     t.teardown(() => pair.close())
+    const setBound = await boundSetter(t, ours.port, () => (bound === 'zero' ? 0 : randomBound(rng)))
     for (let done = 0; done < COUNT; done += RUN) {
+      if (bound !== 'default') await setBound()
       const runSeed = rng.below(2 ** 31)
       const commands = commandsOf(new Seeded(runSeed), RUN)
       const found = await pair.run(commands)

@@ -2,6 +2,7 @@
 // variable REDIS8_SERVER names: Debian 12 has none. REDIS8_COUNT commands (10,000) per protocol and size of nodes.
 
 import t from 'tap'
+import { boundSetter, randomBound } from '../support/packed-bound.js'
 import { startRedisServer } from '../support/redis-server.js'
 import { seeded } from '../support/seeded.js'
 import { startServer } from '../support/start-server.js'
@@ -34,7 +35,9 @@ for (const protocol of [2, 3] as const) {
       t.teardown(() => pair.close())
       const rng = seeded()
       t.comment(`SEED=${rng.seed}`)
+      const setBound = await boundSetter(t, ours.port, () => randomBound(rng))
       for (let done = 0; done < COUNT && t.passing();) {
+        if (protocol === 3) await setBound()
         const commands = redis8Commands(rng, RUN).filter(command => nodeEntries === 1 || !endsAtNode(command))
         done += commands.length
         const found = await pair.run(commands)

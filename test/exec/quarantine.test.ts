@@ -19,7 +19,10 @@ const FILE = 'set-aside-1.resp'
 
 /** Starts a server, and ends it without a checkpoint. */
 async function served(t: Test, folder: string, commands: readonly string[], before = Buffer.alloc(0)) {
-  const { server, connect, stopped, lines } = await startInProcess(t, folder, { checkpointReplayRecords: 0 })
+  const { server, connect, stopped, lines } = await startInProcess(t, folder, {
+    checkpointReplayRecords: 0,
+    packedMaxBytes: 0,
+  })
   const client = await connect()
   client.send(Buffer.concat([before, Buffer.from('PING\r\n')]))
   while (String(await client.reply()) !== '+PONG\r\n');

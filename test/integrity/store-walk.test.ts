@@ -51,7 +51,7 @@ t.test('a changed or missing record of any table is found', async t => {
 })
 
 t.test('a key whose name changed places in the directory is found', async t => {
-  const node = await startNode(t)
+  const node = await startNode(t, { packedMaxBytes: 0 })
   await node.say('MSET b-first 1 b-second 2 b-third 3')
   await node.server.close()
   flipText(node.dir, 'b-second')

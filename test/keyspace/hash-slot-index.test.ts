@@ -3,7 +3,7 @@ import { FakeClock } from '../../src/base/clock.js'
 import { hashSlot, hashSlotOfBytes } from '../../src/base/hash-slot.js'
 import { DirectoryMemory } from '../../src/keyspace/directory-memory.js'
 import { KeyDirectory } from '../../src/keyspace/key-directory.js'
-import { hashName } from '../../src/keyspace/key-table.js'
+import { hashName } from '../../src/keyspace/key-hash.js'
 import { seeded } from '../support/seeded.js'
 
 const random = seeded()

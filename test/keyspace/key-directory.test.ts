@@ -3,7 +3,7 @@ import { FakeClock } from '../../src/base/clock.js'
 import { CHUNK_BYTES, DirectoryMemory } from '../../src/keyspace/directory-memory.js'
 import { KeyDirectory } from '../../src/keyspace/key-directory.js'
 import { NO_RECORD } from '../../src/keyspace/key-records.js'
-import { hashName } from '../../src/keyspace/key-table.js'
+import { hashName } from '../../src/keyspace/key-hash.js'
 import { seeded } from '../support/seeded.js'
 
 const random = seeded()
@@ -67,7 +67,9 @@ t.test('a key takes at most 64 bytes plus its name, while growing and after scat
     const before = memory.allocatedBytes
     change()
     largestStep = Math.max(largestStep, memory.allocatedBytes - before)
-    if (directory.size > 75_000) mostPerKey = Math.max(mostPerKey, memory.allocatedBytes / directory.size - 13)
+    // Each of the four arrays may end with a chunk that is nearly unused.
+    const bytes = memory.allocatedBytes - 5 * CHUNK_BYTES
+    if (directory.size > 75_000) mostPerKey = Math.max(mostPerKey, bytes / directory.size - 13)
   }
   for (let i = 0; i < 200_000; i++) {
     measured(() => {

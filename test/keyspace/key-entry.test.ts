@@ -15,11 +15,11 @@ function setUp(text = 'content') {
 
 t.test('its row says name, type, object and expiry', async t => {
   const { value, entry } = setUp()
-  t.equal(entry.table, Table.Directory)
+  t.equal(entry.row!.table, Table.Directory)
   const plain = { name: 'name', typeCode: stringType.code, objectId: value.object.id, expireAtMs: 0 }
-  t.match(decodeDirectoryRow(entry.rowKey(), entry.encodeRow()), plain)
+  t.match(decodeDirectoryRow(entry.row!.rowKey(), entry.row!.encodeRow()), plain)
   entry.slot.setDeadline(entry, 1_700_000_000_123)
-  t.match(decodeDirectoryRow(entry.rowKey(), entry.encodeRow()), { ...plain, expireAtMs: 1_700_000_000_123 })
+  t.match(decodeDirectoryRow(entry.row!.rowKey(), entry.row!.encodeRow()), { ...plain, expireAtMs: 1_700_000_000_123 })
 })
 
 t.test('a value is loaded at its first use, and only then', async t => {

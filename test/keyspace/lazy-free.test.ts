@@ -12,7 +12,6 @@ function slotOf(rows: MemoryRows, number: number, keys: number): { slot: Slot; e
   const entries: KeyEntry[] = []
   for (let i = 0; i < keys; i++) {
     const entry = slot.create(`key ${i}`, StringValue.create(rows, `value ${i}`))
-    rows.touch(entry)
     entries.push(entry)
   }
   return { slot, entries }

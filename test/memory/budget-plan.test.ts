@@ -18,11 +18,14 @@ function feedback() {
     usage: () => state.usage,
     heapUsage: () => 0,
     trim: () => state.trims++,
-    collect: () => (state.usage = state.afterCollection),
+    collect: async () => void (state.usage = state.afterCollection),
   })
-  const run = (usage: number, seconds: number, isFull = true) => {
+  const run = async (usage: number, seconds: number, isFull = true) => {
     state.usage = usage
-    for (let i = 0; i < seconds * 100; i++) control.sample((state.nowMs += 10), isFull)
+    for (let i = 0; i < seconds * 100; i++) {
+      control.sample((state.nowMs += 10), isFull)
+      await Promise.resolve()
+    }
   }
   return { state, control, run }
 }
@@ -55,21 +58,21 @@ t.test('explicit sizes are kept, and large ones raise the total', async t => {
 
 t.test('feedback trims, then shrinks, then collects, and recovers', async t => {
   const { state, control, run } = feedback()
-  run(0.84, 1)
+  await run(0.84, 1)
   t.ok(state.trims > 0 && control.scale === 1)
-  run(0.9, 1)
+  await run(0.9, 1)
   t.ok(control.scale < 1 && control.collections === 0)
-  run(0.95, 1)
+  await run(0.95, 1)
   t.equal(control.collections, 1)
-  run(0.5, 60, false)
+  await run(0.5, 60, false)
   t.ok(control.scale < 1, 'an empty server proves nothing')
-  run(0.5, 60)
+  await run(0.5, 60)
   t.equal(control.scale, 1)
 })
 
 t.test('collections that do not help become rare', async t => {
   const { state, control, run } = feedback()
-  run((state.afterCollection = 2), 60)
+  await run((state.afterCollection = 2), 60)
   t.equal(control.collections, 6)
   t.ok(control.scale > 0.1)
 })

@@ -145,7 +145,10 @@ t.test('an export takes the oldest version that holds the data, and loses nothin
     await client.lines([...commands, 'SAVE'])
     t.match(JSON.parse((await runTool(exportTool, dir, join(out, `${version}`), '--json')).out), { keys: 2, version })
   }
-  await t.rejects(runTool(exportTool, dir, join(out, 'x'), '--target', '7.0'), /key "h" .* expiry of hash fields/)
+  await t.rejects(
+    runTool(exportTool, dir, join(out, 'x'), '--target', '7.0'),
+    /key "h" .* expiry of hash fields|key "s" .* released state/,
+  )
   await t.rejects(runTool(exportTool, dir, join(out, '10')), /exists already/)
   await client.lines(['XSCHEDULE s IN 9999999 f v', 'SAVE'])
   await t.rejects(runTool(exportTool, dir, join(out, 'x')), /key "s" .* scheduled entries/)

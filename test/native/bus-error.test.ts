@@ -23,7 +23,7 @@ const valueOf = (i: number) => `${i}:`.padEnd(3000, 'x')
 async function setUp(t: Test) {
   const dir = tempDir(t)
   const args = ['--page-cache-bytes', '1mb', '--checkpoint-interval', '3600', '--checkpoint-replay-records', '0']
-  const server = await startServer({ dir, args })
+  const server = await startServer({ dir, args: [...args, '--packed-max-bytes', '0'] })
   t.teardown(() => server.kill9())
   const client = await RespClient.connect(server.port)
   t.teardown(() => client.close())

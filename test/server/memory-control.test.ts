@@ -39,10 +39,13 @@ t.test('used memory is near what keys and values really take', async t => {
   }
   for (const [what, make] of Object.entries(kinds)) {
     // What is compiled and cached at first belongs to no key.
-    for (let i = -500; i < 0; i++) await make(i)
+    const fill = async (from: number, to: number) => {
+      for (let at = from; at < to; at += 200) await Promise.all(Array.from({ length: 200 }, (_, i) => make(at + i)))
+    }
+    await fill(-6000, 0)
     const live = liveBytes()
     const used = await usedMemory(ask)
-    for (let i = 0; i < 6000; i++) await make(i)
+    await fill(0, 20_000)
     const really = liveBytes() - live
     const counted = (await usedMemory(ask)) - used
     t.ok(counted > really * 0.6 && counted < really * 1.5, `${what}: ${counted} bytes counted, ${really} in use`)

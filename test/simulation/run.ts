@@ -1,5 +1,5 @@
 // The crash simulation's command line:
-// npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify] [--unload] [--model]
+// npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify] [--unload] [--model] [--bound BYTES]
 // Runs consecutive seeds, each on an empty directory, and prints counts of what happened as JSON.
 
 import { seedCrypto } from './seeded-crypto.js'
@@ -20,6 +20,7 @@ const { values } = parseArgs({
     seed: { type: 'string', default: '1' },
     unload: { type: 'boolean' },
     model: { type: 'boolean' },
+    bound: { type: 'string' },
     trace: { type: 'boolean' },
     'always-verify': { type: 'boolean' },
     'no-verify': { type: 'boolean' },
@@ -48,7 +49,10 @@ process.on('SIGINT', () => process.exit(130))
 process.on('SIGTERM', () => process.exit(143))
 process.on('exit', code => {
   rmSync(root, { recursive: true, force: true })
-  const mode = (values.unload === true ? ' --unload' : '') + (values.model === true ? ' --model' : '')
+  const mode =
+    (values.unload === true ? ' --unload' : '') +
+    (values.model === true ? ' --model' : '') +
+    (values.bound === undefined ? '' : ` --bound ${values.bound}`)
   if (code === 1)
     writeSync(2, `Repeat with: npm run simulate -- --seed ${seed} --crashes ${CRASHES_PER_SEED} --trace${mode}\n`)
 })
@@ -70,6 +74,7 @@ for (; counts.crashes < crashes; seed++) {
     verifyShare: values['no-verify'] === true ? 0 : values['always-verify'] === true ? 1 : 0.75,
     unload: values.unload === true,
     model: values.model === true,
+    bound: values.bound === undefined ? undefined : Number(values.bound),
     note,
   }).run()
   rmSync(dir, { recursive: true })

@@ -52,7 +52,8 @@ t.test('a server that crashes again and again stays equal to one that never does
   const counts = JSON.parse(stdout) as Record<string, number>
   const phases = ['idle', 'encoding', 'encoded', 'committed']
   const overlaps = phases.flatMap(phase => [`request while ${phase}`, `crash while ${phase}`])
-  for (const event of [...overlaps, 'checkpoint failure', 'eviction', 'unloading', 'cold read'])
+  const packing = ['cleaning while idle', 'cleaning while encoding', 'conversion']
+  for (const event of [...overlaps, ...packing, 'checkpoint failure', 'eviction', 'unloading', 'cold read'])
     t.ok(counts[event] > 0, event)
 })
 

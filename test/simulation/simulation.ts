@@ -6,6 +6,8 @@ import { join } from 'node:path'
 import { findingText } from '../../src/integrity/finding-text.js'
 import { checkFolder } from '../../src/cli/admin/folder-check.js'
 import type { ConfigValues } from '../../src/config/config-options.js'
+import type { PackedStore } from '../../src/storage/packed/packed-store.js'
+import { randomBound } from '../support/packed-bound.js'
 import { Seeded } from '../support/seeded.js'
 import { DeliveryModel } from './delivery-model.js'
 import type { EventLoop } from './event-loop.js'
@@ -26,6 +28,8 @@ export interface SimulationOptions {
   readonly unload: boolean
   /** Takes the commands from the delivery model, which predicts their replies. */
   readonly model?: boolean
+  /** The subject's packed-max-bytes; drawn anew now and then if undefined. */
+  readonly bound: number | undefined
   /** Told of everything that happens. */
   note(event: string, commands?: readonly Command[]): void
 }
@@ -53,7 +57,9 @@ export class Simulation {
   /** Blocked, or stalled in a long reply. */
   readonly #waiting: Exchange[] = []
   /** Chances per command, drawn anew at each start. */
-  #rates = { checkpoint: 0, step: 0, evict: 0, snapshot: 0 }
+  #rates = { checkpoint: 0, step: 0, evict: 0, snapshot: 0, clean: 0 }
+  /** A round of the subject's cleaner. */
+  #cleaning: Iterator<unknown> | undefined
 
   constructor(options: SimulationOptions) {
     this.#options = options
@@ -139,9 +145,12 @@ export class Simulation {
       step: rng.pick([0.1, 0.4, 0.8]),
       evict: rng.pick([0, 0.2, 1]),
       snapshot: rng.pick([0, 0, 0.1, 0.8]),
+      clean: rng.pick([0, 0.3, 1]),
     }
-    const values = { ...randomConfig(rng), dir: this.#dir }
+    const values = { ...randomConfig(rng), packedMaxBytes: this.#options.bound ?? randomBound(rng), dir: this.#dir }
     this.#subject = await this.#loop.settle(Instance.start(values, this.#loop.clock(rng.pick([5, 200, 2000]))))
+    this.#cleaning = undefined
+    this.#packed.blockBytes = rng.pick([1300, 4000, this.#packed.blockBytes])
     // These limits change what later commands do, so the reference takes them over.
     const limits = Object.entries(values).filter(([name]) => name.startsWith('stream'))
     const words = limits.flatMap(([name, value]) => [name.replace(/[A-Z]/g, '-$&').toLowerCase(), String(value)])
@@ -163,6 +172,8 @@ export class Simulation {
   async #disturb(): Promise<void> {
     const [rng, rates] = [this.#rng, this.#rates]
     const { storage } = this.#subject
+    if (rng.chance(rates.clean)) this.#cleanSome()
+    if (this.#options.bound === undefined && rng.chance(0.05)) this.#repack()
     if (this.#options.unload) await this.#unloadEverything()
     if (rng.chance(rates.snapshot)) return this.#freshSnapshot()
     if (storage.phase === 'idle' && rng.chance(rates.checkpoint)) await this.#requestCheckpoint()
@@ -174,6 +185,31 @@ export class Simulation {
       await this.#loop.turn()
     }
     if (rng.chance(rates.evict)) this.#evict()
+  }
+
+  get #packed(): PackedStore {
+    return this.#subject.server.keyspace.rows.packed!
+  }
+
+  /** The server's own rounds would wait for megabytes of dead records. */
+  #cleanSome(): void {
+    const cleaner = this.#subject.server.keyspace.cleaner!
+    this.#cleaning ??= cleaner.clean(cleaner.choose({ share: 0.05, bytes: 0 }, 1 << 20).blocks, 1 << 20)
+    const before = this.#packed.dirtyBytes
+    for (let steps = this.#rng.between(1, 4); steps > 0 && this.#cleaning !== undefined; steps--) {
+      if (this.#cleaning.next().done === true) this.#cleaning = undefined
+    }
+    if (this.#packed.dirtyBytes > before) this.#options.note(`cleaning while ${this.#subject.storage.phase}`)
+  }
+
+  /** Moves the bound, and converts what is below it as after an upgrade. */
+  #repack(): void {
+    this.#packed.bytesMax = randomBound(this.#rng)
+    const before = this.#packed.dirtyBytes
+    for (const db of this.#subject.server.keyspace.databases) {
+      for (const { name } of Array.from(db.keys())) if (this.#rng.chance(0.7)) db.pack(name)
+    }
+    if (this.#packed.dirtyBytes > before) this.#options.note('conversion')
   }
 
   /**
@@ -213,14 +249,14 @@ export class Simulation {
     this.#options.note('everything unloaded')
   }
 
-  /** Unloads what is clean, and returns how many keys stay open. */
+  /** Unloads what is clean, and returns 0 if that was all. */
   #unload(): number {
     const { keyspace } = this.#subject.server
     const before = keyspace.openKeys
     keyspace.unloadAll()
     keyspace.rows.cache.unloadParts(Infinity)
     if (keyspace.openKeys < before) this.#options.note('unloading')
-    return keyspace.openKeys
+    return keyspace.openKeys + Math.sign(this.#packed.arena.usedBytes)
   }
 
   #evict(): void {

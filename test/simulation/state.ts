@@ -3,8 +3,7 @@
 import { ID_MAX, ID_MIN, formatId } from '../../src/base/stream-id.js'
 import type { MillraceServer } from '../../src/server/server.js'
 import type { KeyValue } from '../../src/types/key-value.js'
-import { Stream } from '../../src/types/stream/stream-api.js'
-import type { ConsumerGroup } from '../../src/types/stream/stream-api.js'
+import type { Stream, StreamGroup, StreamValue } from '../../src/types/stream/stream-api.js'
 
 export function assertSameState(actual: MillraceServer, expected: MillraceServer): void {
   const [ours, theirs] = [describe(actual), describe(expected)]
@@ -25,7 +24,7 @@ function describe({ keyspace }: MillraceServer): Map<string, string> {
   const state = new Map<string, string>()
   for (const db of keyspace.databases) {
     for (const { name, type, expireAtMs, value } of db.keys()) {
-      const contents = value instanceof Stream ? describeStream(value) : describeValue(value)
+      const contents = type === 'stream' ? describeStream(value as StreamValue) : describeValue(value)
       state.set(`${db.index}/${name}`, `${type} ${expireAtMs} ${contents.join(type === 'string' ? '' : '|')}`)
     }
   }
@@ -38,7 +37,7 @@ function describeValue(value: KeyValue): string[] {
   return parts
 }
 
-function describeStream(stream: Stream): string[] {
+function describeStream(stream: StreamValue): string[] {
   const parts = [`${formatId(stream.lastId)} ${formatId(stream.maxDeletedId)} ${stream.entriesAdded} ${stream.length}`]
   let entries = ''
   for (const { bytes, from, to } of stream.range(ID_MIN, ID_MAX, Infinity))
@@ -47,13 +46,14 @@ function describeStream(stream: Stream): string[] {
   for (const node of stream.macroNodes()) parts.push(`node ${formatId(node.firstId)} ${node.live}`)
   for (const group of stream.groups()) parts.push(describeGroup(group))
   if (!stream.usesIdempotence) return parts
-  parts.push(JSON.stringify(stream.idempotence.figures(0, { durationS: 0, sizeMax: 0 })))
-  for (const producer of stream.idempotence.producers()) parts.push(producer.encodeRow().toString('latin1'))
+  const { idempotence } = stream as Stream
+  parts.push(JSON.stringify(idempotence.figures(0, { durationS: 0, sizeMax: 0 })))
+  for (const producer of idempotence.producers()) parts.push(producer.encodeRow().toString('latin1'))
   return parts
 }
 
 /** Leaves out when consumers were last seen: a poll that delivers nothing is not journaled. */
-function describeGroup(group: ConsumerGroup): string {
+function describeGroup(group: StreamGroup): string {
   let text = `group ${group.name} ${formatId(group.lastDeliveredId)} ${group.entriesRead} ${group.position}`
   for (const { name, activeMs, pendingCount } of group.consumers())
     text += `|consumer ${name} ${activeMs} ${pendingCount}`

@@ -3,12 +3,12 @@
 import assert from 'node:assert'
 import type { MillraceServer } from '../../src/server/server.js'
 
-/** Checkpoints until no key is open. Returns how many keys were closed. */
+/** Checkpoints until no key is open and no packed record is in memory. Returns how many keys were closed. */
 export async function unloadEverything({ keyspace, durability }: MillraceServer): Promise<number> {
   const before = keyspace.openKeys
   for (let checkpoints = 0; ; checkpoints++) {
     keyspace.unloadAll()
-    if (keyspace.openKeys === 0) return before
+    if (keyspace.openKeys === 0 && keyspace.rows.packed!.arena.usedBytes === 0) return before
     assert(checkpoints < 20, `${keyspace.openKeys} keys do not unload`)
     await durability.checkpoint()
   }

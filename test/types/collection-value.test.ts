@@ -3,6 +3,8 @@ import { CorruptionError } from '../../src/base/errors.js'
 import { MemoryRows } from '../support/memory-rows.js'
 import { Table } from '../../src/storage/row.js'
 import { CollectionValue } from '../../src/types/collection-value.js'
+import type { PackedRecord } from '../../src/storage/packed/packed-record.js'
+import { COLLECTION } from '../../src/types/compact-record.js'
 import type { Contents, Trees } from '../../src/types/collection-value.js'
 
 /** A text that is kept in the head row, or, beginning with 'T', pretends to lie in tree 77. */
@@ -32,13 +34,13 @@ class TextValue extends CollectionValue<Text> {
   reads = 0
 
   static of(rows: MemoryRows, text: string): TextValue {
-    const value = new TextValue(rows, rows.newId(), undefined)
+    const value = TextValue.stored(rows, rows.newId())
     value.write(text)
     return value
   }
 
   static stored(rows: MemoryRows, objectId: number): TextValue {
-    return new TextValue(rows, objectId, undefined)
+    return new TextValue(rows).asStored(objectId)
   }
 
   get text(): Text {
@@ -51,10 +53,12 @@ class TextValue extends CollectionValue<Text> {
     this.didChange(contents)
   }
 
-  copy(): TextValue {
-    const twin = TextValue.of(this.rows as MemoryRows, '')
-    twin.copyFrom(this)
-    return twin
+  protected blank(): TextValue {
+    return new TextValue(this.rows)
+  }
+
+  protected cursorOver(record: PackedRecord): Text {
+    return new Text(record.slice(COLLECTION.BODY).toString())
   }
 
   salvaged(): undefined {}
@@ -82,7 +86,7 @@ t.test('small contents stay while dirty, are evicted when clean, and are read ag
   t.equal(value.count, 5)
   t.equal(value.text.text, 'hello')
   t.equal(value.reads, 1)
-  t.equal(TextValue.stored(rows, value.object.id).text.text, 'hello')
+  t.equal(TextValue.stored(rows, value.object!.id).text.text, 'hello')
 })
 
 t.test('the cache knows of clean small contents, and not of trees', async t => {

@@ -3,7 +3,8 @@
 import { formatId, ID_MAX, ID_MIN, nextId, parseId, previousId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { originsOf } from '../../commands/stream/delivery/dead-letters.js'
-import type { EntryRun, WireSlice } from '../../types/stream/entries/entry-run.js'
+import { firstIdText } from '../../types/stream/entries/entry-run.js'
+import type { WireSlice } from '../../types/stream/entries/entry-run.js'
 import { dueMsOf, keyOfToken, tokenOf } from '../../types/stream/policy/schedule.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { DeadLetter, Name, Page, Paging } from '../api.js'
@@ -84,7 +85,7 @@ function visitEntry<T>(
   read: (id: string, fields: FieldReader) => T | undefined,
 ): Visit<T> | undefined {
   if (entry === undefined) return undefined
-  const cursor = formatId((entry as EntryRun).firstId)
+  const cursor = firstIdText(entry)
   return { cursor, readBytes: entry.bytesOf(1), item: read(cursor, fieldsOf(entry)) }
 }
 

@@ -57,7 +57,10 @@ const SHRUNK_BYTES_MIN = 512
 export class PackedStore implements CellKeeper, CutParts {
   /** packed-max-bytes: a value that grows beyond it gets rows of its own. */
   bytesMax = 0
-  blockBytesMax = bytesFilling(BLOCK_PAGES)
+  /** Of either row of a block that has several records. */
+  blockBytes = bytesFilling(BLOCK_PAGES)
+  /** The free pages of a full disk may be too scattered for anything longer than one. */
+  singlePages = false
   /** Of the cells that changed in this epoch, and of those in the running checkpoint. */
   dirtyBytes = 0
   cutBytes = 0
@@ -86,9 +89,8 @@ export class PackedStore implements CellKeeper, CutParts {
     return this.arena.usedBytes - this.dirtyBytes - this.cutBytes
   }
 
-  /** The free pages of a full disk may be too scattered for anything longer than one. */
-  set singlePages(single: boolean) {
-    this.blockBytesMax = bytesFilling(single ? 1 : BLOCK_PAGES)
+  get blockBytesMax(): number {
+    return this.singlePages ? Math.min(this.blockBytes, bytesFilling(1)) : this.blockBytes
   }
 
   /** Returns the number by which other methods know it. */

@@ -1,5 +1,6 @@
 // The compact form of a list: four bytes of count, big-endian, then the elements as a page has them.
 
+import { assert } from '../../base/assert.js'
 import { copyBytes } from '../../base/copy-bytes.js'
 import { CorruptionError } from '../../base/errors.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
@@ -80,6 +81,7 @@ export class PackedList implements ListContents {
   /** Where an element lies in `record.bytes`. */
   #placeOf(index: number, from = 0, fromAt = this.record.at + ELEMENTS_AT): number {
     const { record } = this
+    assert(index >= from && index <= this.count, 'an index lies within the list')
     if (index === this.count) return record.at + record.length
     let at = fromAt
     for (let i = from; i < index; i++) at = skipSized(record.bytes, at)

@@ -1,7 +1,8 @@
 // The compact form of a sorted set: a varint count, then each member behind its length and its score as a double, in
-// order. `listpack` is what Redis packs too and names so; `packed` is what Redis calls a skiplist already, kept together
-// here because pages of its own would cost more.
+// order. `listpack` is what Redis packs too and names so; `packed` is what Redis calls a skiplist already, kept
+// together here because pages of its own would cost more.
 
+import { assert } from '../../base/assert.js'
 import { CorruptionError } from '../../base/errors.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
@@ -116,6 +117,7 @@ export class PackedScores implements ScoredMembers {
   }
 
   each(from: number, to: number, visit: VisitMember): void {
+    if (from >= to) return
     const { bytes } = this.record
     for (let i = from, at = this.#skip(firstItemAt(this.record), from); i < to; i++, at = skipMember(bytes, at)) {
       visit(sizedText(bytes, at), this.#scoreAt(at))
@@ -123,6 +125,7 @@ export class PackedScores implements ScoredMembers {
   }
 
   eachDown(from: number, to: number, visit: VisitMember): void {
+    if (from >= to) return
     const { bytes } = this.record
     const places: number[] = []
     for (let i = from, at = this.#skip(firstItemAt(this.record), from); i < to; i++, at = skipMember(bytes, at)) {
@@ -136,6 +139,7 @@ export class PackedScores implements ScoredMembers {
   }
 
   removeRange(from: number, to: number): void {
+    if (from >= to) return
     const at = this.#skip(firstItemAt(this.record), from)
     this.#remove(at, this.#skip(at, to - from), to - from)
   }
@@ -177,6 +181,7 @@ export class PackedScores implements ScoredMembers {
   }
 
   #skip(from: number, members: number): number {
+    assert(members <= this.count, 'a rank lies within the sorted set')
     let at = from
     for (let i = 0; i < members; i++) at = skipMember(this.record.bytes, at)
     return at

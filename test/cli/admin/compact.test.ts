@@ -25,9 +25,9 @@ t.test('compact returns space, keeps the store and the journal, and survives bei
   }
   const { server, client } = await start()
   await fill(client)
-  await client.text('EVAL', "for i = 1, 800 do redis.call('SET', 'big' .. i, string.rep('x', 9000)) end", 0)
+  await client.text('EVAL', "for i = 1, 400 do redis.call('SET', 'big' .. i, string.rep('x', 60000)) end", 0)
   await client.text('SAVE')
-  await client.text('EVAL', "for i = 1, 800 do redis.call('DEL', 'big' .. i) end", 0)
+  await client.text('EVAL', "for i = 1, 400 do redis.call('DEL', 'big' .. i) end", 0)
   await client.text('SAVE')
   await client.text('SET', 'journaled', 'only')
   const digest = await client.text('DEBUG', 'DIGEST')

@@ -129,7 +129,7 @@ t.test('the journal is kept up to its damage, without commands on what is damage
 
 t.test('journaled appends to a damaged stream are set aside, those to others are kept', async t => {
   const folder = tempDir(t)
-  const first = await startInProcess(t, folder)
+  const first = await startInProcess(t, folder, { packedMaxBytes: 0 })
   const client = await first.connect()
   for (const id of [1, 2]) {
     for (const key of ['good', 'bad']) await client.text('XADD', key, id, 'field', 'value')

@@ -21,7 +21,7 @@ t.setTimeout(300_000)
 
 /** Runs the commands on a server that then stops cleanly. */
 async function run(t: Test, dir: string, ...commands: string[]): Promise<string[]> {
-  const { server, connect } = await startInProcess(t, dir)
+  const { server, connect } = await startInProcess(t, dir, { packedMaxBytes: 0 })
   const replies = await (await connect()).lines(commands)
   await server.close({ now: true })
   return replies

@@ -114,10 +114,9 @@ t.test('a row with more expiries than fields is refused', async t => {
   hash.setExpiry('f', 5)
   rows.flush()
   const row = rows.read(Table.Heads, idKey(hash.object.id))!
-  const home = { rows, object: hash.object, touchHead: () => undefined }
-  t.equal(ExpiringFields.decode(FORM.expiringListpack, row.subarray(2), home, 'it').count, 1)
+  t.equal(ExpiringFields.decode(FORM.expiringListpack, row.subarray(2), undefined, 'it').count, 1)
   const fields = row.subarray(2)
   // The fields are five bytes behind their length; without them one expiry is left.
   const emptied = Buffer.concat([Buffer.from([1, 0]), fields.subarray(1 + fields[0])])
-  t.throws(() => ExpiringFields.decode(FORM.expiringListpack, emptied, home, 'it'), CorruptionError)
+  t.throws(() => ExpiringFields.decode(FORM.expiringListpack, emptied, undefined, 'it'), CorruptionError)
 })

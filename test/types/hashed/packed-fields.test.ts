@@ -4,7 +4,7 @@ import { FORM } from '../../../src/types/hashed/fields.js'
 import { PackedFields } from '../../../src/types/hashed/packed-fields.js'
 
 t.test('fields keep the order they came in; a new value leaves a field in its place', async t => {
-  const fields = new PackedFields(FORM.listpack)
+  const fields = PackedFields.empty(FORM.listpack)
   for (const name of ['b', 'a', 'c']) t.ok(fields.set(name, name))
   t.notOk(fields.set('a', Buffer.from([0, 255])))
   const pairs: string[] = []
@@ -18,7 +18,7 @@ t.test('fields keep the order they came in; a new value leaves a field in its pl
 })
 
 t.test('bytes on the disk', async t => {
-  const fields = new PackedFields(FORM.packed)
+  const fields = PackedFields.empty(FORM.packed)
   fields.set('f', 'two')
   fields.set('', '')
   t.same(fields.encode(), Buffer.from('\x02\x01f\x03two\x00\x00', 'latin1'))
@@ -28,11 +28,11 @@ t.test('bytes on the disk', async t => {
 })
 
 t.test('room ends before the row outgrows a page of LMDB', async t => {
-  const fields = new PackedFields(FORM.packed)
+  const fields = PackedFields.empty(FORM.packed)
   for (let i = 0; fields.hasRoom(14); i++) fields.set(`f${String(i).padStart(6, '0')}`, 'seven77')
   t.ok(fields.count > 200)
   t.ok(fields.encode().length < 4000)
-  t.notOk(new PackedFields(FORM.packed).hasRoom(4000))
+  t.notOk(PackedFields.empty(FORM.packed).hasRoom(4000))
 })
 
 t.test('damaged bytes are refused by name', async t => {

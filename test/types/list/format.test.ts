@@ -28,10 +28,10 @@ t.test('the numbers named are those of the code', async t => {
   t.match(text, `page kind ${PAGE_KIND.elements};`)
   t.match(text, `${ELEMENT_BODY_BYTES_MAX.toLocaleString('en-US')} bytes at most`)
   const list = ListValue.create(new MemoryRows())
-  const formAt = (bytes: number): number => {
-    while (list.count < bytes) list.pushLast(Buffer.alloc(0))
+  const formAt = (count: number): number => {
+    while (list.count < count) list.pushLast(Buffer.alloc(0))
     return list.encodeRow()[1]
   }
-  t.equal(formAt(3_900), 1)
-  t.equal(formAt(3_901), 0)
+  t.equal(formAt(512), 1)
+  t.equal(formAt(513), 0)
 })

@@ -1,11 +1,10 @@
 import t from 'tap'
 import { CorruptionError } from '../../../src/base/errors.js'
-import { ElementPage } from '../../../src/storage/pages/element-page.js'
 import { PackedList } from '../../../src/types/list/packed-list.js'
 import { seeded } from '../../support/seeded.js'
 import { changeAtRandom, sameAs } from './contents-model.js'
 
-const empty = () => new PackedList(ElementPage.decode(Buffer.alloc(0), 0))
+const empty = () => PackedList.empty()
 
 t.test('it agrees with a plain array, and so does what it becomes on the disk', async t => {
   const rng = seeded()

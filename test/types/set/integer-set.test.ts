@@ -3,7 +3,7 @@ import { CorruptionError } from '../../../src/base/errors.js'
 import { IntegerSet } from '../../../src/types/set/integer-set.js'
 
 t.test('integers of 64 bits keep their order and come back from their bytes', async t => {
-  const set = new IntegerSet()
+  const set = IntegerSet.empty()
   for (const field of ['3', '-9223372036854775808', '9223372036854775807', '-9007199254740993', '3']) set.set(field)
   t.equal(set.count, 4)
   const bytes = set.encode()

@@ -2,7 +2,8 @@ import t from 'tap'
 import { CorruptionError } from '../../../src/base/errors.js'
 import { MemoryRows } from '../../support/memory-rows.js'
 import { Table } from '../../../src/storage/row.js'
-import { StringValue, stringType, TEXT_BYTES_MAX } from '../../../src/types/string/string-value.js'
+import { TEXT_BYTES_MAX } from '../../../src/types/string/string-form.js'
+import { StringValue, stringType } from '../../../src/types/string/string-value.js'
 import { seeded } from '../../support/seeded.js'
 
 t.test('encodings are those that Redis would name', async t => {

@@ -3,7 +3,7 @@ import { PackedScores } from '../../../src/types/zset/packed-scores.js'
 import { ZSET_FORM } from '../../../src/types/zset/scored-members.js'
 
 function packed(form: typeof ZSET_FORM.packed | typeof ZSET_FORM.listpack, ...members: [string, number][]) {
-  const scores = new PackedScores(form)
+  const scores = PackedScores.empty(form)
   for (const [member, score] of members) scores.set(member, score, undefined)
   return scores
 }
@@ -33,16 +33,25 @@ t.test('a member moves with its score', async t => {
 })
 
 t.test('there is room for 256 members, or for 3,900 bytes', async t => {
-  const many = new PackedScores(ZSET_FORM.packed)
+  const many = PackedScores.empty(ZSET_FORM.packed)
   for (let i = 0; i < 256; i++) {
     t.ok(many.hasRoom(3))
     many.set(String(i), i, undefined)
   }
   t.notOk(many.hasRoom(3))
   t.ok(many.encode().length < 3900)
-  const wide = new PackedScores(ZSET_FORM.packed)
-  t.ok(wide.hasRoom(3890))
-  t.notOk(wide.hasRoom(3891))
+  const wide = PackedScores.empty(ZSET_FORM.packed)
+  t.ok(wide.hasRoom(3887))
+  t.notOk(wide.hasRoom(3888))
+})
+
+t.test('an empty range may lie anywhere', async t => {
+  const scores = packed(ZSET_FORM.listpack, ['a', 1])
+  const visit = () => void t.fail('nothing is visited')
+  scores.each(2 ** 53, 1, visit)
+  scores.eachDown(2 ** 53, 2 ** 53, visit)
+  scores.removeRange(5, 5)
+  t.equal(scores.count, 1)
 })
 
 t.test('a scan gives everything at once', async t => {

@@ -17,6 +17,13 @@ export interface WireSlice {
   singly(): Iterable<WireSlice>
 }
 
+/** The ID of its first entry, as text. */
+export function firstIdText({ bytes, from }: WireSlice): string {
+  // The entry is '*2', '$<bytes>', the ID, and its fields.
+  const start = bytes.indexOf('\n', bytes.indexOf('$', from)) + 1
+  return bytes.latin1Slice(start, bytes.indexOf('\r', start))
+}
+
 /** A slice that knows its page: entries [index, index + entries). Page and index are void once the tree changed. */
 export class EntryRun implements WireSlice {
   readonly bytes: Buffer

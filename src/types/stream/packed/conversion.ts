@@ -1,5 +1,5 @@
-// Copies a stream from one form to the other, exactly: with its macro nodes, counters, consumer numbers and the order of
-// released entries.
+// Copies a stream from one form to the other, exactly: with its macro nodes, counters, consumer numbers and the order
+// of released entries.
 
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'

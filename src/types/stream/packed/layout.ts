@@ -103,7 +103,7 @@ export function compareWith(view: DataView, at: number, id: StreamId): number {
   )
 }
 
-/** Among `count` ascending IDs, `stride` bytes apart from `at` on: how many are below `id`, or with `orEqual` not above. */
+/** Among `count` ascending IDs, `stride` bytes apart from `at` on: how many are below `id`, or `orEqual` to it. */
 export function rankAmong(
   view: DataView,
   at: number,

@@ -1,5 +1,5 @@
-// The macro nodes of a stream in pages; see node-rules.ts. The open node lives in the stream's head, and comes after all
-// closed ones. Invariant: the live counts add up to the stream's length.
+// The macro nodes of a stream in pages; see node-rules.ts. The open node lives in the stream's head, and comes after
+// all closed ones. Invariant: the live counts add up to the stream's length.
 
 import { assert } from '../../../base/assert.js'
 import { compareIdAt, compareIds, formatId, getId, ID_MAX, previousId, putId } from '../../../base/stream-id.js'

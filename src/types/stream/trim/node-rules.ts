@@ -1,5 +1,5 @@
-// How Redis 7.0 packs a stream's entries into nodes, as arithmetic on counts. Macro nodes are the unit of an approximate
-// trim, so their boundaries are exactly Redis', deletes and CONFIG SET included.
+// How Redis 7.0 packs a stream's entries into nodes, as arithmetic on counts. Macro nodes are the unit of an
+// approximate trim, so their boundaries are exactly Redis', deletes and CONFIG SET included.
 //
 // Every live entry belongs to the last node whose first ID is not above its own. A node may have no live entry: an
 // exact trim by ID leaves it when the last entry it ever had was deleted but is not below the cut. When the open node

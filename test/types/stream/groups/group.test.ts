@@ -1,6 +1,8 @@
 import t from 'tap'
 import { CorruptionError } from '../../../../src/base/errors.js'
 import { ID_MIN, idOf } from '../../../../src/base/stream-id.js'
+import type { StreamId } from '../../../../src/base/stream-id.js'
+import { eachAmong } from '../../../../src/types/stream/id-order.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { Table } from '../../../../src/storage/row.js'
 import { ConsumerGroup } from '../../../../src/types/stream/groups/group.js'
@@ -129,12 +131,14 @@ t.test('which of many entries were pending is told one by one', async t => {
   const stream = Stream.create(new MemoryRows())
   for (let i = 1; i <= 500; i++) append(stream, idOf(i))
   const group = stream.createGroup('g', ID_MIN, 0)
-  t.same(group.ackEach([idOf(1)]), [false])
+  const pendingEach = (ids: StreamId[]) => eachAmong(ids, group.pendingAmong(ids))
+  t.same(pendingEach([idOf(1)]), [false])
   group.deliver(group.ensureConsumer('a', 1).consumer, 400, 2, false)
   const ids = [1, 2, 4, 399, 400, 401].map(ms => idOf(ms))
-  t.same(group.ackEach(ids), [true, true, true, true, true, false])
+  t.same(pendingEach(ids), [true, true, true, true, true, false])
+  group.ackAll(group.pendingAmong(ids))
   t.same(
-    group.ackEach(ids),
+    pendingEach(ids),
     ids.map(() => false),
   )
   t.equal(group.pendingCount, 395)

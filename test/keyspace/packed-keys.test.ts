@@ -1,0 +1,124 @@
+// Which values are packed, and what that saves. That both forms answer alike is the subject of test/differential.
+
+import { getHeapStatistics } from 'node:v8'
+import t from 'tap'
+import { collectNow } from '../support/collect-now.js'
+import { startNode, until } from '../replication/harness.js'
+import type { Node } from '../replication/harness.js'
+import { tempDir } from '../support/temp-dir.js'
+import { unloadEverything } from '../support/unload.js'
+
+const isPacked = ({ server }: Node, key: string) => server.keyspace.database(0).info(key)?.isPacked
+const times = <T>(count: number, make: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => make(i))
+const GROW: Record<string, (i: number, text: string) => string> = {
+  string: (_, text) => `APPEND string ${text}`,
+  hash: (i, text) => `HSET hash f${i} ${text}`,
+  list: (_, text) => `RPUSH list ${text}`,
+  set: (i, text) => `SADD set ${text}${i}`,
+  zset: (i, text) => `ZADD zset ${i} ${text}${i}`,
+  stream: (i, text) => `XADD stream ${i + 1}-0 f ${text}`,
+}
+
+t.test('each type is packed up to the bound and paged beyond it, across restarts', async t => {
+  const dir = tempDir(t)
+  const reference = await startNode(t, { packedMaxBytes: 0 })
+  let node = await startNode(t, { packedMaxBytes: 1000 }, dir)
+  for (const [round, packed] of [true, true, false].entries()) {
+    const commands = Object.values(GROW).flatMap(grow =>
+      times(packed ? 3 : 30, i => grow(round * 3 + i, 'x'.repeat(50))),
+    )
+    t.equal(await node.say(...commands), await reference.say(...commands))
+    await node.server.close({ save: round !== 1 })
+    node = await startNode(t, { packedMaxBytes: 1000 }, dir)
+    for (const key of Object.keys(GROW)) t.same([isPacked(node, key), isPacked(reference, key)], [packed, false], key)
+    t.equal(await node.say('DEBUG DIGEST'), await reference.say('DEBUG DIGEST'))
+  }
+})
+
+t.test('the worker cycle, reads and inspection leave a stream packed', async t => {
+  const node = await startNode(t)
+  await node.say('XGROUP CREATE s g 0 MKSTREAM', 'XGROUP CREATE s other 0')
+  const cycle = (i: number) => [
+    `XADD s MAXLEN 20 ${i}-0 f v`,
+    `XADD s MAXLEN ~ 20 ${i}-1 f v`,
+    `XREADGROUP GROUP g c${i % 3} COUNT 5 STREAMS s >`,
+    'XREADGROUP GROUP other c NOACK STREAMS s >',
+    'XREADGROUP GROUP g c0 STREAMS s 0',
+    'XAUTOCLAIM s g rescuer 0 0',
+    `XCLAIM s g c1 0 ${i}-0`,
+    `XNACK s g FAIL IDS 1 ${i}-1`,
+    ...['XPENDING s g', 'XPENDING s g IDLE 0 - + 10', 'XINFO STREAM s FULL', 'XINFO GROUPS s', 'XINFO CONSUMERS s g'],
+    ...['XRANGE s - +', 'XREVRANGE s + -', 'XREAD STREAMS s 0', 'XLEN s', 'XCFGGET s', 'MEMORY USAGE s'],
+    `XACK s g ${i}-0`,
+    `XACKDEL s g ACKED IDS 1 ${i}-1`,
+    `XTRIM s MINID ${Math.max(i - 10, 0)}`,
+    'EXPIRE s 1000',
+  ]
+  for (let i = 1; i <= 300; i++) {
+    const errors = (await node.client.lines(cycle(i))).filter(reply => reply.startsWith('-'))
+    if (errors.length > 0) return t.same(errors, [])
+    if (i % 100 === 0) await unloadEverything(node.server)
+  }
+  await node.client.command('DUMP', 's')
+  await node.say('COPY s copy', 'RENAME copy renamed', 'INFO all')
+  t.same([isPacked(node, 's'), isPacked(node, 'renamed')], [true, true])
+  t.equal(await node.say('XCFGSET s GROUP g ACKWAIT 1000'), 'OK')
+  t.equal(isPacked(node, 's'), false, 'a policy needs pages')
+})
+
+t.test('no heap object stays per key, dirty or clean', async t => {
+  const KEYS = 30_000
+  const node = await startNode(t)
+  const fill = async (from: number): Promise<void> => {
+    for (let at = from; at < from + KEYS; at += 1000) {
+      const commands = times(500, i => [
+        `HSET job:${at + i} name mail data ${i}`,
+        `EXPIRE job:${at + i} 1000`,
+        `XGROUP CREATE inbox:${at + i} g 0 MKSTREAM`,
+        `XADD inbox:${at + i} * f v`,
+        `XREADGROUP GROUP g c STREAMS inbox:${at + i} >`,
+      ])
+      await node.client.lines(commands.flat())
+    }
+  }
+  const heapBytes = (): number => (collectNow(), collectNow(), getHeapStatistics().used_heap_size)
+  await fill(0)
+  await node.say('SAVE')
+  const before = heapBytes()
+  for (const round of [1, 2, 3]) await fill(round * KEYS)
+  const dirty = heapBytes()
+  await node.say('SAVE')
+  const clean = heapBytes()
+  // The smallest object takes 16 bytes, and a reference to it 8.
+  for (const bytes of [dirty, clean]) t.ok((bytes - before) / (3 * KEYS) < 12, `${bytes - before} bytes of heap`)
+  t.equal(await node.say('DBSIZE'), String(4 * KEYS))
+})
+
+t.test('a higher bound packs what is below it, and nothing else', async t => {
+  const dir = tempDir(t)
+  let node = await startNode(t, { packedMaxBytes: 0 }, dir)
+  await node.say(...Object.values(GROW).flatMap(grow => times(3, i => grow(i, 'x'))), 'EXPIRE hash 1000')
+  await node.say('XGROUP CREATE stream g 0', 'XREADGROUP GROUP g c STREAMS stream >', 'XNACK stream g FAIL IDS 1 2-0')
+  await node.say(...times(1000, i => `XADD long * n ${i}`), 'XADD ruled * f v', 'XCFGSET ruled MAXLEN 5')
+  const state = ['DEBUG DIGEST', 'XINFO STREAM stream FULL', 'PEXPIRETIME hash']
+  const before = await node.say('SAVE', ...state)
+  await node.say('CONFIG SET packed-max-bytes 4kb')
+  await until('all is converted', () => node.server.keyspace.rows.packed!.table.converted)
+  t.equal(await node.say('SAVE', ...state), before)
+  await node.server.close({ save: false })
+  node = await startNode(t, {}, dir)
+  t.equal(await node.say('SAVE', ...state), before)
+  const keys = [...Object.keys(GROW), 'long', 'ruled']
+  t.same(
+    keys.filter(key => !isPacked(node, key)),
+    ['long', 'ruled'],
+  )
+})
+
+t.test('a key with a very long name is not packed, and a small value may be renamed to one', async t => {
+  const node = await startNode(t)
+  const name = 'n'.repeat(1025)
+  await node.say('XADD s 1-0 f v', `RENAME s ${name}`, `SET ${name.slice(1)} v`, 'DEBUG RELOAD')
+  t.same([isPacked(node, name), isPacked(node, name.slice(1))], [false, true])
+  t.equal(await node.say(`XRANGE ${name} - +`, `GET ${name.slice(1)}`), '1-0 f v v')
+})
