@@ -247,7 +247,7 @@ const memoryOptions = {
   'runtime-tuning': option(
     yesNo(),
     true,
-    'Whether V8, the allocator and background threads are tuned for the server; see design/runtime.md.',
+    'Whether the allocator and background threads are tuned for the server; see design/runtime.md.',
     { ...FIXED, hidden: true, documented: true },
   ),
   'heap-side-by-side': option(yesNo(), true, 'Accepted for compatibility; has no effect.', INERT),
@@ -420,12 +420,12 @@ const dataTypes = {
   'list-max-listpack-size': option(
     integer(-INT32_MAX - 1, INT32_MAX),
     -2,
-    'No effect. A list stays packed up to 3,900 bytes.',
+    'No effect. See packed-max-bytes.',
     { ...INERT, aliases: ['list-max-ziplist-size'] },
   ),
   'set-max-intset-entries': option(count(), 512, 'Maximum members of an intset-encoded set.'),
   'set-max-listpack-entries': option(count(), 128, 'No effect. A set stays packed up to 256 members.', INERT),
-  'set-max-listpack-value': option(memory(), 64, 'No effect. A set stays packed up to 3,900 bytes.', INERT),
+  'set-max-listpack-value': option(memory(), 64, 'No effect. See packed-max-bytes.', INERT),
   'hll-sparse-max-bytes': option(memory(), 3000, 'Maximum size of a HyperLogLog in the sparse encoding.'),
   'zset-max-listpack-entries': option(count(), 128, 'Maximum members of a listpack-encoded sorted set.', {
     aliases: ['zset-max-ziplist-entries'],

@@ -7,6 +7,10 @@ import { SEGMENT, SEGMENT_MAGIC, SEGMENT_VERSION } from '../../src/storage/wal/j
 import { RetiredKind } from '../../src/storage/lmdb/retirement.js'
 import { decodePosition, encodePosition, POSITION, STORED_EPOCH } from '../../src/storage/lmdb/store-position.js'
 import { SYNC_MARK, SYNC_MARK_MAGIC, SYNC_MARK_VERSION } from '../../src/storage/wal/sync-mark.js'
+import { KEY_LIST, LISTED_KEY, STORED_RECORD } from '../../src/storage/packed/block-format.js'
+import { BLOCK_ENTRY } from '../../src/storage/packed/block-group.js'
+import { SUMMARY } from '../../src/storage/packed/block-table.js'
+import { CONSUMER, GROUP, HEADER, INDEX, NODE } from '../../src/types/stream/packed/layout.js'
 import { TABLE_NAMES } from '../../src/storage/lmdb/table-name.js'
 
 /** The rows of the table under a heading, as arrays of cells. */
@@ -53,6 +57,22 @@ t.test('the drawings of the journal are those the code uses', async t => {
   const [markMagic, markVersion] = tableUnder('journal.md', 'The file SYNCED')
   t.equal(markMagic[3], `\`${SYNC_MARK_MAGIC}\``)
   t.equal(Number(markVersion[3]), SYNC_MARK_VERSION)
+})
+
+t.test('the drawings of packed records are those the code uses', async t => {
+  const drawings = {
+    'Stored record': STORED_RECORD,
+    'Key list': KEY_LIST,
+    'Listed key': LISTED_KEY,
+    'Block group': BLOCK_ENTRY,
+    Summary: SUMMARY,
+    Stream: HEADER,
+    'Index item': INDEX,
+    'Logical node': NODE,
+    Group: GROUP,
+    Consumer: CONSUMER,
+  }
+  for (const [heading, layout] of Object.entries(drawings)) t.strictSame(offsets('packed.md', heading), layout, heading)
 })
 
 t.test('the example of a record is one', async t => {
