@@ -372,7 +372,7 @@ const dataTypes = {
   databases: option(integer(1, INT32_MAX), 16, 'Number of databases.', FIXED),
   'packed-max-bytes': option(
     memory(0, 48 * KIB),
-    16 * KIB,
+    32 * KIB,
     'A value of up to this size is stored as one packed record; 0 gives every value rows of its own.',
   ),
   'string-row-max-bytes': option(

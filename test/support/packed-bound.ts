@@ -5,7 +5,7 @@ import type { Seeded } from './seeded.js'
 import type { Teardown } from './temp-dir.js'
 
 export function randomBound(rng: Seeded): number {
-  return rng.pick([0, rng.below(200), rng.below(2000), 8192, 16_384, 49_152])
+  return rng.pick([0, rng.below(200), rng.below(2000), 8192, 32_768, 49_152])
 }
 
 /** Returns what sets a server's bound anew. */

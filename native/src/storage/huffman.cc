@@ -14,6 +14,11 @@ constexpr unsigned kSymbols = 256;
 // So many code words fit a 64-bit word beside the bits that are left of a byte.
 constexpr size_t kWordsAtOnce = 4;
 
+// A long record is encoded in parts, which the processor can decode side by side.
+constexpr size_t kParts = 4;
+constexpr size_t kPartedBytesMin = 640;
+constexpr size_t kPartSizesBytes = 2 * (kParts - 1);
+
 // Consecutive blocks mostly have the same code, so the tables of the last one are kept.
 struct Tables {
   uint8_t code[kHuffmanCodeBytes] = {};
@@ -46,21 +51,8 @@ struct Tables {
   }
 };
 
-// The 57 or more bits from bit `at` on, the first one highest; zeros beyond the end.
-uint64_t BitsAt(const uint8_t* bytes, size_t length, size_t at) {
-  uint64_t word = 0;
-  const size_t byte = at / 8;
-  if (byte + sizeof(word) <= length) std::memcpy(&word, bytes + byte, sizeof(word));
-  else if (byte < length) std::memcpy(&word, bytes + byte, length - byte);
-  return be64toh(word) << (at % 8);
-}
-
-}  // namespace
-
-size_t HuffmanEncode(const uint8_t* code, const uint8_t* source, size_t length, uint8_t* target) {
-  thread_local Tables kept;
-  Tables& tables = kept;
-  if (!tables.Load(code)) return 0;
+// Returns the bytes written, or `room` or more if it has stopped for lack of room.
+size_t EncodePart(const Tables& tables, const uint8_t* source, size_t length, uint8_t* target, size_t room) {
   uint64_t pending = 0;
   unsigned bits = 0;
   size_t written = 0;
@@ -80,9 +72,57 @@ size_t HuffmanEncode(const uint8_t* code, const uint8_t* source, size_t length, 
     bits %= 8;
   };
   size_t at = 0;
-  for (; at + kWordsAtOnce <= length && written < length; at += kWordsAtOnce) put(at, kWordsAtOnce);
-  if (at < length && written < length) put(at, length - at);
-  if (bits > 0) written++;
+  for (; at + kWordsAtOnce <= length && written < room; at += kWordsAtOnce) put(at, kWordsAtOnce);
+  if (at < length && written < room) put(at, length - at);
+  return written + (bits > 0 ? 1 : 0);
+}
+
+struct PartReader {
+  const uint8_t* source;
+  size_t bytes;
+  size_t bit = 0;
+
+  // At most kWordsAtOnce symbols. Beyond the end it reads zeros.
+  void Take(const Tables& tables, uint8_t* target, size_t count) {
+    uint64_t bits = 0;
+    const size_t byte = bit / 8;
+    if (byte + sizeof(bits) <= bytes) std::memcpy(&bits, source + byte, sizeof(bits));
+    else if (byte < bytes) std::memcpy(&bits, source + byte, bytes - byte);
+    bits = be64toh(bits) << (bit % 8);
+    size_t taken = 0;
+    for (size_t i = 0; i < count; i++) {
+      const unsigned entry = tables.symbols[bits >> (64 - kBitsMax)];
+      target[i] = static_cast<uint8_t>(entry >> 8);
+      bits <<= entry & 63;
+      taken += entry & 63;
+    }
+    bit += taken;
+  }
+
+  // Whether the part ends with these `count` symbols.
+  bool TakeRest(const Tables& tables, uint8_t* target, size_t count) {
+    for (; count >= kWordsAtOnce; count -= kWordsAtOnce, target += kWordsAtOnce) Take(tables, target, kWordsAtOnce);
+    Take(tables, target, count);
+    return (bit + 7) / 8 == bytes;
+  }
+};
+
+}  // namespace
+
+size_t HuffmanEncode(const uint8_t* code, const uint8_t* source, size_t length, uint8_t* target) {
+  thread_local Tables tables;
+  if (!tables.Load(code)) return 0;
+  const size_t parts = length < kPartedBytesMin ? 1 : kParts;
+  const size_t each = length / parts;
+  size_t written = parts == 1 ? 0 : kPartSizesBytes;
+  for (size_t part = 0; part < parts && written < length; part++) {
+    const bool is_last = part + 1 == parts;
+    const size_t count = is_last ? length - part * each : each;
+    const size_t bytes = EncodePart(tables, source + part * each, count, target + written, length - written);
+    const uint16_t size = htobe16(static_cast<uint16_t>(bytes));
+    if (!is_last) std::memcpy(target + 2 * part, &size, sizeof(size));
+    written += bytes;
+  }
   return written < length ? written : 0;
 }
 
@@ -90,20 +130,24 @@ bool HuffmanDecode(const uint8_t* code, const uint8_t* source, size_t source_byt
   thread_local Tables kept;
   Tables& tables = kept;
   if (!tables.Load(code)) return false;
-  size_t bit = 0;
-  const auto take = [&](size_t from, size_t count) {
-    uint64_t bits = BitsAt(source, source_bytes, bit);
-    for (size_t i = 0; i < count; i++) {
-      const unsigned entry = tables.symbols[bits >> (64 - kBitsMax)];
-      target[from + i] = static_cast<uint8_t>(entry >> 8);
-      bits <<= entry & 63;
-      bit += entry & 63;
-    }
-  };
-  size_t at = 0;
-  for (; at + kWordsAtOnce <= length; at += kWordsAtOnce) take(at, kWordsAtOnce);
-  take(at, length - at);
-  return (bit + 7) / 8 == source_bytes;
+  if (length < kPartedBytesMin) return PartReader{source, source_bytes}.TakeRest(tables, target, length);
+  if (source_bytes < kPartSizesBytes) return false;
+  PartReader readers[kParts] = {};
+  for (size_t part = 0, at = kPartSizesBytes; part < kParts; at += readers[part++].bytes) {
+    const size_t bytes = part + 1 == kParts ? source_bytes - at : source[2 * part] << 8 | source[2 * part + 1];
+    if (bytes > source_bytes - at) return false;
+    readers[part] = {source + at, bytes};
+  }
+  const size_t each = length / kParts;
+  size_t done = 0;
+  for (; done + kWordsAtOnce <= each; done += kWordsAtOnce) {
+    for (size_t part = 0; part < kParts; part++) readers[part].Take(tables, target + part * each + done, kWordsAtOnce);
+  }
+  for (size_t part = 0; part < kParts; part++) {
+    const size_t count = part + 1 == kParts ? length - part * each : each;
+    if (!readers[part].TakeRest(tables, target + part * each + done, count - done)) return false;
+  }
+  return true;
 }
 
 }  // namespace millrace

@@ -6,9 +6,9 @@ import { CODE_BITS_MAX, CODE_BYTES } from '../../native/huffman.js'
 const SYMBOLS = 256
 /** One byte in so many is counted. A prime, so that records of one length are sampled all over. */
 const SAMPLE_STEP = 31
-/** A code that stays the best is reconsidered ever more rarely. */
-const SAMPLES_MIN = 1024
-const SAMPLES_MAX = 65_536
+/** The first code comes early. Later ones need so many samples that chance does not make them look better. */
+const SAMPLES_FIRST = 1024
+const SAMPLES = 32_768
 /** Readers keep the tables of one code, so another must be clearly better. */
 const GAIN_MIN = 0.015
 const SAVING_MIN = 0.05
@@ -20,7 +20,7 @@ export class BlockCode {
   readonly #counts = new Uint32Array(SYMBOLS)
   #samples = 0
   #skip = 0
-  #dueAt = SAMPLES_MIN
+  #dueAt = SAMPLES_FIRST
 
   sample(bytes: Buffer, from: number, to: number): void {
     const counts = this.#counts
@@ -40,10 +40,9 @@ export class BlockCode {
     const counts = this.#counts
     const bitsWith = (lengths: Uint8Array): number => counts.reduce((sum, count, i) => sum + count * lengths[i], 0)
     const lengths = codeLengths(counts, this.#samples)
-    const isBetter = bitsWith(lengths) < bitsWith(this.#lengths) * (1 - GAIN_MIN)
-    if (isBetter) this.#lengths = lengths
+    if (bitsWith(lengths) < bitsWith(this.#lengths) * (1 - GAIN_MIN)) this.#lengths = lengths
     this.isUseful = bitsWith(this.#lengths) < 8 * this.#samples * (1 - SAVING_MIN)
-    this.#dueAt = isBetter ? 4 * SAMPLES_MIN : Math.min(2 * this.#dueAt, SAMPLES_MAX)
+    this.#dueAt = Math.min(4 * this.#dueAt, SAMPLES)
     this.#samples = 0
     counts.fill(0)
   }
