@@ -60,6 +60,16 @@ export function deleteFields({ request }: Effect): Command[] {
   return [['HDEL', request.bytes(1), ...fieldBlock(request, 1)]]
 }
 
+/** HPERSIST. A Redis replica that is behind would ignore it for a field whose time has passed meanwhile. */
+export function persistFields({ request, db, dialect }: Effect): Command[] {
+  const hash = db.held(request.text(1))?.value as HashValue | undefined
+  if (hash === undefined || !dialect.fieldExpiry) return []
+  return fieldBlock(request, 1).flatMap(field => {
+    const value = hash.get(field.latin1Slice())
+    return value === undefined ? [] : [['HSET', request.bytes(1), field, value]]
+  })
+}
+
 /** HPEXPIREAT. Only recent Redis versions accept a condition after the fields. */
 export function expireFields(effect: Effect): Command[] | undefined {
   const { request, dialect } = effect

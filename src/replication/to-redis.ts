@@ -15,7 +15,7 @@ import type { Request } from '../resp/request.js'
 import { HashValue } from '../types/hash/hash-value.js'
 import { argumentsOf, encodeCommand, keywordAt } from './command-parts.js'
 import type { Command, Effect } from './command-parts.js'
-import { conditionalSet, deleteFields, expireFields, setFields, setStrings } from './relayed-to-redis.js'
+import { conditionalSet, deleteFields, expireFields, persistFields, setFields, setStrings } from './relayed-to-redis.js'
 import { addOrTrim, deletion, delivery, release } from './stream-to-redis.js'
 
 /** Returns undefined for an effect that needs no change. */
@@ -44,7 +44,7 @@ const TRANSLATIONS = new Map<string, Translation>([
   ['HSETEX', setFields],
   ['HGETDEL', deleteFields],
   ['HPEXPIREAT', expireFields],
-  ['HPERSIST', onlyWith('fieldExpiry')],
+  ['HPERSIST', persistFields],
   ['BITOP', effect => (/^(AND|OR|XOR|NOT)$/.test(keywordAt(effect.request, 1)) ? undefined : byValue(effect, 2))],
   ['ZUNIONSTORE', aggregate],
   ['ZINTERSTORE', aggregate],

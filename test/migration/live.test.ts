@@ -89,6 +89,8 @@ for (const [n, product] of PRODUCTS.entries()) {
       const members = [millrace(t), redis(t, product, rng)]
       const [source, target] = inbound ? members.reverse() : members
       const excluded = inbound ? [...NOT_PROPAGATED] : [TIMERS]
+      // The last digits of a distance may differ: docs/compatibility.md.
+      excluded.push(/STOREDIST/)
       if (product === REDIS7) excluded.push(FIELD_EXPIRY, ...CRASHES_REDIS7)
       const lacksRelease = !inbound && product !== REDIS8
       if (lacksRelease) excluded.push(/XCFGSET \S+ GROUP/)

@@ -29,7 +29,7 @@ export class DirtyMemory {
   readonly #dirty: DirtyRows
   readonly #ids: ObjectIds
   readonly #pageBytes: number
-  readonly #packed: Pick<PackedStore, 'dirtyBytes'>
+  readonly #packed: Pick<PackedStore, 'dirtyBytes' | 'dirtyStoredBytes'>
   /** By table: records that may each lie in a different LMDB page. */
   readonly #scattered = new Float64Array(TABLE_COUNT)
   #classified = 0
@@ -39,7 +39,7 @@ export class DirtyMemory {
   #pinnedBytes = 0
 
   /** @param pageBytes of the store's file */
-  constructor(dirty: DirtyRows, ids: ObjectIds, pageBytes: number, packed = { dirtyBytes: 0 }) {
+  constructor(dirty: DirtyRows, ids: ObjectIds, pageBytes: number, packed = { dirtyBytes: 0, dirtyStoredBytes: 0 }) {
     this.#packed = packed
     this.#pageBytes = pageBytes
     this.#dirty = dirty
@@ -76,7 +76,7 @@ export class DirtyMemory {
     const slack = Math.min(journaledBytes, records) * PAGE_SLACK
     const small = Math.min(records + slack, this.#dirty.count * this.#pageBytes)
     const { transactionBytes, retainedBytes = Infinity } = this.limits
-    const all = copied + Math.max(records, small) + this.#packed.dirtyBytes
+    const all = copied + Math.max(records, small) + this.#packed.dirtyStoredBytes
     return Math.max(all / transactionBytes, (copied + small) / retainedBytes)
   }
 

@@ -30,6 +30,9 @@ const CELLS_PER_STEP = 16
 const key = new ListedKey()
 
 export class PackedCut {
+  /** Of the records that it has captured: in their cells, and in blocks. */
+  cellBytes = 0
+  weight = 0
   readonly #parts: CutParts
   /** Numbers of the blocks that it made. */
   readonly #blocks = new Set<number>()
@@ -69,7 +72,7 @@ export class PackedCut {
   /** Copies a record of this cut into a block, unless that is done. */
   capture(cell: Cell): void {
     const { arena, builder, table, blockBytesMax } = this.#parts
-    const { words, bytes } = arena.chunkOf(cell)
+    const { words, bytes, size } = arena.chunkOf(cell)
     const at = wordOf(cell)
     if (words[at + Header.Block] !== 0) return
     if (this.#expected !== undefined) {
@@ -86,6 +89,7 @@ export class PackedCut {
       this.#blocks.add(builder.block)
       place = builder.add(key, bytes, from, length, blockBytesMax)
     }
+    this.cellBytes += size.cellBytes
     words[at + Header.Block] = builder.block
     words[at + Header.Place] = place
     words[at + Header.Sizes] = sizesOf(builder.storedBytes, key.nameBytes) | (words[at + Header.Sizes] & REFERENCED)
@@ -138,6 +142,7 @@ export class PackedCut {
     const { builder, table } = this.#parts
     const { block } = builder
     if (block === 0) return
+    this.weight += builder.weight
     table.add(block, builder.serial, builder.count, builder.weight)
     const { records, list } = builder.end()
     if (this.#put !== undefined) putBlock(this.#put, block, records, list)

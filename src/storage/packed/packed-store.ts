@@ -53,6 +53,8 @@ const COMPACTION_STEP_BYTES = 256 * 1024
 /** A record moves to a smaller cell when it fills less than this share of its own. */
 const FILL_MIN = 0.4
 const SHRUNK_BYTES_MIN = 512
+/** The next records may not compress at all. */
+const STORED_SHARE_MIN = 0.8
 
 export class PackedStore implements CellKeeper, CutParts {
   /** packed-max-bytes: a value that grows beyond it gets rows of its own. */
@@ -69,6 +71,8 @@ export class PackedStore implements CellKeeper, CutParts {
   readonly builder = new BlockBuilder()
   readonly #host: PackedHost
   readonly #homes: (RecordHome | undefined)[] = []
+  /** What the records of the last checkpoint took in blocks, as a share of their cells. */
+  #storedShare = 1
   #epoch = 1
   /** Records whose epoch is this or less are clean. */
   #cleanEpoch = 0
@@ -83,6 +87,11 @@ export class PackedStore implements CellKeeper, CutParts {
 
   get hasChanges(): boolean {
     return this.dirtyBytes > 0 || (this.#cut === undefined && this.table.hasChanges)
+  }
+
+  /** What the dirty records will probably take in blocks. */
+  get dirtyStoredBytes(): number {
+    return this.dirtyBytes * this.#storedShare
   }
 
   get cleanBytes(): number {
@@ -243,6 +252,7 @@ export class PackedStore implements CellKeeper, CutParts {
   /** Call when readers see the committed checkpoint, until it returns false. */
   settleSome(max: number): boolean {
     if (this.#cut !== undefined) {
+      this.#storedShare = Math.max(this.#cut.weight / this.#cut.cellBytes || 1, STORED_SHARE_MIN)
       this.#committedCut = this.#cut
       this.#cleanEpoch = this.#cut.epoch
       this.#cut = undefined
