@@ -35,6 +35,42 @@ t.test('each type is packed up to the bound and paged beyond it, across restarts
   }
 })
 
+t.test('at the highest bound, no argument takes a record beyond its cell', async t => {
+  const limits = { hashMaxListpackValue: 1 << 20, zsetMaxListpackValue: 1 << 20, setMaxIntsetEntries: 1 << 20 }
+  const nodes = await Promise.all([0, 48 << 10].map(packedMaxBytes => startNode(t, { ...limits, packedMaxBytes })))
+  const ids = times(255, i => `${i + 1}-0`)
+  for (const length of [15_000, 24_000, 33_000, 48_900, 49_152, 65_500]) {
+    const [a, b] = ['a', 'b'].map(letter => letter.repeat(length))
+    const lines = [
+      `XADD fields 1-0 ${a} v; XADD fields 2-0 ${b} v; XADD value 1-0 f ${a}; XADD value 2-0 ${b} v`,
+      `XGROUP CREATE groups ${a} 0 MKSTREAM; XGROUP CREATE groups ${b} 0; XGROUP CREATECONSUMER groups ${a} ${b}`,
+      ...ids.map(id => `XADD pel ${id} f v`),
+      ...times(8, i => `XGROUP CREATE pel g${i} 0`),
+      `XREADGROUP GROUP g0 ${a} STREAMS pel >; XCLAIM pel g1 ${b} 0 ${ids.join(' ')} FORCE JUSTID`,
+      ...times(
+        6,
+        i => `XNACK pel g${i + 2} FAIL IDS 255 ${ids.join(' ')} FORCE; XAUTOCLAIM pel g${i + 2} ${a} 0 0 JUSTID`,
+      ),
+      `HSET hash ${a} 1; HPEXPIREAT hash 9999999999999 FIELDS 1 ${a}; HINCRBY hash ${b} 1; HSET hash ${a} ${b}`,
+      `SADD set ${a} ${b}; ZADD zset 1 ${a} 2 ${b}; RPUSH list ${a} x; LSET list 1 ${b}; LINSERT list AFTER ${a} ${b}`,
+      `SADD integers ${times(length / 8, i => i).join(' ')}; SADD integers ${a}`,
+      `SET string ${a}; APPEND string ${b}; SETRANGE sparse ${length} ${a}; SETBIT bits ${8 * length} 1`,
+      // The digest would include the times of deliveries.
+      'SAVE; XINFO GROUPS pel; DEL pel; DEBUG DIGEST; FLUSHALL',
+    ]
+    const commands = lines.flatMap(line => line.split('; ')).map(command => command.split(' '))
+    const replies = await Promise.all(
+      nodes.map(({ client }) => Promise.all(commands.map(words => client.text(...words)))),
+    )
+    const differing = commands.filter((_, i) => replies[0][i] !== replies[1][i] || replies[0][i].startsWith('-'))
+    t.same(
+      differing.map(([name, key]) => `${name} ${key}`),
+      [],
+      `arguments of ${length} bytes`,
+    )
+  }
+})
+
 t.test('the worker cycle, reads and inspection leave a stream packed', async t => {
   const node = await startNode(t)
   await node.say('XGROUP CREATE s g 0 MKSTREAM', 'XGROUP CREATE s other 0')

@@ -47,6 +47,18 @@ for (const [source, target] of [
   })
 }
 
+t.test('a field that was persisted in time stays on a Redis replica that is behind', { skip: REDIS8.skip }, async t => {
+  const primary = await startNode(t)
+  const replica = await startRedis(t, REDIS8, ['--replicaof', '127.0.0.1', String(primary.port)])
+  await until('it follows', async () => (await info(replica.client)).master_link_status === 'up')
+  // The clock stands still in a script, so the field cannot expire here. The replica gets it all too late.
+  const script = `redis.call('HSET', 'h', 'a', 1, 'b', 2) redis.call('HPEXPIRE', 'h', 1, 'FIELDS', 1, 'a')
+    redis.call('HPERSIST', 'h', 'FIELDS', 2, 'a', 'none') for i = 1, 20000 do redis.call('INCR', 'n') end`
+  await primary.client.text('EVAL', script, 0)
+  await until('it has caught up', async () => (await replica.client.text('EXISTS', 'n')) === ':1\r\n')
+  t.same(await replica.client.lines(['HGET h a', 'HTTL h FIELDS 1 a']), ['$1\r\n1\r\n', '*1\r\n:-1\r\n'])
+})
+
 t.test('a buffered transaction keeps its commands in order, up to its limit', async t => {
   const transaction = new BufferedTransaction(1 << 20)
   const values = Array.from({ length: 300 }, (_, i) => String(i).repeat(i % 50 === 1 ? 5000 : i))

@@ -140,8 +140,12 @@ function namedId(named: StreamId, autoSeq: boolean, last: StreamId): StreamId {
 }
 
 /** The room that a packed stream needs for the entry; it has none for idempotence. */
-function roomFor({ starts, to }: Request, { idIndex, idempotence }: AddOptions): number {
-  return idempotence === undefined ? to - starts[idIndex] : Infinity
+function roomFor({ starts, to, argc }: Request, { idIndex, idempotence }: AddOptions): number {
+  if (idempotence !== undefined) return Infinity
+  // A new macro node keeps a copy of the field names.
+  let bytes = to - starts[idIndex]
+  for (let i = idIndex + 1; i + 1 < argc; i += 2) bytes += starts[i + 1] - starts[i]
+  return bytes
 }
 
 /** Appends the entry of the request; gives the stream, new if there was none. @throws ReplyError before any change */
