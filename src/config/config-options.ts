@@ -417,12 +417,10 @@ const dataTypes = {
   'hash-max-listpack-value': option(memory(), 64, 'Maximum field or value size in a listpack-encoded hash.', {
     aliases: ['hash-max-ziplist-value'],
   }),
-  'list-max-listpack-size': option(
-    integer(-INT32_MAX - 1, INT32_MAX),
-    -2,
-    'No effect. See packed-max-bytes.',
-    { ...INERT, aliases: ['list-max-ziplist-size'] },
-  ),
+  'list-max-listpack-size': option(integer(-INT32_MAX - 1, INT32_MAX), -2, 'No effect. See packed-max-bytes.', {
+    ...INERT,
+    aliases: ['list-max-ziplist-size'],
+  }),
   'set-max-intset-entries': option(count(), 512, 'Maximum members of an intset-encoded set.'),
   'set-max-listpack-entries': option(count(), 128, 'No effect. A set stays packed up to 256 members.', INERT),
   'set-max-listpack-value': option(memory(), 64, 'No effect. See packed-max-bytes.', INERT),

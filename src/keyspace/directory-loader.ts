@@ -18,13 +18,14 @@ const KEYS_PER_STEP = 512
 export class DirectoryLoader {
   /** By slot: the names of the keys that are stored as quarantined. */
   readonly quarantined = new Map<number, string[]>()
+  /** Loaded so far. */
+  keys = 0
   readonly #rows: Rows
   readonly #slotOf: (number: number) => Slot | undefined
   readonly #stamp: number
   readonly #directories = new Map<number, KeyDirectory | undefined>()
   #lastNumber = -1
   #lastDirectory: KeyDirectory | undefined
-  #keys = 0
 
   /**
    * @param slotOf is asked once for each slot that has keys; undefined passes over them
@@ -40,7 +41,7 @@ export class DirectoryLoader {
   *steps(): Generator<number, void, undefined> {
     const rows = this.#rows.scanBorrowed(Table.Directory, Buffer.alloc(0))[Symbol.iterator]()
     try {
-      while (this.#addRows(rows)) yield this.#keys
+      while (this.#addRows(rows)) yield this.keys
     } finally {
       rows.return?.()
     }
@@ -48,9 +49,9 @@ export class DirectoryLoader {
     table?.load(this.#rows)
     for (const number of table?.blocks() ?? []) {
       this.#addBlock(new StoredBlock(this.#rows, number, table!.groupOf(number)))
-      yield this.#keys
+      yield this.keys
     }
-    for (const directory of this.#directories.values()) for (const _ of directory?.indexing() ?? []) yield this.#keys
+    for (const directory of this.#directories.values()) for (const _ of directory?.indexing() ?? []) yield this.keys
   }
 
   #directoryOf(number: number): KeyDirectory | undefined {
@@ -83,7 +84,7 @@ export class DirectoryLoader {
     records.setObject(ref, value[DIRECTORY_VALUE.TYPE], getU48(value, DIRECTORY_VALUE.OBJECT))
     records.set(ref, Field.Stamp, this.#stamp)
     expiries.set(ref, plainExpiry(value))
-    this.#keys++
+    this.keys++
   }
 
   #addDecoded({ records, expiries, fieldExpiries }: KeyDirectory, borrowed: BorrowedRow): void {
@@ -101,7 +102,7 @@ export class DirectoryLoader {
     records.set(ref, Field.Stamp, this.#stamp)
     expiries.set(ref, row.expireAtMs)
     fieldExpiries.set(ref, row.fieldsExpireAtMs)
-    this.#keys++
+    this.keys++
   }
 
   #addBlock(block: StoredBlock): void {
@@ -119,7 +120,7 @@ export class DirectoryLoader {
       records.set(ref, Field.Stamp, this.#stamp)
       directory.expiries.set(ref, keys.expireAtMs)
       directory.fieldExpiries.set(ref, keys.fieldsExpireAtMs)
-      this.#keys++
+      this.keys++
     }
   }
 }

@@ -35,7 +35,7 @@ export class BlockRepair {
     const marked = new Set(
       findings.map(({ directoryKey, key }) => directoryKey && `${directoryKey.readUInt32BE()}:${key}`),
     )
-    for (const number of [...table.blocks()]) this.#block(number, damaged, marked)
+    for (const number of table.blocks()) this.#block(number, damaged, marked)
     for (const rows of [Table.Records, Table.KeyLists]) {
       for (const key of this.#environment.keys(rows)) {
         if (key.length !== 4 || !table.has(key.readUInt32BE())) this.#rows.put(rows, key, undefined)
