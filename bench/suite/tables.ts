@@ -120,7 +120,7 @@ function comparisons(steps: readonly StepResult[]): string[] {
 }
 
 const SECTIONS: readonly [Section, title: string, blocks: (steps: readonly StepResult[]) => string[]][] = [
-  ['workloads', 'Five workloads', workloads],
+  ['workloads', 'Whole workloads', workloads],
   ['latency', 'Latency against offered load', latency],
   ['restart', 'Restart', restart],
   ['mailbox', 'Mailbox', mailbox],

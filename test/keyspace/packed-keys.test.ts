@@ -139,6 +139,15 @@ t.test('no heap object stays per key, dirty or clean', async t => {
   t.equal(await node.say('DBSIZE'), String(4 * KEYS))
 })
 
+t.test('when writes pause after a burst, a checkpoint spares the next start their replay', async t => {
+  const node = await startNode(t, { checkpointReplayRecords: 1000, checkpointInterval: 3600 })
+  await node.say(...times(1000, i => `SET k${i} ${'v'.repeat(1000)}`))
+  await until('a checkpoint', () => node.server.durability.figures().packedKeys === 1000)
+  await node.server.durability.checkpoint()
+  await node.server.close({ save: false })
+  t.equal((await startNode(t, {}, node.dir)).server.replayedRecords, 0)
+})
+
 t.test('a higher bound packs what is below it, and nothing else', async t => {
   const dir = tempDir(t)
   let node = await startNode(t, { packedMaxBytes: 0 }, dir)

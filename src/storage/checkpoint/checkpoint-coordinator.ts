@@ -59,6 +59,8 @@ export interface CoordinatorParts extends CheckpointEvents {
 
 const POLL_MS = 1000
 const DISK_POLL_MS = 200
+/** Between two polls. */
+const QUIET_RECORDS_MAX = 1000
 const MIB = 1 << 20
 /** The share of their memory limit at which changes start a checkpoint. */
 const DUE_RATIO = 0.8
@@ -87,6 +89,7 @@ export class CheckpointCoordinator {
   /** The journal's next sequence number and size at the last snapshot point. */
   #snapshotSequence: number
   #snapshotBytes = 0
+  #polledSequence = 0
   /** Set while replay waits for a checkpoint. */
   #replayPoint: ReplayPoint | undefined
   #closed = false
@@ -317,14 +320,26 @@ export class CheckpointCoordinator {
     checkpoints.startIfWanted()
   }
 
+  /** Packed records are replayed before clients are served. While writes pause, a checkpoint rewrites none in vain. */
+  #isQuietAfterBurst(): boolean {
+    const { sink, packed } = this.#parts
+    const { nextSequence } = sink.journal
+    const isQuiet = nextSequence - this.#polledSequence <= QUIET_RECORDS_MAX
+    this.#polledSequence = nextSequence
+    const { replayRecords } = this.triggers
+    if (!isQuiet || replayRecords === 0 || packed.dirtyBytes === 0 || this.checkpoints.running) return false
+    return nextSequence - this.#snapshotSequence >= replayRecords
+  }
+
   #poll(): void {
     this.#parts.writer.warmUp()
     const { checkpoints } = this
     const { intervalMs } = this.triggers
     const overdue = intervalMs > 0 && checkpoints.ageMs >= intervalMs
+    const isQuiet = this.#isQuietAfterBurst()
     if (!checkpoints.lastOk || !this.#hasChanges()) return
     // After a long replay a checkpoint can be due without any journal commit.
-    if (!overdue && !this.#isDue()) return
+    if (!overdue && !isQuiet && !this.#isDue()) return
     checkpoints.want()
     checkpoints.startIfWanted()
   }
