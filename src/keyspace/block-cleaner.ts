@@ -68,8 +68,8 @@ export class BlockCleaner {
       yield some.flatMap(({ number }) =>
         [Table.KeyLists, Table.Records].map(table => ({ table, key: blockKey(number) })),
       )
-      for (const block of some) {
-        if (movedBytes > bytesMax) return false
+      for (const [i, block] of some.entries()) {
+        if (movedBytes > bytesMax && at + i >= 2) return false
         const before = this.#store.dirtyBytes
         this.#clean(block)
         movedBytes += this.#store.dirtyBytes - before

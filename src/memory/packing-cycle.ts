@@ -2,11 +2,11 @@
 // have rows of their own. Neither is journaled, and neither changes what a client sees.
 
 import type { Clock } from '../base/clock.js'
-import type { GarbageLimit } from '../keyspace/block-cleaner.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { packSmallValues } from '../keyspace/value-packer.js'
 import type { RowRef } from '../storage/cache/page-misses.js'
 import type { Store } from '../storage/store.js'
+import { CleanerPacing } from './cleaner-pacing.js'
 
 export interface PackingHost {
   readonly clock: Clock
@@ -27,17 +27,17 @@ const SLICE_US = 1000
 /** The cleaner has to keep up with writers. The conversion is in no hurry. */
 const CLEANER_PAUSE_MS = 0
 const PACKER_PAUSE_MS = 4
-const GARBAGE: GarbageLimit = { share: 0.6, bytes: 4 << 20 }
-const GARBAGE_ON_FULL_DISK: GarbageLimit = { share: 1 / 8, bytes: 0 }
 /** Of the room for dirty data, in memory and on the disk. */
 const ROUND_SHARE = 1 / 4
 
 export class PackingCycle {
   readonly #host: PackingHost
+  readonly #pacing = new CleanerPacing()
   #store: Store | undefined
   #cleaner: Task | undefined
   #packer: Task | undefined
   #hasPacked = false
+  #isFetching = false
   /** What moved in a round counts only after a checkpoint, so the next round waits for one. */
   #cleanedAt = -1
   #timer: NodeJS.Timeout | undefined
@@ -53,6 +53,7 @@ export class PackingCycle {
   stop(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined
+    if (this.#store !== undefined) this.#store.waitsForCleaner = false
   }
 
   /** Values above a lower bound get rows of their own when they next grow. */
@@ -66,28 +67,29 @@ export class PackingCycle {
   }
 
   #runIn(ms: number): void {
+    clearTimeout(this.#timer)
     this.#timer = setTimeout(() => this.#run(), ms).unref()
   }
 
   #run(): void {
     const task = this.#host.mayRun() ? this.#dueTask() : undefined
-    if (task === undefined) return this.#runIn(IDLE_MS)
+    if (task === undefined) return this.#runIn(this.#store?.waitsForCleaner === true ? 1 : IDLE_MS)
     const pauseMs = task === this.#cleaner ? CLEANER_PAUSE_MS : PACKER_PAUSE_MS
     const rows = this.#slice(task)
     if (rows === undefined) return this.#runIn(pauseMs)
     // A read that fails here fails again in the task, which deals with it.
-    const goOn = (): void => void (this.#timer !== undefined && this.#runIn(0))
+    const goOn = (): void => {
+      this.#isFetching = false
+      if (this.#timer !== undefined) this.#runIn(0)
+    }
+    this.#isFetching = true
     this.#host.store().fetch(rows).then(goOn, goOn)
   }
 
   #dueTask(): Task | undefined {
     const store = this.#host.store()
-    if (store !== this.#store) {
-      this.#store = store
-      this.#cleaner = this.#packer = undefined
-      this.#hasPacked = false
-      this.#cleanedAt = -1
-    }
+    if (store !== this.#store) this.#adopt(store)
+    if (store.waitsForCleaner && this.#cleaner === undefined && !store.checkpointRunning) this.#keepGoing(store)
     if (store.closed || !store.lastCheckpointOk) return undefined
     if (store.cleanedCheckpoints !== this.#cleanedAt) this.#cleaner ??= this.#clean(store)
     if (this.#cleaner !== undefined) return this.#cleaner
@@ -96,6 +98,27 @@ export class PackingCycle {
     if (bytesMax === 0 || table.converted || this.#hasPacked) return undefined
     if (store.congested || store.growthRefusal(0) !== undefined) return undefined
     return (this.#packer ??= this.#pack(store))
+  }
+
+  #adopt(store: Store): void {
+    this.#store = store
+    this.#cleaner = this.#packer = undefined
+    this.#hasPacked = false
+    this.#cleanedAt = -1
+    this.#pacing.reset()
+    store.packed.onCommitted = () => {
+      this.#pacing.update(store.packed.table, slackOf(store))
+      store.waitsForCleaner = this.#pacing.holdsWriters && this.#timer !== undefined
+      if (store.waitsForCleaner && !this.#isFetching) this.#runIn(0)
+    }
+  }
+
+  /** Writers wait only while a round or its checkpoint is to come. */
+  #keepGoing(store: Store): void {
+    const isRoundDue = store.cleanedCheckpoints !== this.#cleanedAt
+    const canHelp = store.lastCheckpointOk && store.disk.fault !== undefined
+    if (!canHelp || (!isRoundDue && !store.packed.hasChanges)) store.waitsForCleaner = false
+    else if (!isRoundDue) store.wantCheckpoint()
   }
 
   #slice(task: Task): readonly RowRef[] | undefined {
@@ -113,9 +136,12 @@ export class PackingCycle {
   *#clean(store: Store): Task {
     const { disk, packed } = store
     const isIdle = packed.dirtyBytes === 0
-    const bytesMax = Math.min(this.#host.pinnedBytesMax(), disk.checkpointBytes) * ROUND_SHARE
+    // While writers wait, the cleaner has the checkpoint to itself. Short blocks cost several pages of the trees each.
+    const diskBytes = disk.checkpointBytes * (store.waitsForCleaner && !packed.singlePages ? 1 : ROUND_SHARE)
+    // One block alone would only be written again.
+    const bytesMax = Math.max(Math.min(this.#host.pinnedBytesMax() * ROUND_SHARE, diskBytes), packed.blockBytesMax)
     const { cleaner } = this.#host.keyspace()
-    const { blocks, isPartial } = cleaner!.choose(disk.fault === undefined ? GARBAGE : GARBAGE_ON_FULL_DISK, bytesMax)
+    const { blocks, isPartial } = cleaner!.choose(this.#pacing.limit, bytesMax)
     const isDone = (yield* cleaner!.clean(blocks, bytesMax)) && !isPartial
     if (blocks.length > 0 && (!isDone || isIdle || disk.fault !== undefined)) store.wantCheckpoint()
     this.#cleanedAt = store.cleanedCheckpoints
@@ -127,4 +153,11 @@ export class PackingCycle {
     this.#hasPacked = true
     this.#packer = undefined
   }
+}
+
+/** What the blocks may grow by on a full disk. Long ones need more, to be worth cleaning. */
+function slackOf({ disk, packed }: Store): number | undefined {
+  if (disk.fault === undefined) return undefined
+  const share = packed.singlePages ? 1 / 32 : 1 / 8
+  return Math.max(disk.figures().diskReserveBytes * share, 3 * packed.blockBytesMax)
 }

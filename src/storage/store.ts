@@ -85,6 +85,7 @@ export class Store implements Rows {
   readonly #checkpoints: Checkpoints
   readonly #views: ReadViews
   #fsync: FsyncPolicy
+  #waitsForCleaner = false
   closed = false
 
   /** @throws UsageError, CorruptionError: one sentence why this folder cannot be opened */
@@ -362,7 +363,17 @@ export class Store implements Rows {
 
   /** So much waits for the running checkpoint that writes should wait as well, see StoreOptions.onRelieved. */
   get congested(): boolean {
-    return this.#coordinator.backlog.congested || this.#coordinator.throttle.active
+    return this.#coordinator.backlog.congested || this.#coordinator.throttle.active || this.#waitsForCleaner
+  }
+
+  /** Set while dead packed records take the reserve of a full disk. Writes then wait as for a checkpoint. */
+  get waitsForCleaner(): boolean {
+    return this.#waitsForCleaner
+  }
+
+  set waitsForCleaner(waits: boolean) {
+    if (this.#waitsForCleaner && !waits) setImmediate(() => this.closed || this.#options.onRelieved?.())
+    this.#waitsForCleaner = waits
   }
 
   /** Resolves when everything committed until now is on the device. */

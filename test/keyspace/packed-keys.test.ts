@@ -1,8 +1,7 @@
 // Which values are packed, and what that saves. That both forms answer alike is the subject of test/differential.
 
-import { getHeapStatistics } from 'node:v8'
+import { queryObjects } from 'node:v8'
 import t from 'tap'
-import { collectNow } from '../support/collect-now.js'
 import { startNode, until } from '../replication/harness.js'
 import type { Node } from '../replication/harness.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -112,8 +111,8 @@ t.test('the worker cycle, reads and inspection leave a stream packed', async t =
 })
 
 t.test('no heap object stays per key, dirty or clean', async t => {
-  const KEYS = 30_000
-  const node = await startNode(t)
+  const KEYS = 10_000
+  const node = await startNode(t, { checkpointReplayRecords: 0, checkpointInterval: 3600 })
   const fill = async (from: number): Promise<void> => {
     for (let at = from; at < from + KEYS; at += 1000) {
       const commands = times(500, i => [
@@ -126,16 +125,15 @@ t.test('no heap object stays per key, dirty or clean', async t => {
       await node.client.lines(commands.flat())
     }
   }
-  const heapBytes = (): number => (collectNow(), collectNow(), getHeapStatistics().used_heap_size)
+  const objects = (): number => queryObjects(Object, { format: 'count' })
   await fill(0)
   await node.say('SAVE')
-  const before = heapBytes()
+  const before = objects()
   for (const round of [1, 2, 3]) await fill(round * KEYS)
-  const dirty = heapBytes()
+  const dirty = objects()
   await node.say('SAVE')
-  const clean = heapBytes()
-  // The smallest object takes 16 bytes, and a reference to it 8.
-  for (const bytes of [dirty, clean]) t.ok((bytes - before) / (3 * KEYS) < 12, `${bytes - before} bytes of heap`)
+  const clean = objects()
+  for (const count of [dirty, clean]) t.ok(count - before < (3 * KEYS) / 10, `${count - before} objects`)
   t.equal(await node.say('DBSIZE'), String(4 * KEYS))
 })
 

@@ -39,9 +39,12 @@ t.test('under scattered churn the blocks stay within twice the live records, and
     })
     fileBytes = Math.max(fileBytes, figures().fileBytes)
   }
-  await node.say('SAVE')
-  const { packedLiveBytes, packedKeys } = figures()
-  t.equal(packedKeys, KEYS)
+  let { packedLiveBytes, packedKeys } = figures()
+  await until('the cleaner has stopped', async () => {
+    await node.say('SAVE')
+    ;({ packedLiveBytes, packedKeys } = figures())
+    return packedKeys === KEYS
+  })
   t.ok(fileBytes < 2 * packedLiveBytes + 16 * MIB, `${fileBytes} bytes of file for ${packedLiveBytes}`)
   await node.say('DEBUG RELOAD')
   const values = await inBatches(
@@ -49,6 +52,33 @@ t.test('under scattered churn the blocks stay within twice the live records, and
     model.map((_, i) => `GET k${i}`),
   )
   t.ok(values.every((reply, i) => reply === `$900\r\n${model[i]}\r\n`))
+  t.equal((await runTool(checkTool, node.dir)).status, 0)
+})
+
+t.test('on a full disk, consumers of scattered inboxes do not make the store outgrow the reserve', async t => {
+  const node = await startNode(t, { maxDiskBytes: 16 * MIB })
+  const figures = () => node.server.durability.figures()
+  let inboxes = 0
+  for (; figures().diskFull === 0; inboxes += 50) {
+    const keys = Array.from({ length: 50 }, (_, i) => `i${inboxes + i}`)
+    await node.say(
+      ...keys.flatMap(key => [`XGROUP CREATE ${key} g 0 MKSTREAM`, `XADD ${key} 1-0 f ${text()}${text()}`]),
+    )
+  }
+  const keys = Array.from({ length: inboxes - 100 }, (_, i) => `i${(i * 7919) % (inboxes - 100)}`)
+  const length = Number(
+    await node.say(
+      `EVAL "local n = 0 for i = 0, ${keys.length - 1} do n = n + redis.call('XLEN', 'i' .. i) end return n" 0`,
+    ),
+  )
+  const replies = await inBatches(
+    node,
+    keys.flatMap(key => [`XREADGROUP GROUP g c STREAMS ${key} >`, `XACK ${key} g 1-0`]),
+  )
+  t.equal(replies.filter(reply => reply === ':1\r\n').length, length)
+  t.ok(length > 5000)
+  t.ok(figures().fileBytes < 19 * MIB, `${figures().fileBytes} bytes`)
+  await node.say('SAVE')
   t.equal((await runTool(checkTool, node.dir)).status, 0)
 })
 

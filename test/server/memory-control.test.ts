@@ -11,8 +11,12 @@ setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void
 
 /** Bytes that are really in use. */
-function liveBytes(): number {
-  collect()
+async function liveBytes(): Promise<number> {
+  // The test runner keeps something for each promise until it is told that the promise was collected.
+  for (let i = 0; i < 3; i++) {
+    collect()
+    await new Promise(resolve => setTimeout(resolve, 10))
+  }
   collect()
   const { heapUsed, external } = process.memoryUsage()
   return heapUsed + external
@@ -43,10 +47,10 @@ t.test('used memory is near what keys and values really take', async t => {
       for (let at = from; at < to; at += 200) await Promise.all(Array.from({ length: 200 }, (_, i) => make(at + i)))
     }
     await fill(-6000, 0)
-    const live = liveBytes()
+    const live = await liveBytes()
     const used = await usedMemory(ask)
     await fill(0, 20_000)
-    const really = liveBytes() - live
+    const really = (await liveBytes()) - live
     const counted = (await usedMemory(ask)) - used
     t.ok(counted > really * 0.6 && counted < really * 1.5, `${what}: ${counted} bytes counted, ${really} in use`)
   }

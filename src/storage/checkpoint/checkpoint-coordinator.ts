@@ -59,6 +59,8 @@ export interface CoordinatorParts extends CheckpointEvents {
 
 const POLL_MS = 1000
 const DISK_POLL_MS = 200
+/** Too small for the free pages that long blocks leave unused. */
+const SMALL_RESERVE_BYTES = 8 << 20
 /** Between two polls. */
 const QUIET_RECORDS_MAX = 1000
 const MIB = 1 << 20
@@ -344,9 +346,22 @@ export class CheckpointCoordinator {
     checkpoints.startIfWanted()
   }
 
+  /** The free pages of a full disk may be too scattered for longer blocks. */
+  get #needsSinglePages(): boolean {
+    const { disk, packed } = this.#parts
+    // 0 until the disk is measured.
+    const reserveBytes = disk.figures().diskReserveBytes
+    // From the start, since a full disk has no room for the waste of changing to single pages.
+    if (reserveBytes > 0 && reserveBytes <= SMALL_RESERVE_BYTES) return true
+    if (disk.fault === undefined) return false
+    const affordsWaste = packed.table.weight < reserveBytes
+    return affordsWaste || !this.checkpoints.lastOk
+  }
+
   #snapshot(): readonly ExtraRow[] {
     const { sink, arena, ids, onCut, packed, disk } = this.#parts
-    packed.singlePages = disk.fault !== undefined
+    packed.singlePages = this.#needsSinglePages
+    packed.padsBlocks = disk.fault !== undefined
     const point = this.#replayPoint
     sink.staging.cuts++
     arena.lend()

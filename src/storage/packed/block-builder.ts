@@ -92,6 +92,16 @@ export class BlockBuilder {
     return place
   }
 
+  /** Fills the block with zeros, to one page or else to `bytesMax`. Returns their number. */
+  pad(bytesMax: number): number {
+    const end = this.#recordsEnd
+    const bytes = end <= bytesFilling(1) ? bytesFilling(1) : bytesMax
+    if (end >= bytes) return 0
+    this.#records.fill(0, end, bytes)
+    this.#recordsEnd = bytes
+    return bytes - end
+  }
+
   /** Ends the block. The rows are valid until the next one begins. */
   end(): { records: LentImage; list: LentImage } {
     this.#list[KEY_LIST.VERSION] = KEY_LIST_VERSION

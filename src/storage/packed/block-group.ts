@@ -76,7 +76,7 @@ export class BlockGroup {
   }
 
   /** A block whose records are all live. */
-  add(block: number, serial: number, records: number, weight: number): void {
+  add(block: number, serial: number, records: number, weight: number, padding: number): void {
     assert(this.recordsOf(block) === 0 && records > 0, 'a block is added once, with records')
     const at = this.#end
     const end = at + bitmapBytes(records)
@@ -85,7 +85,7 @@ export class BlockGroup {
     this.#end = end
     const entry = entryAt(block)
     this.#view.setInt32(entry + BLOCK_ENTRY.SERIAL, serial)
-    this.#view.setInt32(entry + BLOCK_ENTRY.WEIGHT, weight)
+    this.#view.setInt32(entry + BLOCK_ENTRY.WEIGHT, weight + padding)
     this.#view.setInt32(entry + BLOCK_ENTRY.LIVE_WEIGHT, weight)
     this.#view.setUint16(entry + BLOCK_ENTRY.RECORDS, records)
     this.#view.setUint16(entry + BLOCK_ENTRY.BITMAP, at)

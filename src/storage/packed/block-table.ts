@@ -140,9 +140,10 @@ export class BlockTable {
     return (this.#serial = (this.#serial + 1) | 0)
   }
 
-  add(block: number, serial: number, records: number, weight: number): void {
+  /** @param padding counts as dead */
+  add(block: number, serial: number, records: number, weight: number, padding: number): void {
     if (block >>> GROUP_BITS === this.#groups.length) this.#groups.push(new BlockGroup())
-    this.groupOf(block).add(block, serial, records, weight)
+    this.groupOf(block).add(block, serial, records, weight, padding)
     this.#count(block, 1)
     this.#vacated.delete(block)
     this.markChanged(block >>> GROUP_BITS)

@@ -23,6 +23,7 @@ export interface CutParts {
   readonly table: BlockTable
   readonly builder: BlockBuilder
   readonly blockBytesMax: number
+  readonly padsBlocks: boolean
   describeKey(cell: Cell, key: ListedKey): void
 }
 
@@ -65,7 +66,7 @@ export class PackedCut {
     }
     this.#put = put
     this.#flushWaiting(put)
-    this.#endBlock()
+    this.#endBlock(this.#parts.padsBlocks)
     yield* this.#parts.table.encoding(put)
   }
 
@@ -138,12 +139,12 @@ export class PackedCut {
     this.#waiting = []
   }
 
-  #endBlock(): void {
+  #endBlock(pads = false): void {
     const { builder, table } = this.#parts
     const { block } = builder
     if (block === 0) return
     this.weight += builder.weight
-    table.add(block, builder.serial, builder.count, builder.weight)
+    table.add(block, builder.serial, builder.count, builder.weight, pads ? builder.pad(this.#parts.blockBytesMax) : 0)
     const { records, list } = builder.end()
     if (this.#put !== undefined) putBlock(this.#put, block, records, list)
     else this.#waiting.push({ block, records: records.whole(), list: list.whole() })

@@ -61,11 +61,15 @@ export class PackedStore implements CellKeeper, CutParts {
   bytesMax = 0
   /** Of either row of a block that has several records. */
   blockBytes = bytesFilling(BLOCK_PAGES)
-  /** The free pages of a full disk may be too scattered for anything longer than one. */
+  /** Blocks of one page fit anywhere, but waste a sixth or so. */
   singlePages = false
+  /** For a full disk: each block then fits where another was, and the cleaner sees the room that it leaves unused. */
+  padsBlocks = false
   /** Of the cells that changed in this epoch, and of those in the running checkpoint. */
   dirtyBytes = 0
   cutBytes = 0
+  /** Called while the table is exactly as a checkpoint has stored it. */
+  onCommitted: (() => void) | undefined = undefined
   readonly arena = new CellArena()
   readonly table = new BlockTable()
   readonly builder = new BlockBuilder()
@@ -258,6 +262,7 @@ export class PackedStore implements CellKeeper, CutParts {
       this.#cut = undefined
       this.cutBytes = 0
       this.table.committed()
+      this.onCommitted?.()
     }
     if (this.#committedCut?.applyDeaths(max) === true) return true
     this.#committedCut = undefined
