@@ -373,7 +373,7 @@ const dataTypes = {
   'packed-max-bytes': option(
     memory(0, 48 * KIB),
     32 * KIB,
-    'A value of up to this size is stored as one packed record; 0 gives every value rows of its own.',
+    'A value of up to this size is stored as one packed record; 0 packs none. At most 48kb.',
   ),
   'string-row-max-bytes': option(
     memory(64, LONG_MAX),
