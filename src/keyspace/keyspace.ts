@@ -127,9 +127,13 @@ export class Keyspace {
     if (packed === undefined || packed.cleanBytes === 0) return openKeys.closeSome(bytes)
     // The larger of the two gives way, so that neither crowds the other out.
     const freed = cache.heldBytes > 2 * packed.arena.usedBytes ? openKeys.closeSome(bytes) : 0
-    if (freed > 0) return freed
-    openKeys.closePacked()
-    return packed.evictSome(bytes)
+    return freed > 0 ? freed : this.unloadPacked(bytes)
+  }
+
+  /** As unloadSome(), of packed keys alone. */
+  unloadPacked(bytes: number): number {
+    this.#context.openKeys.closePacked()
+    return this.rows.packed?.evictSome(bytes) ?? 0
   }
 
   /** Unloads every key that can be unloaded. Between commands only. */

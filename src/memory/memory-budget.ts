@@ -140,12 +140,15 @@ export class MemoryBudget {
     const keyspace = this.#host.keyspace()
     keyspace.releaseCursors()
     const isStuck = this.#excessBytes > 0 && !this.#unload()
-    const isFragmented = keyspace.compactSome()
+    // An explicit cache size bounds the clean small values too.
+    const overCache = store.packed.cleanBytes - (this.#host.settings.pageCacheBytes || Infinity)
+    if (overCache > 0) keyspace.unloadPacked(Math.min(overCache, STEP_BYTES))
+    const hasMore = keyspace.compactSome() || overCache > STEP_BYTES
     this.#lastDataBytes = this.#dataBytes
     const plan = this.#writersPlan
     const roomBytes = Math.min(plan.dataBytes, plan.openBytes) * OVERFLOW_SHARE
     store.checkMemory(isStuck ? Math.max(this.#excessOver(plan), 0) / roomBytes : 0)
-    return isFragmented || (!isStuck && this.#excessBytes > 0)
+    return hasMore || (!isStuck && this.#excessBytes > 0)
   }
 
   get #dataBytes(): number {

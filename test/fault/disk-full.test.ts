@@ -67,7 +67,8 @@ t.test(
   async t => {
     const disk = await smallDisk(t, 48)
     if (disk === undefined) return
-    const server = await startServer({ dir: disk.inside, through: disk.through })
+    // With these values packed, the checkpoint that should fail below sometimes finds room.
+    const server = await startServer({ dir: disk.inside, through: disk.through, args: ['--packed-max-bytes', '0'] })
     t.teardown(() => server.kill9())
     const [writer, other] = [await connect(t, server), await connect(t, server)]
     let keys = 0
