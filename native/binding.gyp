@@ -48,7 +48,7 @@
         "src/storage/file_lock.cc",
         "src/storage/file_system.cc",
         "src/storage/huffman.cc",
-        "src/storage/journal_index.cc",
+        "src/storage/journal_verify.cc",
         "src/storage/journal_write.cc",
         "src/storage/lmdb_error_bound.cc",
         "src/storage/page_items.cc",

@@ -1,5 +1,5 @@
 // Spread arguments go on the stack, so `f(...list)` throws for a list of about 120,000 items. The server and its tools
-// may spread only lists whose length no client controls. Use a loop, or pass the array (`ctx.effectList`).
+// may spread only lists whose length no client controls. Use a loop, or pass the array (`ctx.effect` takes one).
 
 import t from 'tap'
 import ts from 'typescript'

@@ -19,7 +19,7 @@
 #include "storage/file_system.h"
 #include "runtime/heap_trim_door.h"
 #include "storage/huffman.h"
-#include "storage/journal_index.h"
+#include "storage/journal_verify.h"
 #include "storage/journal_write.h"
 #include "storage/lmdb_error_bound.h"
 #include "lua/lua_door.h"
@@ -131,22 +131,21 @@ napi_value WriteRecords(napi_env env, napi_callback_info info) {
   return Number(env, millrace::WriteRecords(static_cast<int>(fd), bytes, static_cast<size_t>(length), offset));
 }
 
-// indexRecords(bytes, from, firstSequence): an ArrayBuffer of IndexedRecords, or undefined
-napi_value IndexRecords(napi_env env, napi_callback_info info) {
+// intactRecordBytes(bytes, from, firstSequence, wanted): a length
+napi_value IntactRecordBytes(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
   uint8_t* bytes = nullptr;
   size_t length = 0;
   int64_t from = 0;
   int64_t first = 0;
-  if (!args.Bytes(0, &bytes, &length) || !args.Integer(1, &from) || !args.Integer(2, &first)) return nullptr;
+  int64_t wanted = 0;
+  const bool is_given =
+      args.Bytes(0, &bytes, &length) && args.Integer(1, &from) && args.Integer(2, &first) && args.Integer(3, &wanted);
   const auto skipped = static_cast<size_t>(from);
-  if (skipped > length) return nullptr;
-  const auto index = millrace::IndexRecords(bytes + skipped, length - skipped, static_cast<uint64_t>(first));
-  void* data = nullptr;
-  napi_value result = nullptr;
-  if (napi_create_arraybuffer(env, index.size() * sizeof(index[0]), &data, &result) != napi_ok) return nullptr;
-  std::copy(index.begin(), index.end(), static_cast<millrace::IndexedRecord*>(data));
-  return result;
+  if (!is_given || skipped > length) return Number(env, 0);
+  const size_t intact = millrace::IntactRecordBytes(bytes + skipped, length - skipped, static_cast<uint64_t>(first),
+                                                    static_cast<size_t>(wanted));
+  return Number(env, static_cast<int64_t>(intact));
 }
 
 // sendPieces(fd, pieces): bytes sent, or -errno
@@ -485,7 +484,7 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "huffmanEncode", HuffmanEncode) &&
                         Export(env, exports, "huffmanDecode", HuffmanDecode) &&
                         Export(env, exports, "writeRecords", WriteRecords) &&
-                        Export(env, exports, "indexRecords", IndexRecords) &&
+                        Export(env, exports, "intactRecordBytes", IntactRecordBytes) &&
                         Export(env, exports, "mapFile", MapFile) &&
                         Export(env, exports, "beginWriteBack", BeginWriteBack) &&
                         Export(env, exports, "reserveRoom", ReserveRoom) &&

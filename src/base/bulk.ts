@@ -1,10 +1,20 @@
-// An argument of a command as a RESP bulk string. Used by: the journal's records and what is spliced into them.
+// Arguments of a command as RESP bulk strings.
 
 import { putLatin1 } from './copy-bytes.js'
 import { digitsOf, putDecimal, putHeader, putLineEnd } from './decimal.js'
 
 /** Strings are latin1. */
 export type BulkValue = Buffer | string | number | bigint
+
+/** `count` consecutive arguments that lie in bytes[from, to) as bulk strings already. */
+export class EncodedArguments {
+  constructor(
+    readonly bytes: Buffer,
+    readonly from: number,
+    readonly to: number,
+    readonly count: number,
+  ) {}
+}
 
 const DOLLAR = 36
 /** '$', the digits of a length, two line ends. */

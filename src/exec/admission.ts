@@ -1,10 +1,14 @@
-// Whether a command may run now: why it may not at all, in Redis' order of checks, and whether it must wait. Used by:
-// executor, which looks up the row and does what is said here.
+// Whether a command may run now: why it may not at all, in Redis' order of checks, and whether it must wait. Clients,
+// transactions and scripts all ask here.
+//
+// Nearly always nothing is special about the server or the session. That is found out once, and holds until something
+// other than a data command runs: only inside one synchronous run of commands, so that no callback can change it.
 
 import { replyErrors } from '../base/errors.js'
 import { logDenial } from '../commands/acl/acl-log.js'
 import { describeDenial } from '../commands/shared/denial-text.js'
 import { MASTER_DOWN } from '../commands/table/replication.js'
+import type { Denial } from '../commands/acl/acl-selector.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { TableRow } from '../commands/table/table.js'
@@ -12,15 +16,15 @@ import type { Keyspace } from '../keyspace/keyspace.js'
 import type { Request } from '../resp/request.js'
 import type { Pause } from './clients/pause.js'
 import type { ClientSession } from './clients/session.js'
-import { diskRefusal, transactionDiskRefusal } from './disk-admission.js'
-import { newKeyRefusal, transactionNewKeyRefusal } from './key-admission.js'
+import { diskRefusal, requestBytes, transactionDiskRefusal } from './disk-admission.js'
+import { fitsDirectory, newKeyRefusal, transactionNewKeyRefusal } from './key-admission.js'
 import type { ReplyGate } from './reply-gate.js'
 
 /** What the checks depend on beside the client and the row. */
 export interface AdmissionState {
   readonly server: Server
   readonly pause: Pause
-  readonly tick?: { readonly gate: ReplyGate | undefined }
+  readonly tick: { readonly gate: ReplyGate | undefined; readonly stableRun: number }
   readonly keyspace: Keyspace
   /** See Executor. */
   readonly loading: boolean
@@ -46,10 +50,62 @@ function isAcknowledgement(session: ClientSession, row: TableRow): boolean {
 export class Admission {
   readonly #state: AdmissionState
   readonly #execRow: TableRow | undefined
+  /** The Tick.stableRun for which #isOrdinary was found. */
+  #checkedRun = 0
+  #isOrdinary = false
 
   constructor(state: AdmissionState, execRow: TableRow | undefined) {
     this.#state = state
     this.#execRow = execRow
+  }
+
+  /** True when neither refusal() nor mustWait() has an objection. False says nothing. */
+  admitsAtOnce(session: ClientSession, row: TableRow, request: Request): boolean {
+    if (session.ordinaryInRun !== this.#state.tick.stableRun && !this.#findsOrdinary(session)) return false
+    if (!row.isData || !row.takes(request.argc) || request.large !== undefined) return false
+    if ((row.flags & Flag.Write) === 0) return true
+    const { server, keyspace } = this.#state
+    return server.durability.growthRefusal?.(requestBytes(request)) === undefined && fitsDirectory(keyspace, request)
+  }
+
+  #findsOrdinary(session: ClientSession): boolean {
+    const state = this.#state
+    const run = state.tick.stableRun
+    if (run === 0) return false
+    if (run !== this.#checkedRun) {
+      const { cluster, durability, replication } = state.server
+      const isHeld = state.held || state.loading || state.pause.mode !== undefined || durability.congested
+      const hasLimits = cluster !== undefined || state.memory.bytesMax > 0 || durability.writeFault !== undefined
+      this.#isOrdinary = !isHeld && !hasLimits && replication.isUnconstrained
+      this.#checkedRun = run
+    }
+    if (!this.#isOrdinary || !session.authenticated || !session.account.unrestricted) return false
+    if (session.multi !== undefined || session.subscriber || session.monitoring || session.following) return false
+    session.ordinaryInRun = run
+    return true
+  }
+
+  /** Why every write is refused at present. */
+  writeFault(): string | undefined {
+    const { durability, replication } = this.#state.server
+    return durability.writeFault ?? replication.admitWrite()
+  }
+
+  /**
+   * What the user's rules have against the command; noted in ACL LOG.
+   * @param client who is named there
+   */
+  denial(
+    client: ClientSession,
+    row: TableRow,
+    request: Request,
+    context: 'toplevel' | 'multi' | 'lua',
+  ): Denial | undefined {
+    const { account } = client
+    const denial = account.unrestricted ? undefined : account.check(row, request)
+    if (denial !== undefined)
+      logDenial(this.#state.server, client, context, { denial, row, request, username: account.name })
+    return denial
   }
 
   /** Why the command may not run at all; undefined when it may. */
@@ -59,15 +115,13 @@ export class Admission {
     if (!session.authenticated && state.passwordRequired && (row.flags & Flag.NoAuth) === 0) return NOT_AUTHENTICATED
     const multi = session.multi
     if (multi !== undefined && (row.flags & Flag.NoMulti) !== 0) return NOT_IN_MULTI
-    if (!session.account.unrestricted) {
-      const denied = this.#denied(session, row, request)
-      if (denied !== undefined) return denied
-    }
+    const denial = this.denial(session, row, request, multi === undefined ? 'toplevel' : 'multi')
+    if (denial !== undefined) return `NOPERM ${describeDenial(denial, row, session.account.name)}`
     const { cluster } = state.server
     if (cluster !== undefined) {
       // Checked again after the handover, which may change every answer below.
       if (cluster.router.holds(session, row, request)) return undefined
-      const redirection = cluster.router.refusal(session, row, request) ?? state.tick?.gate?.refusal(row)
+      const redirection = cluster.router.refusal(session, row, request) ?? state.tick.gate?.refusal(row)
       if (redirection !== undefined) return redirection
     }
     const flags = multi !== undefined && row === this.#execRow ? row.flags | multi.flags : row.flags
@@ -78,8 +132,7 @@ export class Admission {
       const { durability } = state.server
       const isExec = multi !== undefined && row === this.#execRow
       const fault =
-        durability.writeFault ??
-        state.server.replication.admitWrite() ??
+        this.writeFault() ??
         (isExec ? transactionDiskRefusal(durability, multi) : diskRefusal(durability, row, request))
       if (fault !== undefined) return fault
       const { keyspace } = state
@@ -108,15 +161,6 @@ export class Admission {
   /** A queue can take any amount of memory: what would join it is refused, what ends it is not. */
   #wouldBeQueued(row: TableRow): boolean {
     return !row.unqueued && row !== this.#execRow
-  }
-
-  #denied(session: ClientSession, row: TableRow, request: Request): string | undefined {
-    const { account } = session
-    const denial = account.check(row, request)
-    if (denial === undefined) return undefined
-    const context = session.multi === undefined ? 'toplevel' : 'multi'
-    logDenial(this.#state.server, session, context, { denial, row, request, username: account.name })
-    return `NOPERM ${describeDenial(denial, row, account.name)}`
   }
 
   /** Kept back by CLIENT PAUSE, by a reload, or, if it writes, by a checkpoint that has too much to bring in. */

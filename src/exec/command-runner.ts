@@ -8,13 +8,14 @@ import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
-import type { EffectSink } from '../storage/wal/effects.js'
+import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
 import { PageMiss } from '../storage/cache/page-misses.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 import { Accounting } from './accounting.js'
+import type { Admission } from './admission.js'
 import { BlockedClients } from './clients/blocked-clients.js'
 import { ExecContext } from './context.js'
-import type { ContextParts, EffectArgument } from './context.js'
+import type { ContextParts } from './context.js'
 import { ColdReads } from './scheduler/cold-reads.js'
 import { ColdWakeups } from './scheduler/cold-wakeups.js'
 import { preloadDeclared } from './scheduler/declared-keys.js'
@@ -40,6 +41,7 @@ import { BlockedCommands } from './blocked-commands.js'
 
 /** What a running command needs of the clients' side of the executor. */
 export interface RunnerServices {
+  readonly admission: Admission
   readonly tick: Tick
   readonly deadlines: Deadlines
   readonly shares: TurnShares
@@ -100,7 +102,7 @@ export class CommandRunner implements ContextParts {
     this.tracking = services.tracking
     this.blocked = new BlockedClients(services.deadlines, due => this.background(() => this.blocked.makeDue(due)))
     this.waits = new BlockedCommands(this, parts.stats)
-    this.transactions = new Transactions(this, parts.stats)
+    this.transactions = new Transactions(this, parts.stats, services.admission)
     this.accounting = new Accounting(parts.stats, parts.slowlog, parts.latency)
     this.removals = new Removals(this, parts.stats)
     this.failures = new Failures(this, parts)
@@ -222,6 +224,7 @@ export class CommandRunner implements ContextParts {
       this.failures.answer(error, session, position, row.name, request)
       context.settle(true)
     }
+    if (!row.isData) this.tick.interruptRun()
     if (this.tracking.active) this.tracking.remember(session, row, request)
     if (this.#monitors.size > 0) this.#monitors.after(session, row, request)
     return stats.totalErrorReplies - context.caughtErrors > errors
@@ -231,6 +234,7 @@ export class CommandRunner implements ContextParts {
   background(work: () => void): void {
     if (this.dead) return
     this.beginTick()
+    this.tick.interruptRun()
     this.context.nowMs = this.clock.nowMs
     this.keyspace.nowMs = this.context.nowMs
     this.keyspace.expiryHeld = this.#pause.mode !== undefined || this.server.replication.holdsExpiry

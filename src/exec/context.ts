@@ -7,7 +7,6 @@
 
 import { assert } from '../base/assert.js'
 import { ReplyError } from '../base/errors.js'
-import type { StreamId } from '../base/stream-id.js'
 import type { CommandContext, Transaction, Wait } from '../commands/table/context.js'
 import type { LongReply } from '../commands/shared/long-reply.js'
 import type { Server } from '../commands/table/server.js'
@@ -15,18 +14,15 @@ import type { WriteSettings } from '../commands/table/settings.js'
 import type { LargeArgument } from '../resp/large-argument.js'
 import type { Reply } from '../resp/reply.js'
 import { Request } from '../resp/request.js'
-import type { EffectSink } from '../storage/wal/effects.js'
+import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
 import type { Database, Keyspace } from '../keyspace/keyspace.js'
 import type { BlockedClients } from './clients/blocked-clients.js'
-import { BulkPiece } from './bulk-piece.js'
 import { STREAMS_MAX } from './scheduler/reply-streams.js'
 import type { ReplyStreams } from './scheduler/reply-streams.js'
 import type { ClientSession } from './clients/session.js'
 import { argumentsOf, journaledForm } from './staged-arguments.js'
 import type { Tracking } from './clients/tracking.js'
 import type { WatchedKeys } from './clients/watched-keys.js'
-
-export type EffectArgument = Buffer | string | number | bigint
 
 /** What contexts share; made once by the executor. */
 export interface ContextParts {
@@ -70,13 +66,11 @@ export class ExecContext implements CommandContext {
 
   readonly #parts: ContextParts
   readonly #sink: EffectSink
-  readonly #piece = new BulkPiece()
   #recordOpen = false
   /** Commands around the running one: 1 inside EXEC. */
   #depth = 0
   #commandDirty = 0
   #explicitEffects = 0
-  #silent = false
   /** Journal space promised to the running command, which side effects must leave to it. */
   #reservedBytes = 0
 
@@ -94,7 +88,6 @@ export class ExecContext implements CommandContext {
   begin(): void {
     this.#commandDirty = 0
     this.#explicitEffects = 0
-    this.#silent = false
     this.#reservedBytes = 0
   }
 
@@ -130,12 +123,10 @@ export class ExecContext implements CommandContext {
   }
 
   #addRequest(): void {
-    if (this.#commandDirty === 0 || this.#explicitEffects > 0 || this.#silent || this.replaying) return
+    if (this.#commandDirty === 0 || this.#explicitEffects > 0 || this.replaying) return
     const request = this.request
     assert(request.argc > 0, 'a command without a request of its own names its effects')
-    this.#open()
-    if (request.large !== undefined) this.#addArguments(this.db.index, argumentsOf(request))
-    else this.#sink.add(this.db.index, request.buffer, request.from, request.to)
+    this.#record(request.large === undefined ? [request.encoded()] : argumentsOf(request))
   }
 
   #settlePolicies(): void {
@@ -164,13 +155,18 @@ export class ExecContext implements CommandContext {
   }
 
   effect(...args: (EffectArgument | LargeArgument)[]): void {
-    this.#explicit()
-    if (!this.replaying) this.#addArguments(this.db.index, args)
+    this.#explicitEffects++
+    this.changed()
+    if (!this.replaying) this.#record(args)
   }
 
-  effectList(args: readonly EffectArgument[]): void {
-    this.#explicit()
-    if (!this.replaying) this.#sink.addArguments(this.db.index, args)
+  #record(args: readonly (EffectArgument | LargeArgument)[]): void {
+    this.#open()
+    const isPlain = this.request.large === undefined
+    this.#sink.add(
+      this.db.index,
+      isPlain ? (args as EffectArgument[]) : journaledForm(args, this.#sink.usableStaging?.cuts),
+    )
   }
 
   reserveEffects(bytes: number): void {
@@ -199,58 +195,16 @@ export class ExecContext implements CommandContext {
   #unstagedBytes(args: Iterable<LargeArgument>): number {
     let bytes = 0
     for (const { staged, length } of args) {
-      if (staged === undefined || staged.cuts !== this.#sink.staging?.cuts) bytes += length
+      if (staged === undefined || staged.cuts !== this.#sink.usableStaging?.cuts) bytes += length
     }
     return bytes
-  }
-
-  effectIn(database: number, ...args: EffectArgument[]): void {
-    this.#explicit()
-    if (!this.replaying) this.#sink.addArguments(database, args)
-  }
-
-  #addArguments(database: number, args: readonly (EffectArgument | LargeArgument)[]): void {
-    const isPlain = this.request.large === undefined
-    const journaled = isPlain ? (args as EffectArgument[]) : journaledForm(args, this.#sink.staging?.cuts)
-    this.#sink.addArguments(database, journaled)
-  }
-
-  effectSpliced(argFrom: number, argTo: number, ...args: (string | number | StreamId)[]): void {
-    assert(args.length === argTo - argFrom, 'a splice keeps the number of arguments')
-    this.#explicit()
-    if (this.replaying) return
-    const piece = this.#piece
-    piece.clear()
-    for (let i = 0; i < args.length; i++) piece.add(args[i])
-    this.#addSpliced(argFrom, argTo)
-  }
-
-  effectWithId(index: number, id: StreamId): void {
-    this.#explicit()
-    if (this.replaying) return
-    this.#piece.clear()
-    this.#piece.addId(id)
-    this.#addSpliced(index, index + 1)
-  }
-
-  /** Records the request with #piece in place of arguments [argFrom, argTo). */
-  #addSpliced(argFrom: number, argTo: number): void {
-    const { request } = this
-    const { bytes, length } = this.#piece
-    const cutFrom = request.headerOf(argFrom)
-    const cutTo = argTo < request.argc ? request.headerOf(argTo) : request.to
-    this.#sink.addSpliced(this.db.index, request.buffer, request.from, request.to, cutFrom, cutTo, bytes, length)
-  }
-
-  noEffect(): void {
-    this.#silent = true
   }
 
   /** An effect that no command named: the removal of an expired key. It stays even if the running command fails. */
   sideEffect(database: number, args: readonly EffectArgument[]): void {
     assert(!this.replaying, 'nothing happens by itself at replay')
     this.#open()
-    this.#sink.addArguments(database, args)
+    this.#sink.add(database, args)
   }
 
   touched(key: string, db: Database = this.db): void {
@@ -318,19 +272,13 @@ export class ExecContext implements CommandContext {
     this.#parts.streams.begin(this.session, rest, this.request.detach())
   }
 
-  #explicit(): void {
-    this.#explicitEffects++
-    this.changed()
-    if (!this.replaying) this.#open()
-  }
-
   #open(): void {
     if (!this.#recordOpen) {
       this.#recordOpen = true
-      this.#sink.begin(this.nowMs)
+      this.#sink.begin(this.nowMs, true)
     }
     const preamble = this.#parts.preamble()
-    if (preamble !== undefined) this.#sink.addArguments(0, preamble)
+    if (preamble !== undefined) this.#sink.add(0, preamble)
   }
 }
 

@@ -36,7 +36,7 @@ function refusalOf(durability: Durability, row: TableRow, bytes: number): string
   return refused ? refusal : undefined
 }
 
-function requestBytes(request: Request): number {
+export function requestBytes(request: Request): number {
   let bytes = request.to - request.from
   if (request.large !== undefined) for (const argument of request.large.values()) bytes += argument.length
   return bytes

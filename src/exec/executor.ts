@@ -61,7 +61,7 @@ export class Executor implements SessionHost, AdmissionState {
   readonly renames: CommandTable['renames']
   readonly #stats: ServerStats
   readonly #parts: ExecutorParts
-  readonly #admission: Admission
+  readonly admission: Admission
   readonly #clientMemory: ClientMemory
   readonly #large: LargeRequests
   readonly #execRow: TableRow | undefined
@@ -96,13 +96,13 @@ export class Executor implements SessionHost, AdmissionState {
       () => parts.server.durability.synced(),
     )
     this.monitors = new Monitors(parts.clock)
+    this.#execRow = parts.table.row('exec')
+    this.admission = new Admission(this, this.#execRow)
     this.runner = new CommandRunner(parts, this)
     this.#clock = this.runner.clock
     this.laterReplies = new LaterReplies(this.runner)
     this.#large = new LargeRequests(this)
     this.busyClients = new BusyClients(this)
-    this.#execRow = parts.table.row('exec')
-    this.#admission = new Admission(this, this.#execRow)
   }
 
   get keyspace(): Keyspace {
@@ -137,6 +137,7 @@ export class Executor implements SessionHost, AdmissionState {
   #checkBudget(): void {
     this.#untilBudgetCheck = COMMANDS_PER_BUDGET_CHECK
     if (!this.held && !this.loading) this.#parts.budget?.enforce()
+    this.tick.interruptRun()
   }
 
   /** CLIENT REPLY OFF and SKIP: the command runs, what it wrote is taken back. */
@@ -154,19 +155,24 @@ export class Executor implements SessionHost, AdmissionState {
 
   #admit(session: ClientSession, request: Request): void {
     const row = this.table.lookup(request)
+    if (row !== undefined && this.admission.admitsAtOnce(session, row, request)) this.runner.run(session, row, request)
+    else this.#admitChecked(session, row, request)
+  }
+
+  #admitChecked(session: ClientSession, row: TableRow | undefined, request: Request): void {
     if (row === undefined || (row.flags & Flag.Internal) !== 0) {
       if (closeIfHttp(this.#parts.server, session, request)) return
       this.refuse(session, undefined, this.table.unknownText(request))
       return
     }
-    const refusal = this.#admission.refusal(session, row, request)
+    const refusal = this.admission.refusal(session, row, request)
     if (refusal !== undefined) return this.refuse(session, row, refusal)
     if (this.mustWait(session, row, request)) {
       session.postponed = request.detach()
       return
     }
     if (session.multi !== undefined && !row.unqueued) {
-      const refused = session.multi.add(row, request, this.#admission.flagsOf(row, request))
+      const refused = session.multi.add(row, request, this.admission.flagsOf(row, request))
       if (refused !== undefined) return this.refuse(session, row, refused)
       session.reply.status('QUEUED')
       return
@@ -179,12 +185,12 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   mustWait(session: ClientSession, row: TableRow, request: Request): boolean {
-    return this.#admission.mustWait(session, row, request) || this.tick.gate?.admit(session, row) === false
+    return this.admission.mustWait(session, row, request) || this.tick.gate?.admit(session, row) === false
   }
 
   /** For a client that is heard in the middle of a script. */
   refusal(session: ClientSession, row: TableRow, request: Request): string | undefined {
-    return this.#admission.refusal(session, row, request)
+    return this.admission.refusal(session, row, request)
   }
 
   refuse(session: ClientSession, row: TableRow | undefined, text: string): void {

@@ -16,6 +16,11 @@ const OTHER_CREATORS: ReadonlySet<string> = new Set(['smove', 'rename', 'renamen
 /** How far scripts may grow a full directory in order to finish. */
 const OVERDRAFT_BYTES_MAX = 8 * 1024 * 1024
 
+/** Even if each argument were a new key. Not for a request in pieces. */
+export function fitsDirectory({ directoryMemory }: Keyspace, { from, to, argc }: Request): boolean {
+  return directoryMemory.hasRoomFor(to - from + argc * KEY_BYTES_MAX)
+}
+
 /** Why this write command is refused; undefined when it may run. */
 export function newKeyRefusal(
   keyspace: Keyspace,
@@ -23,8 +28,7 @@ export function newKeyRefusal(
   row: TableRow,
   request: Request,
 ): string | undefined {
-  const upperBound = request.to - request.from + request.argc * KEY_BYTES_MAX
-  if (request.large === undefined && keyspace.directoryMemory.hasRoomFor(upperBound)) return undefined
+  if (request.large === undefined && fitsDirectory(keyspace, request)) return undefined
   return refusalOf(keyspace, newKeyBytes(keyspace, database, row, request))
 }
 

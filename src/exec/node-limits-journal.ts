@@ -3,7 +3,7 @@
 
 import { journaledLimits, NODE_LIMITS_COMMAND } from '../commands/stream/node-limits.js'
 import type { WriteSettings } from '../commands/table/settings.js'
-import type { EffectArgument } from './context.js'
+import type { EffectArgument } from '../storage/wal/effects.js'
 
 export class NodeLimitsJournal {
   readonly #values: WriteSettings

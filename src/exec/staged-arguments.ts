@@ -2,20 +2,25 @@
 // Neighbour: large-requests, which writes them.
 
 import { PIECE_BYTES } from '../base/allocation.js'
+import { assert } from '../base/assert.js'
+import type { BulkValue } from '../base/bulk.js'
 import { STAGED_COMMAND } from '../commands/server/staged.js'
 import { LargeArgument } from '../resp/large-argument.js'
 import type { StagedMark } from '../resp/large-argument.js'
 import { LargeRequest } from '../resp/large-request.js'
 import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
-
-type Argument = Buffer | string | number | bigint
+import type { EffectArgument } from '../storage/wal/effects.js'
 
 /**
  * A command as it is journaled: where arguments in pieces are in the journal already it refers to them, else it has
  * them whole. @param cuts of the store until now
  */
-export function journaledForm(args: readonly (Argument | LargeArgument)[], cuts: number | undefined): Argument[] {
+export function journaledForm(
+  given: readonly (EffectArgument | LargeArgument)[],
+  cuts: number | undefined,
+): BulkValue[] {
+  const args = given.flat().filter(isWhole)
   const marks: { mark: StagedMark; index: number }[] = []
   args.forEach((arg, index) => {
     if (arg instanceof LargeArgument && arg.staged !== undefined && arg.staged.cuts === cuts) {
@@ -26,6 +31,12 @@ export function journaledForm(args: readonly (Argument | LargeArgument)[], cuts:
   const own = args.map(arg => (arg instanceof LargeArgument ? left(arg) : arg))
   if (marks.length === 0) return own
   return [STAGED_COMMAND, marks.length, ...marks.flatMap(({ mark, index }) => [mark.id, index]), ...own]
+}
+
+function isWhole(arg: EffectArgument | LargeArgument): arg is BulkValue | LargeArgument {
+  const isValue = typeof arg !== 'object' || arg instanceof Uint8Array || arg instanceof LargeArgument
+  assert(isValue, 'a command that takes arguments in pieces names plain arguments')
+  return true
 }
 
 /** The arguments of a request, those in pieces as they are. */

@@ -39,6 +39,9 @@ export class Tick {
   /** False from the end of a tick to the first command of the next. */
   begun = false
   gate: ReplyGate | undefined = undefined
+  /** Numbers a synchronous run of clients' data commands, in which nothing else happens. 0 outside of one. */
+  stableRun = 0
+  #runs = 0
 
   /** @param beforeOutput may add to it; called at the end of each tick */
   constructor(
@@ -81,11 +84,18 @@ export class Tick {
 
   turnBegins(): void {
     this.#turning = true
+    this.stableRun = ++this.#runs
+  }
+
+  /** Something other than a data command has happened. */
+  interruptRun(): void {
+    if (this.stableRun !== 0) this.stableRun = ++this.#runs
   }
 
   /** All sockets that were readable in this turn have been heard, so that they share one write of the journal. */
   turnEnds(): void {
     this.#turning = false
+    this.stableRun = 0
     if (this.#scheduled) this.end()
   }
 
@@ -147,6 +157,7 @@ export class Tick {
     }, clients)
     outputs ??= sealAll(sessions, false)
     this.gate?.afterCommit()
+    this.interruptRun()
   }
 
   #releaseAfterSync(outputs: readonly Output[], fault: string | undefined): void {

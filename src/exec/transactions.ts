@@ -3,13 +3,13 @@
 
 import { ReplyError, replyErrors } from '../base/errors.js'
 import { requireEntries } from '../base/working-memory.js'
-import { logDenial } from '../commands/acl/acl-log.js'
 import { Denied } from '../commands/acl/acl-selector.js'
 import type { Transaction } from '../commands/table/context.js'
-import type { Server, Stats } from '../commands/table/server.js'
+import type { Stats } from '../commands/table/server.js'
 import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
+import type { Admission } from './admission.js'
 import type { ExecContext } from './context.js'
 import { TransactionQueue } from './multi.js'
 import type { QueuedCommand } from './multi.js'
@@ -17,7 +17,6 @@ import type { ClientSession } from './clients/session.js'
 import type { WatchedKeys } from './clients/watched-keys.js'
 
 export interface TransactionHost {
-  readonly server: Server
   readonly context: ExecContext
   readonly keyspace: Keyspace
   readonly watched: WatchedKeys
@@ -39,8 +38,10 @@ const DENIED_AT_EXEC: Record<number, string> = {
 export class Transactions implements Transaction {
   readonly #host: TransactionHost
   readonly #stats: Pick<Stats, 'totalErrorReplies'>
+  readonly #admission: Admission
 
-  constructor(host: TransactionHost, stats: Pick<Stats, 'totalErrorReplies'>) {
+  constructor(host: TransactionHost, stats: Pick<Stats, 'totalErrorReplies'>, admission: Admission) {
+    this.#admission = admission
     this.#host = host
     this.#stats = stats
   }
@@ -119,11 +120,8 @@ export class Transactions implements Transaction {
 
   /** The user's rules may have changed since the command was queued; then it is answered with an error. */
   #mayStillRun({ row, request }: QueuedCommand, session: ClientSession): boolean {
-    const { account } = session
-    if (account.unrestricted) return true
-    const denial = account.check(row, request)
+    const denial = this.#admission.denial(session, row, request, 'multi')
     if (denial === undefined) return true
-    logDenial(this.#host.server, session, 'multi', { denial, row, request, username: account.name })
     session.reply.error(`${RULES_CHANGED}${DENIED_AT_EXEC[denial.reason]}`)
     return false
   }

@@ -194,6 +194,11 @@ export class Database {
     for (const group of unlessDamaged(() => stream.groups(), [])) group.policy?.reindex()
   }
 
+  /** For replay, which works on the directory without opening keys. */
+  get slot(): Slot {
+    return this.#slot
+  }
+
   /** Identifies its keys across SWAPDB; FLUSHDB gives it a new one. */
   get slotNumber(): number {
     return this.#slot.number

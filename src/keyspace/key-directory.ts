@@ -87,8 +87,8 @@ export class KeyDirectory {
     for (const { first, count } of this.records.runs()) yield this.#linkRun(first, count)
   }
 
-  /** True when another record has moved to `ref`; all other references stay valid. */
-  remove(ref: RecordRef): boolean {
+  /** Returns the former reference of the record that has moved to `ref`, or NO_RECORD; all others stay valid. */
+  remove(ref: RecordRef): RecordRef {
     const { records } = this
     this.expiries.set(ref, 0)
     this.fieldExpiries.set(ref, 0)
@@ -102,7 +102,7 @@ export class KeyDirectory {
       this.hashSlots?.relocated(moved, ref)
     }
     while (this.#buckets.length > BUCKETS_MIN + records.size + (records.size >>> 2)) this.#merge()
-    return moved !== NO_RECORD
+    return moved
   }
 
   /**

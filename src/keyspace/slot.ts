@@ -13,12 +13,13 @@ import { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
 import type { Rows } from '../storage/rows.js'
 import type { KeyValue } from '../types/key-value.js'
 import { specOf, typeByCode } from '../types/types.js'
+import type { DeferredKeys } from './deferred-keys.js'
 import { DirectoryMemory } from './directory-memory.js'
 import { KeyDirectory } from './key-directory.js'
 import { KeyEntry, KeyRow, PACKED } from './key-entry.js'
 import { KeyLookup } from './key-lookup.js'
 import type { LookupHost } from './key-lookup.js'
-import { Field, Mark } from './key-records.js'
+import { Field, Mark, NO_RECORD } from './key-records.js'
 import type { RecordRef } from './key-records.js'
 import { OpenKeys } from './open-keys.js'
 import { PackedKeys } from './packed-keys.js'
@@ -46,6 +47,8 @@ export class Slot implements LookupHost {
   readonly keys = new KeyLookup(this)
   directory: KeyDirectory
   quarantined: Set<KeyEntry> | undefined = undefined
+  /** Only during replay and shortly after. */
+  deferred: DeferredKeys | undefined = undefined
   readonly rows: Rows
   readonly #context: SlotContext
   #packed: PackedKeys | undefined = undefined
@@ -93,6 +96,7 @@ export class Slot implements LookupHost {
     entry.reloadHint = records.reloadHint(ref)
     entry.deadline = expiries.get(ref) || undefined
     entry.fieldDeadline = fieldExpiries.get(ref) || undefined
+    if (this.deferred?.chains.has(ref) === true) entry.withhold(this.deferred.catchUp)
     return this.#register(entry)
   }
 
@@ -118,6 +122,7 @@ export class Slot implements LookupHost {
    */
   vacate(entry: KeyEntry, keepsValue = false): void {
     assert(entry.isOpen, 'a closed or removed entry is not changed')
+    this.deferred?.take(entry)
     if (!entry.isPacked || entry.quarantined) this.#deleteRow(entry)
     if (!entry.isPacked) return
     const record = entry.openValue?.record
@@ -178,7 +183,9 @@ export class Slot implements LookupHost {
   remove(entry: KeyEntry): void {
     const { ref } = entry
     this.#unregister(entry)
-    if (this.directory.remove(ref)) {
+    const movedFrom = this.directory.remove(ref)
+    if (movedFrom !== NO_RECORD) {
+      this.deferred?.relocated(movedFrom, ref)
       const moved = this.openEntry(ref)
       if (moved !== undefined) moved.ref = ref
       this.#packed?.relocated(ref)
@@ -187,9 +194,9 @@ export class Slot implements LookupHost {
     entry.removed = true
   }
 
-  /** Unloads the value and discards the entry. False while it has rows that are dirty or pinned, or is withheld. */
+  /** Unloads the value and discards the entry. False while it has rows that are dirty or pinned, or is quarantined. */
   close(entry: KeyEntry): boolean {
-    if ((entry.row !== undefined && entry.row.dirtyEpoch !== 0) || !entry.unloadValue()) return false
+    if ((entry.row !== undefined && entry.row.dirtyEpoch !== 0) || !this.#unload(entry)) return false
     this.#unregister(entry)
     const { records } = this.directory
     records.setOpen(entry.ref, false)
@@ -207,6 +214,14 @@ export class Slot implements LookupHost {
     this.#packed?.dispose()
     this.#packed = undefined
     this.#context.slots.delete(this.number)
+  }
+
+  #unload(entry: KeyEntry): boolean {
+    if (this.deferred?.chains.has(entry.ref) !== true) return entry.unloadValue()
+    entry.release()
+    const isUnloaded = entry.unloadValue()
+    entry.withhold(this.deferred.catchUp)
+    return isUnloaded
   }
 
   #store(entry: KeyEntry, given: KeyValue): void {

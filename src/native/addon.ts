@@ -6,7 +6,7 @@ import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { UsageError } from '../base/errors.js'
 import type { BusErrorAddon } from './bus-error.js'
-import type { JournalIndexAddon } from './journal-index.js'
+import type { JournalVerifyAddon } from './journal-verify.js'
 import type { LuaAddon } from './lua.js'
 import type { MappedFileAddon } from './mapped-file.js'
 import type { PageItemsAddon } from './page-items.js'
@@ -18,7 +18,7 @@ import type { TurnMeterAddon } from './turn-meter.js'
 export interface Addon
   extends
     BusErrorAddon,
-    JournalIndexAddon,
+    JournalVerifyAddon,
     LuaAddon,
     MappedFileAddon,
     PageItemsAddon,

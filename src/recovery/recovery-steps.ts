@@ -5,16 +5,16 @@ import type { Clock } from '../base/clock.js'
 import type { Log } from '../base/log.js'
 import type { Config } from '../config/config.js'
 import { carriedEffects } from './carried-effects.js'
+import { DeferredReplay } from './deferred-replay.js'
+import type { DeferredParts } from './deferred-replay.js'
 import type { Loading } from './loading.js'
 import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
-import { PostponedReplay } from './postponed-replay.js'
-import type { PostponedParts } from './postponed-replay.js'
 import { Quarantine } from './quarantine.js'
 import { Replay } from './replay.js'
 import { ClientSession } from '../exec/clients/session.js'
 import { SetAside } from './set-aside.js'
 
-export interface RecoveredParts extends PostponedParts {
+export interface RecoveredParts extends DeferredParts {
   readonly config: Config
   readonly clock: Clock
   readonly log: Log
@@ -24,9 +24,6 @@ export interface RecoveredParts extends PostponedParts {
   /** Deferred records can quarantine a key after the last step. */
   readonly onQuarantined?: (what: string) => void
 }
-
-/** What a stream with deferred records takes once they have run, apart from the records. */
-const DEFERRED_STREAM_BYTES = 12 * 1024
 
 /**
  * Returns the number of journal records that were or will be run again.
@@ -52,8 +49,7 @@ export function* recoverySteps(
       quarantine,
     )
   const replay = newReplay()
-  const postponed = new PostponedReplay(parts, newReplay())
-  replay.onKeyless = () => postponed.endStretch()
+  const deferred = new DeferredReplay(parts, replay, newReplay())
   let records: number
   try {
     parts.onReplay?.(replay)
@@ -65,7 +61,7 @@ export function* recoverySteps(
     }
     const steps = store.replaying(
       record => replay.run(record),
-      (bytes, at, subject) => postponed.take(bytes, at, subject, replay.settings),
+      (segment, at) => deferred.apply(segment, at),
       keepFrom,
     )
     let step = steps.next()
@@ -73,8 +69,8 @@ export function* recoverySteps(
       const point = step.value
       yield loading?.journalRead(point.bytes)
       parts.budget.enforce()
-      if (loading === undefined || !store.needsCheckpointAt(point, postponed.size * DEFERRED_STREAM_BYTES)) continue
-      for (const drained of postponed.drain()) {
+      if (loading === undefined || !store.needsCheckpointAt(point, deferred)) continue
+      for (const drained of deferred.drain()) {
         parts.budget.enforce()
         yield drained
       }
@@ -87,7 +83,7 @@ export function* recoverySteps(
   }
   keyspace.nowMs = parts.clock.nowMs()
   warnOfHiddenKeys(parts)
-  postponed.workOff(() => setAside.finish())
+  deferred.workOff(() => setAside.finish())
   return records
 }
 

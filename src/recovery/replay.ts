@@ -36,10 +36,9 @@ export class Replay {
   readonly #request = new Request()
   readonly staged = new StagedArguments()
   #isVersion1 = false
+  #sequence = 0
   /** Effects run so far. */
   effects = 0
-  /** Called after each that names no key, such as SWAPDB. */
-  onKeyless: (() => void) | undefined
 
   /** @param session an internal one; it belongs to the replay until end() */
   constructor(
@@ -59,15 +58,18 @@ export class Replay {
     keyspace.replaying = true
   }
 
-  /**
-   * @param movedTo the database that has the record's key by now
-   * @throws CorruptionError naming the record
-   */
-  run(record: ReplayRecord, movedTo?: number): void {
+  /** @throws CorruptionError naming the record */
+  run(record: ReplayRecord): void {
+    this.enter(record.sequence, record.nowMs)
     this.#isVersion1 = record.version === 1
-    this.#context.nowMs = record.nowMs
-    this.#keyspace.nowMs = record.nowMs
-    for (const { database, bytes } of record.effects) this.#runEffect(record.sequence, movedTo ?? database, bytes)
+    for (const { database, bytes } of record.effects) this.runEffect(database, bytes, 0, bytes.length)
+  }
+
+  /** The next effects belong to this record, of the current version. */
+  enter(sequence: number, nowMs: number): void {
+    this.#isVersion1 = false
+    this.#sequence = sequence
+    this.#context.nowMs = this.#keyspace.nowMs = nowMs
   }
 
   /** The settings in force at this point of the journal. */
@@ -85,9 +87,11 @@ export class Replay {
     this.#keyspace.replaying = false
   }
 
-  #runEffect(sequence: number, database: number, bytes: Buffer): void {
+  /** Of the command in bytes[from, to). @throws CorruptionError naming the record */
+  runEffect(database: number, bytes: Buffer, from: number, to: number): void {
     const request = this.#request
-    if (!viewCommand(request, bytes)) throw refused(sequence, 'is not a command')
+    const sequence = this.#sequence
+    if (parseOne(bytes, from, request, to) !== to) throw refused(sequence, 'is not a command')
     if (request.is(0, STAGE_COMMAND)) {
       if (!this.staged.take(request)) throw refused(sequence, 'goes on with bytes that did not begin')
       return
@@ -132,7 +136,6 @@ export class Replay {
     }
     context.settle(false)
     this.effects++
-    if (row.spec.keys.length === 0) this.onKeyless?.()
   }
 }
 

@@ -78,12 +78,12 @@ export class Applier {
 
   /** @param epoch the primary's, if the record keeps its sequence number; otherwise it becomes a local record */
   begin(nowMs: number, epoch?: Epoch): void {
-    const { store, feed } = this.#parts.dataset
+    const { store } = this.#parts.dataset
     const { journal } = store.sink
     if (epoch === undefined) journal.ownEpoch()
     else if (epoch !== journal.epoch) journal.followEpoch(epoch)
     this.#context.nowMs = this.#context.keyspace.nowMs = nowMs
-    feed.begin(nowMs)
+    store.sink.begin(nowMs)
     this.#recordOpen = this.#recordIsEmpty = true
     if (epoch === undefined && this.#nextSequence !== journal.nextSequence) this.#journalSettings()
   }
@@ -101,10 +101,10 @@ export class Applier {
   }
 
   end(): void {
-    const { store, feed } = this.#parts.dataset
+    const { store } = this.#parts.dataset
     // A record without effects would not take its sequence number.
     if (this.#recordIsEmpty) this.#journalSettings()
-    feed.end()
+    store.sink.end()
     this.#recordOpen = false
     this.#nextSequence = store.sink.journal.nextSequence
   }
@@ -175,7 +175,7 @@ export class Applier {
     if (row === undefined || (row.flags & Flag.Write) === 0 || !row.takes(command.argc) || database >= DATABASES_MAX) {
       throw new Error(`unsupported command '${command.text(0).slice(0, 64)}'`)
     }
-    dataset.feed.reserve(journaled.to - journaled.from)
+    dataset.store.sink.reserve(journaled.to - journaled.from)
     try {
       this.#perform(row, database, command)
     } catch (error) {
@@ -211,8 +211,8 @@ export class Applier {
     this.#journal(0, settingsEffect(this.#context.settings))
   }
 
-  #journal(database: number, { buffer, from, to }: Request): void {
-    this.#parts.dataset.feed.add(database, buffer, from, to)
+  #journal(database: number, request: Request): void {
+    this.#parts.dataset.store.sink.add(database, [request.encoded()])
     if (!this.#recordIsEmpty) this.#untilCheck--
     this.#recordIsEmpty = false
   }

@@ -1,9 +1,9 @@
-// The sink in front of the journal. While Redis replicas or SYNC clients follow, it also shows every effect to their
-// command stream; otherwise it only passes on.
+// Shows every effect to the command stream of Redis replicas and SYNC clients, and to a slot move. It observes the
+// journal's sink only while one of them listens.
 
 import { viewCommand } from '../recovery/replay.js'
-import { Request, requestOf } from '../resp/request.js'
-import type { EffectSink, Staging } from '../storage/wal/effects.js'
+import { Request } from '../resp/request.js'
+import type { EffectObserver } from '../storage/wal/effects.js'
 
 export interface FeedListener {
   /** `effect` owns its bytes. `isRemoval`: a DEL that no client sent, as for an expired key. */
@@ -30,21 +30,30 @@ function combined(first: FeedListener | undefined, second: FeedListener | undefi
   }
 }
 
-export class ChangeFeed implements EffectSink {
-  /** The journal's; another one after a reload. */
-  inner: EffectSink
+interface Observed {
+  observer: EffectObserver | undefined
+}
+
+export class ChangeFeed implements EffectObserver {
+  #sink: Observed
   #listener: FeedListener | undefined = undefined
   #tap: FeedTap | undefined = undefined
   /** Either or both of them. */
   #active: FeedListener | undefined = undefined
-  #nowMs = 0
 
-  constructor(inner: EffectSink) {
-    this.inner = inner
+  constructor(sink: Observed) {
+    this.#sink = sink
+  }
+
+  /** After a reload. */
+  set sink(sink: Observed) {
+    this.#sink = sink
+    this.#attach()
   }
 
   set listener(listener: FeedListener | undefined) {
-    this.#active = combined((this.#listener = listener), this.#tap)
+    this.#listener = listener
+    this.#attach()
   }
 
   get tap(): FeedTap | undefined {
@@ -52,61 +61,26 @@ export class ChangeFeed implements EffectSink {
   }
 
   set tap(tap: FeedTap | undefined) {
-    this.#active = combined(this.#listener, (this.#tap = tap))
+    this.#tap = tap
+    this.#attach()
   }
 
-  get staging(): Staging | undefined {
-    return this.#active === undefined ? this.inner.staging : undefined
-  }
-
-  reserve(bytes: number): void {
-    this.inner.reserve?.(bytes)
-  }
-
-  begin(nowMs: number): void {
-    this.inner.begin(nowMs)
-    if (this.#active !== undefined) this.#nowMs = nowMs
-  }
-
-  add(database: number, bytes: Buffer, from: number, to: number): void {
-    this.inner.add(database, bytes, from, to)
-    if (this.#active !== undefined) this.#show(database, Buffer.from(bytes.subarray(from, to)))
-  }
-
-  addArguments(database: number, args: readonly (Buffer | string | number | bigint)[]): void {
-    this.inner.addArguments(database, args)
-    this.#active?.effect(database, requestOf(args), this.#nowMs, args.length === 2 && args[0] === 'DEL')
-  }
-
-  addSpliced(
-    database: number,
-    bytes: Buffer,
-    from: number,
-    to: number,
-    cutFrom: number,
-    cutTo: number,
-    piece: Buffer,
-    pieceBytes: number,
-  ): void {
-    this.inner.addSpliced(database, bytes, from, to, cutFrom, cutTo, piece, pieceBytes)
-    if (this.#active === undefined) return
-    const parts = [bytes.subarray(from, cutFrom), piece.subarray(0, pieceBytes), bytes.subarray(cutTo, to)]
-    this.#show(database, Buffer.concat(parts))
+  effect(database: number, command: Buffer, nowMs: number, isRemoval: boolean): void {
+    const request = new Request()
+    viewCommand(request, command)
+    this.#active?.effect(database, request, nowMs, isRemoval)
   }
 
   end(): void {
-    this.inner.end()
     this.#active?.endRecord()
   }
 
   abandon(): void {
-    this.inner.abandon()
     this.#active?.abandonRecord()
   }
 
-  #show(database: number, bytes: Buffer): void {
-    const request = new Request()
-    viewCommand(request, bytes)
-    this.#active?.effect(database, request, this.#nowMs)
+  #attach(): void {
+    this.#active = combined(this.#listener, this.#tap)
+    this.#sink.observer = this.#active && this
   }
 }

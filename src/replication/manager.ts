@@ -150,6 +150,10 @@ export class ReplicationManager implements Replication, DatasetObserver {
     return this.#link !== undefined && this.#link.state !== 'connected' && !this.#values.replicaServeStaleData
   }
 
+  get isUnconstrained(): boolean {
+    return this.#link === undefined && this.shard === undefined && this.#values.minReplicasToWrite === 0
+  }
+
   admitWrite(): string | undefined {
     const values = this.#values
     const refusal = this.shard?.writeRefusal

@@ -26,7 +26,7 @@ export class StagedCopy {
   /** Takes a STAGE effect; true when it is to be journaled. */
   addChunks(request: Request): boolean {
     const { dataset, clock } = this.#parts
-    const { staging } = dataset.feed
+    const staging = dataset.store.sink.usableStaging
     // Earlier chunks are gone after a restart. That matters only if a command refers to them.
     if (request.argc < 4 || !dataset.applyState.carried.staged.take(request)) return false
     const id = Number(request.text(1))
@@ -74,6 +74,6 @@ export class StagedCopy {
 
   #isJournaled(id: number): boolean {
     const cuts = this.#open.get(id)?.cuts
-    return cuts !== undefined && cuts === this.#parts.dataset.feed.staging?.cuts
+    return cuts !== undefined && cuts === this.#parts.dataset.store.sink.usableStaging?.cuts
   }
 }

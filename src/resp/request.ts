@@ -1,6 +1,7 @@
 // One command as it was received: the bytes of the connection's buffer plus where each argument lies. A view: valid
 // until the parser is fed again. Scripts and the journal's replay fill the same structure.
 
+import { EncodedArguments } from '../base/bulk.js'
 import { copyBytes, latin1Of } from '../base/copy-bytes.js'
 import { digitsOf } from '../base/decimal.js'
 import type { Atom, Atoms } from './atoms.js'
@@ -102,6 +103,12 @@ export class Request {
   headerOf(i: number): number {
     // '$' digits CR LF lies right before the bytes; the digits' count follows from the length.
     return this.starts[i] - 3 - digitsOf(this.lengths[i])
+  }
+
+  /** Arguments [from, to) as they were received. A view, like the request. */
+  encoded(from = 0, to = this.argc): EncodedArguments {
+    const end = to < this.argc ? this.headerOf(to) : this.to
+    return new EncodedArguments(this.buffer, this.headerOf(from), end, to - from)
   }
 
   /** An independent copy of this request, for commands that wait. */

@@ -1,5 +1,5 @@
 // What a running script asks for: commands, and the services of the `redis` table. Each request lies in the wire buffer
-// as RESP, the answer is written into the reply buffer as RESP. Used by: script-host.
+// as RESP, the answer is written into the reply buffer as RESP.
 //
 // Invariants: (1) nothing is thrown across this edge; (2) a command runs here as it would for a client, through the
 // executor, inside the record of the script.
@@ -9,7 +9,6 @@ import { ReplyError, replyErrors } from '../base/errors.js'
 import type { Log } from '../base/log.js'
 import { printable } from '../base/printable.js'
 import { allocate } from '../base/allocation.js'
-import { logDenial } from '../commands/acl/acl-log.js'
 import { describeDenial } from '../commands/shared/denial-text.js'
 import { ScriptFlag } from '../commands/table/scripts.js'
 import type { LibraryFunction } from '../commands/table/scripts.js'
@@ -24,6 +23,7 @@ import { parseOne } from '../resp/request-parser.js'
 import type { CommandRunner } from '../exec/command-runner.js'
 import type { ClientReply } from '../exec/clients/client-reply.js'
 import { LOADING } from '../exec/admission.js'
+import type { Admission } from '../exec/admission.js'
 import { flagOf } from './script-shebang.js'
 import { ScriptDiskAdmission } from '../exec/disk-admission.js'
 import { ScriptKeyAdmission } from '../exec/key-admission.js'
@@ -35,12 +35,11 @@ export interface CallHost {
   readonly executor: {
     readonly loading: boolean
     readonly server: Server
+    readonly admission: Admission
     readonly runner: Pick<CommandRunner, 'context' | 'accounting' | 'callUntimed'>
   }
   readonly table: CommandTable
   readonly log: Log | undefined
-  /** Why writes are refused at present, or undefined. */
-  writeFault(): string | undefined
   /** Counts a command that was refused. */
   rejected(row: TableRow): void
   /** The script has been running for longer than busy-reply-threshold; asked again and again. */
@@ -97,6 +96,8 @@ export class ScriptCalls {
   /** The last command, until its time is known: the interpreter takes that, without the script's own. */
   #uncounted: TableRow | undefined = undefined
   #hasFailed = false
+  /** Flags that make a command of the running script need all checks. */
+  #forbidden = 0
 
   constructor(host: CallHost, session: ClientSession) {
     this.#host = host
@@ -108,6 +109,8 @@ export class ScriptCalls {
   set caller(caller: ClientSession) {
     this.#caller = caller
     this.session.account = caller.account
+    this.session.ordinaryInRun = caller.ordinaryInRun
+    this.#forbidden = Flag.NoScript | (this.rules.readOnly ? Flag.Write | Flag.MayReplicate : 0)
     this.#state.slowUs = this.#host.executor.runner.accounting.slowUs
   }
 
@@ -218,7 +221,11 @@ export class ScriptCalls {
   #command(): void {
     const request = this.#request
     const row = this.#lookUp(request)
-    const refusal = this.#refusal(row)
+    const isOrdinary =
+      row !== undefined &&
+      (row.flags & this.#forbidden) === 0 &&
+      this.#host.executor.admission.admitsAtOnce(this.session, row, request)
+    const refusal = isOrdinary ? undefined : this.#refusal(row)
     if (refusal !== undefined) {
       if (row !== undefined) this.#host.rejected(row)
       this.#reply.error(refusal)
@@ -244,13 +251,14 @@ export class ScriptCalls {
     if (!row.takes(this.#request.argc)) return WRONG_ARITY
     const flags = row.flags
     if ((flags & Flag.NoScript) !== 0 && !this.mayCallAll) return NOT_ALLOWED
-    const denied = this.#denied(row)
-    if (denied !== undefined) return denied
+    const denial = host.executor.admission.denial(this.#caller ?? this.session, row, this.#request, 'lua')
+    if (denial !== undefined)
+      return `ERR ACL failure in script: ${describeDenial(denial, row, this.session.account.name)}`
     if (host.executor.server.replication.refusesStale && (flags & Flag.Stale) === 0) return STALE
     if (host.executor.loading && (flags & Flag.Loading) === 0) return LOADING
     if ((flags & Flag.Write) !== 0) {
       if (rules.readOnly) return READ_ONLY
-      const fault = host.writeFault() ?? this.#diskRefusal(row) ?? this.#newKeyRefusal(row)
+      const fault = host.executor.admission.writeFault() ?? this.#diskRefusal(row) ?? this.#newKeyRefusal(row)
       if (fault !== undefined) return fault
     } else if (rules.readOnly && (flags & Flag.MayReplicate) !== 0) return READ_ONLY
     // What has begun to write may finish, so that nothing is left half done.
@@ -272,17 +280,6 @@ export class ScriptCalls {
       this.#request,
       this.wrote,
     )
-  }
-
-  #denied(row: TableRow): string | undefined {
-    const { account } = this.session
-    if (account.unrestricted) return undefined
-    const request = this.#request
-    const denial = account.check(row, request)
-    if (denial === undefined) return undefined
-    const what = { denial, row, request, username: account.name }
-    logDenial(this.#host.executor.server, this.#caller ?? this.session, 'lua', what)
-    return `ERR ACL failure in script: ${describeDenial(denial, row, account.name)}`
   }
 
   #serve(service: number): void {

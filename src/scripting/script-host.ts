@@ -19,6 +19,7 @@ import type { LuaFailure } from '../native/lua.js'
 import { BY_REFERENCE_BYTES } from '../resp/output-pieces.js'
 import type { Request } from '../resp/request.js'
 import type { Clock } from '../base/clock.js'
+import type { Admission } from '../exec/admission.js'
 import type { CommandRunner } from '../exec/command-runner.js'
 import { requireEntries } from '../base/working-memory.js'
 import type { BusyClients } from '../exec/clients/busy-clients.js'
@@ -37,6 +38,7 @@ import type { ServerStats } from '../metrics/stats.js'
 export interface ScriptExecutor extends SessionHost {
   readonly server: Server
   readonly loading: boolean
+  readonly admission: Admission
   readonly busyClients: BusyClients
   readonly runner: Pick<CommandRunner, 'context' | 'outOfMemory' | 'accounting' | 'callUntimed'>
 }
@@ -46,8 +48,6 @@ export interface ScriptParts {
   readonly table: CommandTable
   readonly stats: ServerStats
   readonly log: Log | undefined
-  /** Why writes are refused at present, or undefined. */
-  readonly writeFault: () => string | undefined
   readonly clock: Clock
   /** Scripts have getfenv, setfenv and newproxy. */
   readonly deprecatedApi: boolean
@@ -107,7 +107,6 @@ export class ScriptHost implements Scripts {
       executor,
       table: parts.table,
       log: parts.log,
-      writeFault: parts.writeFault,
       rejected: row => parts.stats.of(row.index, row.name).rejectedCalls++,
       busy: () => this.#busy(),
     }
@@ -280,7 +279,7 @@ export class ScriptHost implements Scripts {
     }
     const outOfMemory = executor.runner.outOfMemory
     if (flags !== undefined && (flags & ScriptFlag.NoWrites) === 0) {
-      const fault = this.#parts.writeFault()
+      const fault = executor.admission.writeFault()
       if (fault !== undefined) throw new ReplyError(fault)
       if (readOnly) throw new ReplyError(WRITES_BY_RO)
       if (outOfMemory && (flags & ScriptFlag.AllowOom) === 0) throw new ReplyError(OUT_OF_MEMORY)

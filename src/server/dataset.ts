@@ -10,7 +10,6 @@ import { ChangeFeed } from '../replication/change-feed.js'
 import { ApplyState } from '../replication/apply-state.js'
 import type { DatasetObserver } from '../replication/parts.js'
 import { commitSwap } from '../storage/store-swap.js'
-import type { EffectArgument } from '../exec/context.js'
 import type { Executor } from '../exec/executor.js'
 import { Integrity } from '../integrity/integrity.js'
 import { Scrub } from '../integrity/scrub.js'
@@ -23,6 +22,7 @@ import { recoverySteps } from '../recovery/recovery-steps.js'
 import type { Store, StoreOptions } from '../storage/store.js'
 import { Keyspace } from '../keyspace/keyspace.js'
 import type { CommandTable } from '../commands/table/table.js'
+import type { EffectArgument } from '../storage/wal/effects.js'
 import type { Done } from '../storage/wal/acknowledgements.js'
 
 /** Parts of the store that tests and imports replace. */
@@ -151,8 +151,8 @@ export class Dataset {
     const { scope } = this.keyspace
     this.keyspace = this.#newKeyspace()
     this.keyspace.scope = scope
-    this.feed.inner = this.store.sink
-    executor.runner.adopt(this.keyspace, this.feed)
+    this.feed.sink = this.store.sink
+    executor.runner.adopt(this.keyspace, this.store.sink)
   }
 
   #resume(): void {

@@ -180,7 +180,6 @@ export class MillraceServer implements Server {
       stats: this.stats,
       log,
       clock: this.clock,
-      writeFault: () => this.#dataset.store.writeFault ?? this.replication.admitWrite(),
       deprecatedApi: values.luaEnableDeprecatedApi,
       lookNow: () => this.#listener.lookNow(),
     })
@@ -331,7 +330,7 @@ export class MillraceServer implements Server {
       clock: this.clock,
       table: this.table,
       keyspace: this.#dataset.keyspace,
-      sink: this.#dataset.feed,
+      sink: this.#dataset.store.sink,
       commit: (done, clients) => this.#dataset.commit(done, clients),
       stats: this.stats,
       slowlog: this.slowlog,

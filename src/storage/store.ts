@@ -28,7 +28,7 @@ import { ClockCache } from './cache/page-cache.js'
 import { PageMisses } from './cache/page-misses.js'
 import type { RowRef } from './cache/page-misses.js'
 import { recoveryBytes, recoveryOf } from './wal/recovery.js'
-import type { Postpone, ReplayPoint } from './wal/recovery.js'
+import type { ApplyInPlace, ReplayPoint } from './wal/recovery.js'
 import { RetiredKind } from './lmdb/retirement.js'
 import { Table } from './row.js'
 import type { Row, StoreObject } from './row.js'
@@ -37,7 +37,7 @@ import type { BorrowedRow, Rows, RowsView } from './rows.js'
 import { decodePosition, EMPTY_POSITION, POSITION_KEY } from './lmdb/store-position.js'
 import type { StorePosition } from './lmdb/store-position.js'
 import { CheckpointCoordinator } from './checkpoint/checkpoint-coordinator.js'
-import type { CheckpointEvents } from './checkpoint/checkpoint-coordinator.js'
+import type { CheckpointEvents, DeferredSizes } from './checkpoint/checkpoint-coordinator.js'
 import type { DirtyLimits } from './checkpoint/dirty-memory.js'
 import { ObjectIds } from './checkpoint/object-ids.js'
 import { SegmentArchive } from './wal/segment-archive.js'
@@ -176,14 +176,14 @@ export class Store implements Rows {
    */
   *replaying(
     apply: (record: JournalRecord) => void,
-    postpone?: Postpone,
+    applyInPlace?: ApplyInPlace,
     keepFrom?: number,
   ): Generator<ReplayPoint, number, undefined> {
     assert(this.sink.opened === undefined, 'the journal was replayed already')
     const { log, clock, journalFiles } = this.#options
     const retain = (path: string): boolean => this.archive.take(path)
     const start = { ...this.#coordinator.position, keepFrom, retain }
-    const recovered = yield* recoveryOf(this.#folder.journal, start, log, apply, postpone)
+    const recovered = yield* recoveryOf(this.#folder.journal, start, log, apply, applyInPlace)
     // Only now: the previous release can still open a folder whose replay failed.
     upgradeFormat(this.#folder.path)
     this.sink.opened = new Journal({
@@ -208,9 +208,8 @@ export class Store implements Rows {
     return { folder: this.#folder.journal, sequence: this.#coordinator.position.sequence }
   }
 
-  /** @param deferredBytes memory that deferred records will need beyond their own size */
-  needsCheckpointAt(point: ReplayPoint, deferredBytes: number): boolean {
-    return point.sequence > this.#coordinator.position.sequence && this.#coordinator.isDueInReplay(point, deferredBytes)
+  needsCheckpointAt(point: ReplayPoint, deferred: DeferredSizes): boolean {
+    return point.sequence > this.#coordinator.position.sequence && this.#coordinator.isDueInReplay(point, deferred)
   }
 
   /** A checkpoint during replay, which must have run every record before `point` and wait. True when committed. */
@@ -267,6 +266,18 @@ export class Store implements Rows {
   touchNew(row: Row): void {
     this.misses.disarm()
     this.#dirty.touchNew(row)
+  }
+
+  get epoch(): number {
+    return this.#dirty.epoch
+  }
+
+  capture(row: Row): void {
+    this.#dirty.capture(row)
+  }
+
+  deltasGrew(bytes: number): void {
+    this.#dirty.deltaGrowth += bytes
   }
 
   withdraw(row: Row): boolean {
@@ -427,9 +438,9 @@ export class Store implements Rows {
     return this.#checkpoints.lastSeconds
   }
 
-  /** Records in the journal that no committed checkpoint contains. */
+  /** Commands in the journal that no committed checkpoint contains. */
   get changesSinceCheckpoint(): number {
-    return this.#coordinator.pendingRecords
+    return this.#coordinator.pendingCommands
   }
 
   figures(): Record<string, number> {

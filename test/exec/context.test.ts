@@ -1,6 +1,6 @@
 import t from 'tap'
-import { InvariantError } from '../../src/base/assert.js'
 import { idOf } from '../../src/base/stream-id.js'
+import { InvariantError } from '../../src/base/assert.js'
 import { ReplyError } from '../../src/base/errors.js'
 import { Flag } from '../../src/commands/table/spec.js'
 import { ExecHarness } from '../support/exec-harness.js'
@@ -36,20 +36,16 @@ t.test('a change is journaled as the request came, unless the command says other
     records(ctx => {
       ctx.changed()
       ctx.effect('SET', 'k', 7)
-      ctx.effectIn(9, 'DEL', Buffer.from('k'))
+      ctx.effect('DEL', [Buffer.from('k'), 'l'], [])
     }),
-    [['0:SET k 7', '9:DEL k']],
+    [['0:SET k 7', '0:DEL k l']],
   )
   t.same(
-    records(ctx => (ctx.changed(), ctx.noEffect())),
-    [],
-  )
-  t.same(
-    records(ctx => ctx.effectSpliced(1, 3, 'x', 5), 'a', 'b', 'c'),
+    records(ctx => ctx.effect(ctx.request.encoded(0, 1), 'x', 5, ctx.request.encoded(3)), 'a', 'b', 'c'),
     [['0:do x 5 c']],
   )
   t.same(
-    records(ctx => ctx.effectWithId(2, idOf(1_700_000_000_000, 3)), 'a', '*', 'c'),
+    records(ctx => ctx.effect(ctx.request.encoded(0, 2), idOf(1_700_000_000_000, 3), 'c'), 'a', '*', 'c'),
     [['0:do a 1700000000000-3 c']],
   )
 })
@@ -67,12 +63,6 @@ t.test('an error keeps the effects named before it, and never journals the reque
     records(ctx => (ctx.effect('DEL', 'expired'), fail())),
     [['0:DEL expired']],
   )
-})
-
-t.test('a splice keeps the number of arguments', async t => {
-  const { harness, records } = setUp(t)
-  records(ctx => ctx.effectSpliced(1, 2, 'x', 'y'), 'a')
-  t.match(harness.panics, [InvariantError])
 })
 
 t.test('all that a transaction did is one record, whose head is the preamble', async t => {

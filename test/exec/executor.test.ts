@@ -56,7 +56,7 @@ function commands(values: Map<string, string[]>): CommandSpec<never>[] {
       })
     }),
     command('stamp', 2, Flag.Write, (ctx, [id]) => {
-      ctx.effectSpliced(1, 2, id === '*' ? '123-0' : id)
+      ctx.effect(ctx.request.encoded(0, 1), id === '*' ? '123-0' : id)
       ctx.reply.ok()
     }),
     command('idle', 1, Flag.Write, ctx => ctx.reply.integer(0)),

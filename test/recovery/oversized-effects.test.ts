@@ -1,6 +1,7 @@
 // A write for which the journal has no room is refused before it changes anything.
 
 import t, { type Test } from 'tap'
+import { EncodedArguments } from '../../src/base/bulk.js'
 import { Flag } from '../../src/commands/table/spec.js'
 import type { TableRow } from '../../src/commands/table/table.js'
 import { TransactionQueue } from '../../src/exec/multi.js'
@@ -25,9 +26,9 @@ t.test('a refused reservation leaves the record intact; a record that overflows 
   const records = new RecordBuffer()
   for (const overflows of [false, true, false]) {
     records.begin(1, 0)
-    records.addArguments(0, ['SET', 'k', 'v'])
+    records.add(0, ['SET', 'k', 'v'])
     t.throws(() => records.reserve(EFFECTS_BYTES_MAX), { message: EFFECTS_TOO_LARGE })
-    if (overflows) t.throws(() => records.add(0, Buffer.alloc(0), 0, 2 ** 31))
+    if (overflows) t.throws(() => records.add(0, [new EncodedArguments(Buffer.alloc(0), 0, 2 ** 31, 1)]))
     t.equal(records.end(), !overflows)
   }
 })

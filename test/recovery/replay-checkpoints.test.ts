@@ -55,7 +55,14 @@ function splitSegment(folder: string, records: number) {
 
 /** A low maxmemory gives dirty data its smallest limit. */
 async function recover(t: Test, dir: string, thread: CheckpointThread) {
-  const config = new Config({ port: 0, bind: ['127.0.0.1'], dir, enableDebugCommand: 'yes', maxmemory: 1 })
+  const config = new Config({
+    port: 0,
+    bind: ['127.0.0.1'],
+    dir,
+    enableDebugCommand: 'yes',
+    maxmemory: 1,
+    packedMaxBytes: 0,
+  })
   const server = await MillraceServer.start({ config, log: silentLog(), checkpointSink: () => thread })
   t.teardown(() => server.close({ save: false, now: true }))
   return { server, client: await RespClient.connect(server.tcpPort) }

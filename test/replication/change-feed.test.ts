@@ -7,7 +7,8 @@ import { ChangeFeed } from '../../src/replication/change-feed.js'
 import { CommandStream } from '../../src/replication/command-stream.js'
 import { Spool } from '../../src/replication/spool.js'
 import { requestOf } from '../../src/resp/request.js'
-import { FakeSink } from '../support/exec-harness.js'
+import { JournalSink } from '../../src/storage/wal/journal-sink.js'
+import { openJournal } from '../storage/wal/journal-fixture.js'
 import { tempDir } from '../support/temp-dir.js'
 import { words } from './harness.js'
 
@@ -15,18 +16,18 @@ const dir = tempDir(t)
 mkdirSync(join(dir, 'journal'))
 
 function setUp() {
-  const inner = new FakeSink()
-  const feed = new ChangeFeed(inner)
-  const stream = (feed.listener = new CommandStream(new Spool(dir), {
+  const sink = new JournalSink()
+  sink.opened = openJournal(tempDir(t))
+  const stream = (new ChangeFeed(sink).listener = new CommandStream(new Spool(dir), {
     addReplica: () => undefined,
     translate: (_database, effect) => (effect.is(0, 'XNODELIMITS') ? [] : [effect.buffer]),
   }))
   t.teardown(() => stream.spool.close())
   const sentBy = (addEffects: () => void): string => {
     const { offset } = stream
-    feed.begin(1)
+    sink.begin(1, true)
     addEffects()
-    feed.end()
+    sink.end()
     stream.flush()
     const bytes = Buffer.alloc(stream.offset - offset)
     stream.spool.read(bytes, offset)
@@ -34,14 +35,13 @@ function setUp() {
   }
   /** One record of effects, each a database and a command. */
   const record = (...effects: string[]): string =>
-    sentBy(() => effects.forEach(effect => feed.addArguments(Number(effect[0]), effect.split(' ').slice(1))))
-  return { inner, feed, stream, sentBy, record }
+    sentBy(() => effects.forEach(effect => sink.add(Number(effect[0]), effect.split(' ').slice(1))))
+  return { sink, stream, sentBy, record }
 }
 
 t.test('SELECT precedes another database, and MULTI and EXEC enclose a record', async t => {
-  const { inner, stream, record } = setUp()
+  const { stream, record } = setUp()
   t.equal(record('1 SET a 1', '1 SET b 1', '2 SET c 1'), 'SELECT 1 MULTI SET a 1 SET b 1 SELECT 2 SET c 1 EXEC')
-  t.same(inner.records, [['1:SET a 1', '1:SET b 1', '2:SET c 1']])
   t.equal(record('2 DEL a'), 'DEL a')
   stream.mark()
   t.equal(record('2 DEL a'), 'SELECT 2 DEL a', 'a new replica is told the database')
@@ -54,26 +54,23 @@ t.test('a record without commands for Redis sends nothing', async t => {
 })
 
 t.test('deletions that no client sent need no transaction', async t => {
-  const { feed, sentBy, record } = setUp()
+  const { sink, sentBy, record } = setUp()
   t.equal(record('0 DEL a', '0 DEL b'), 'SELECT 0 DEL a DEL b')
-  const { buffer } = requestOf(['DEL', 'a'])
+  const request = requestOf(['DEL', 'a'])
   t.equal(
-    sentBy(() => [1, 2].forEach(() => feed.add(0, buffer, 0, buffer.length))),
+    sentBy(() => [1, 2].forEach(() => sink.add(0, [request.encoded()]))),
     'MULTI DEL a DEL a EXEC',
   )
 })
 
-t.test('spliced effects arrive whole, and an abandoned record ends the stream', async t => {
-  const { feed, stream, sentBy, record } = setUp()
+t.test('effects made of parts arrive whole, and an abandoned record ends the stream', async t => {
+  const { sink, stream, sentBy, record } = setUp()
   const request = requestOf(['XADD', 's', '*', 'f', 'v'])
-  const piece = Buffer.from('$3\r\n1-1\r\nrest')
-  const sent = sentBy(() =>
-    feed.addSpliced(0, request.buffer, 0, request.to, request.headerOf(2), request.headerOf(3), piece, 9),
-  )
+  const sent = sentBy(() => sink.add(0, [request.encoded(0, 2), '1-1', request.encoded(3)]))
   t.equal(sent, 'SELECT 0 XADD s 1-1 f v')
-  feed.begin(1)
-  feed.addArguments(0, ['DEL', 'a'])
-  feed.abandon()
+  sink.begin(1)
+  sink.add(0, ['DEL', 'a'])
+  sink.abandon()
   t.equal(record('0 DEL b'), '')
   t.ok(stream.failure)
 })

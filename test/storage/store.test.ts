@@ -17,7 +17,7 @@ t.test('a checkpoint makes touched rows readable, after a restart as well, and d
   store.sink.begin(1)
   store.touch(row)
   store.touch(page)
-  store.sink.addArguments(0, ['SET', 'a', '7'])
+  store.sink.add(0, ['SET', 'a', '7'])
   store.sink.end()
   await committedTick(store)
   t.equal(store.changesSinceCheckpoint, 1)
@@ -49,7 +49,7 @@ t.test('what was recorded after the checkpoint is replayed after a kill', async 
   const store = openStore(folder)
   for (const text of ['a', 'b']) {
     store.sink.begin(5)
-    store.sink.addArguments(2, ['SET', 'key', text])
+    store.sink.add(2, ['SET', 'key', text])
     store.sink.end()
     await committedTick(store)
     if (text === 'a') await store.checkpoint()
@@ -148,7 +148,7 @@ t.test('a failed checkpoint loses nothing: rows stay dirty, the journal stays, t
   const impossible = new NumberRow(Table.Heads, Buffer.alloc(3000, 1), undefined, 1)
   store.sink.begin(1)
   for (const row of [...rows, impossible]) store.touch(row)
-  store.sink.addArguments(0, ['SET', 'a', 'b'])
+  store.sink.add(0, ['SET', 'a', 'b'])
   store.sink.end()
   await committedTick(store)
   await t.rejects(store.checkpoint(), /^The checkpoint failed: .*/)
@@ -191,7 +191,7 @@ t.test('damage in the store is found and named', async t => {
 async function recordChange(store: Store, row: NumberRow): Promise<void> {
   store.sink.begin(1)
   store.touch(row)
-  store.sink.addArguments(0, ['SET', 'key', 'value'])
+  store.sink.add(0, ['SET', 'key', 'value'])
   store.sink.end()
   await committedTick(store)
 }
@@ -244,7 +244,7 @@ t.test('rows that much is recorded for are written at a quarter of the bytes, sm
   const change = async (row: NumberRow, valueBytes: number): Promise<void> => {
     store.sink.begin(1)
     store.touch(row)
-    store.sink.addArguments(0, ['SET', 'key', Buffer.alloc(valueBytes)])
+    store.sink.add(0, ['SET', 'key', Buffer.alloc(valueBytes)])
     store.sink.end()
     await committedTick(store)
   }

@@ -20,7 +20,8 @@ import { SlowlogList } from '../../src/metrics/slowlog.js'
 import { ServerStats } from '../../src/metrics/stats.js'
 import type { Transport } from '../../src/exec/clients/transport.js'
 import { requestOf } from '../../src/resp/request.js'
-import type { EffectSink } from '../../src/storage/wal/effects.js'
+import type { EffectArgument, EffectSink } from '../../src/storage/wal/effects.js'
+import { effectWords } from './effect-words.js'
 import { STANDALONE } from './standalone.js'
 import { MemoryRows } from './memory-rows.js'
 import { Keyspace } from '../../src/keyspace/keyspace.js'
@@ -66,24 +67,8 @@ export class FakeSink implements EffectSink {
     if (this.#open !== undefined) throw new Error('a record is open already')
     this.#open = []
   }
-  add(database: number, bytes: Buffer, from: number, to: number): void {
-    this.#push(database, bytes.toString('latin1', from, to))
-  }
-  addArguments(database: number, args: readonly (Buffer | string | number | bigint)[]): void {
-    this.#open!.push(`${database}:${args.map(String).join(' ')}`)
-  }
-  addSpliced(
-    database: number,
-    bytes: Buffer,
-    from: number,
-    to: number,
-    cutFrom: number,
-    cutTo: number,
-    piece: Buffer,
-    pieceBytes: number,
-  ): void {
-    const latin1 = (buffer: Buffer, start: number, end: number) => buffer.toString('latin1', start, end)
-    this.#push(database, latin1(bytes, from, cutFrom) + latin1(piece, 0, pieceBytes) + latin1(bytes, cutTo, to))
+  add(database: number, args: readonly EffectArgument[]): void {
+    this.#open!.push(`${database}:${effectWords(args).map(String).join(' ')}`)
   }
   end(): void {
     this.records.push(this.#open!)
@@ -91,10 +76,6 @@ export class FakeSink implements EffectSink {
   }
   abandon(): void {
     this.#open = undefined
-  }
-  #push(database: number, resp: string): void {
-    const words = resp.split('\r\n').filter((_, i) => i > 0 && i % 2 === 0)
-    this.#open!.push(`${database}:${words.join(' ')}`)
   }
 }
 

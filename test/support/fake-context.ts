@@ -4,8 +4,6 @@
 import { FakeClock } from '../../src/base/clock.js'
 import { Config } from '../../src/config/config.js'
 import { ReplyError } from '../../src/base/errors.js'
-import { formatId } from '../../src/base/stream-id.js'
-import type { StreamId } from '../../src/base/stream-id.js'
 import { outcomeAsCommands } from '../../src/commands/stream/stream-outcomes.js'
 import { Args } from '../../src/commands/table/args.js'
 import type { CommandContext, Transaction, Wait } from '../../src/commands/table/context.js'
@@ -16,6 +14,8 @@ import { requestOf } from '../../src/resp/request.js'
 import type { LongReply } from '../../src/commands/shared/long-reply.js'
 import type { Request } from '../../src/resp/request.js'
 import { ReplyWriter } from '../../src/resp/reply-writer.js'
+import type { EffectArgument } from '../../src/storage/wal/effects.js'
+import { effectWords } from './effect-words.js'
 import { STANDALONE } from './standalone.js'
 import { MemoryRows } from './memory-rows.js'
 import { Keyspace } from '../../src/keyspace/keyspace.js'
@@ -54,7 +54,6 @@ export class FakeContext implements CommandContext {
   wait: Wait | undefined
 
   #changed = false
-  #silent = false
 
   constructor(commands: readonly CommandSpec<never>[]) {
     this.table = new CommandTable(commands)
@@ -83,7 +82,7 @@ export class FakeContext implements CommandContext {
     else {
       this.#answering(() => row.spec.run(this, row.spec.parse(new Args(this.request, row.argsAt)) as never))
     }
-    if (this.#changed && this.effects.length === 0 && !this.#silent) this.effects.push(wordsOf(this.request))
+    if (this.#changed && this.effects.length === 0) this.effects.push(wordsOf(this.request))
     return this.#taken()
   }
 
@@ -107,7 +106,6 @@ export class FakeContext implements CommandContext {
     this.notices = []
     this.wait = undefined
     this.#changed = false
-    this.#silent = false
   }
 
   #answering(run: () => void): void {
@@ -128,30 +126,15 @@ export class FakeContext implements CommandContext {
   changed(): void {
     this.#changed = true
   }
-  /** Outcomes are listed as the commands that a follower receives. */
-  effectList(args: readonly FakeArgument[]): void {
-    for (const command of outcomeAsCommands(requestOf(args)) ?? [args]) this.effect(...command)
-  }
   reserveEffects(): void {}
-  effect(...args: FakeArgument[]): void {
-    this.effectIn(this.session.databaseIndex, ...args)
-  }
-  effectIn(database: number, ...args: FakeArgument[]): void {
+  /** Outcomes are listed as the commands that a follower receives. */
+  effect(...args: EffectArgument[]): void {
     this.#changed = true
-    this.effects.push((database === 0 ? '' : `${database}:`) + textOf(args))
-  }
-  effectSpliced(argFrom: number, argTo: number, ...args: (string | number | StreamId)[]): void {
-    if (args.length !== argTo - argFrom) throw new Error('effectSpliced keeps the number of arguments')
-    const words: FakeArgument[] = []
-    for (let i = 0; i < this.request.argc; i++) words.push(this.request.text(i))
-    words.splice(argFrom, args.length, ...args.map(arg => (typeof arg === 'object' ? formatId(arg) : arg)))
-    this.effect(...words)
-  }
-  effectWithId(index: number, id: StreamId): void {
-    this.effectSpliced(index, index + 1, id)
-  }
-  noEffect(): void {
-    this.#silent = true
+    const words = effectWords(args)
+    const database = this.session.databaseIndex
+    for (const command of outcomeAsCommands(requestOf(words)) ?? [words]) {
+      this.effects.push((database === 0 ? '' : `${database}:`) + textOf(command))
+    }
   }
   touched(key: string): void {
     this.touches.push(key)

@@ -16,6 +16,7 @@ export const STANDALONE = {
   promotedAtMs: 0,
   holdsExpiry: false,
   refusesStale: false,
+  isUnconstrained: true,
   admitWrite: () => undefined,
   published: () => undefined,
   resetStats: () => undefined,

@@ -12,6 +12,8 @@ import type { ToolOutput } from '../../base/tool.js'
 import { readEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { carriedEffects } from '../../recovery/carried-effects.js'
 import { SetAside } from '../../recovery/set-aside.js'
+import { parseOne } from '../../resp/request-parser.js'
+import { Request } from '../../resp/request.js'
 import { placesIn, syncPath, upgradeFormat } from '../../storage/data-folder.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { RecordBuffer } from '../../storage/wal/journal-record.js'
@@ -172,6 +174,7 @@ function copyJournal(from: string, to: string, position: number, lost: LostEffec
   const steps = carriedEffects(from, position)
   let step = steps.next()
   while (step.done !== true) step = steps.next()
+  const request = new Request()
   const carried = step.value.flatMap(({ effects }) => effects)
   const { records } = recoverJournal(
     from,
@@ -180,7 +183,9 @@ function copyJournal(from: string, to: string, position: number, lost: LostEffec
     ({ nowMs, effects }) => {
       buffer.begin(next, nowMs)
       for (const { database, bytes } of carried.splice(0).concat(effects)) {
-        if (!lost.take(bytes, database)) buffer.add(database, bytes, 0, bytes.length)
+        if (lost.take(bytes, database)) continue
+        if (parseOne(bytes, 0, request) === bytes.length) buffer.add(database, [request.encoded()])
+        else done.push('journal: an effect that is not a command is dropped')
       }
       if (buffer.end()) next++
     },

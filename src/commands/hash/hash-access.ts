@@ -48,7 +48,7 @@ function replyValues(
 
 function removeFields(ctx: CommandContext, key: string, hash: HashValue, fields: readonly string[]): void {
   for (const field of fields) hash.remove(field)
-  ctx.effectList(['HDEL', key, ...fields])
+  ctx.effect('HDEL', key, fields)
   settleRemoval(ctx, key, hash, 'h', 'hdel')
 }
 
@@ -62,7 +62,7 @@ function expireFields(
   if (isPast(ctx, atMs)) return removeFields(ctx, key, hash, fields)
   for (const field of fields) hash.setExpiry(field, atMs)
   ctx.db.noteFieldExpiry(ctx.db.peek(key)!, atMs)
-  ctx.effectList(['HPEXPIREAT', key, atMs, 'FIELDS', fields.length, ...fields])
+  ctx.effect('HPEXPIREAT', key, atMs, 'FIELDS', fields.length, fields)
   ctx.touched(key)
   ctx.notify('h', 'hexpire', key)
 }
@@ -99,7 +99,7 @@ const hgetex = defineCommand({
     if (atMs !== undefined) return expireFields(ctx, key, hash, found, atMs)
     const persisted = found.filter(field => hash.persist(field))
     if (persisted.length === 0) return
-    ctx.effectList(['HPERSIST', key, 'FIELDS', persisted.length, ...persisted])
+    ctx.effect('HPERSIST', key, 'FIELDS', persisted.length, persisted)
     ctx.touched(key)
     ctx.notify('h', 'hpersist', key)
   },
@@ -130,7 +130,7 @@ const hsetex = defineCommand({
       hash.set(fields[i], values[i], limits, keepsExpiry)
       effect.push(fields[i], values[i])
     }
-    ctx.effectList(effect)
+    ctx.effect(effect)
     for (const field of expiring) ctx.effect('HPEXPIREAT', key, hash.expiryOf(field), 'FIELDS', 1, field)
     ctx.touched(key)
     ctx.notify('h', 'hset', key)

@@ -49,8 +49,8 @@ function runExpire(ctx: CommandContext, key: string, hash: HashValue, options: E
     else if (answer === REMOVED) removed.push(field)
     ctx.reply.integer(answer)
   }
-  if (set.length > 0) ctx.effectList(['HPEXPIREAT', key, atMs, 'FIELDS', set.length, ...set])
-  if (removed.length > 0) ctx.effectList(['HDEL', key, ...removed])
+  if (set.length > 0) ctx.effect('HPEXPIREAT', key, atMs, 'FIELDS', set.length, set)
+  if (removed.length > 0) ctx.effect('HDEL', key, removed)
   if (set.length + removed.length === 0) return
   ctx.touched(key)
   ctx.notify('h', removed.length > 0 ? 'hdel' : 'hexpire', key)

@@ -155,7 +155,10 @@ function leave(ctx: CommandContext, moved: readonly Leaving[]): void {
     ctx.touched(key)
     ctx.notify('g', 'del', key)
   }
-  ctx.effectList(['DEL', ...moved.map(({ key }) => key)])
+  ctx.effect(
+    'DEL',
+    moved.map(({ key }) => key),
+  )
 }
 
 const migrate = defineCommand({

@@ -209,7 +209,7 @@ function store(ctx: CommandContext, key: string, values: readonly string[]): voi
   for (const value of values) list.pushLast(Buffer.from(value, 'latin1'))
   if (existed) ctx.effect('DEL', key)
   for (let at = 0; at < values.length; at += EFFECT_ELEMENTS_MAX) {
-    ctx.effectList(['RPUSH', key, ...values.slice(at, at + EFFECT_ELEMENTS_MAX)])
+    ctx.effect('RPUSH', key, values.slice(at, at + EFFECT_ELEMENTS_MAX))
   }
   ctx.touched(key)
   ctx.notify('l', 'sortstore', key)

@@ -112,7 +112,7 @@ const smove = defineCommand({
 /** Journals what SPOP took as what it did. */
 function journalRemoval(ctx: CommandContext, key: string, members: readonly string[]): void {
   for (let i = 0; i < members.length; i += MEMBERS_PER_EFFECT) {
-    ctx.effectList(['SREM', key, ...members.slice(i, i + MEMBERS_PER_EFFECT)])
+    ctx.effect('SREM', key, members.slice(i, i + MEMBERS_PER_EFFECT))
   }
 }
 

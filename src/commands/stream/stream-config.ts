@@ -76,7 +76,7 @@ function setStreamConfig(ctx: CommandContext, key: string, stream: Stream, confi
     const effect: (string | number)[] = ['XCFGSET', key]
     if (durationS !== undefined) effect.push('IDMP-DURATION', durationS)
     if (sizeMax !== undefined) effect.push('IDMP-MAXSIZE', sizeMax)
-    ctx.effectList(effect)
+    ctx.effect(effect)
   }
   if (config.changes.size > 0) setPolicy(ctx, key, stream, config.changes)
   ctx.reply.ok()
@@ -92,7 +92,7 @@ function setPolicy(ctx: CommandContext, key: string, stream: Stream, changes: St
   }
   if (stream.policy === undefined && Object.keys(settings).length === 0) return
   ensureStreamPolicy(ctx, key, stream).configure(settings)
-  ctx.effectList(effect)
+  ctx.effect(effect)
   ctx.touched(key)
   ctx.notify('t', 'xcfgset', key)
 }

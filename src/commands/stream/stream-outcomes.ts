@@ -58,7 +58,7 @@ export function journalDelivery(
   putCount(delivered, DELIVERED.ENTRIES_READ, group.position ?? UNKNOWN_ENTRIES_READ)
   putCount(delivered, DELIVERED.COUNT, count)
   delivered[DELIVERED.NO_ACK] = read.noAck ? 1 : 0
-  ctx.effectList(['XDELIVERED', key, read.group, read.consumer, delivered])
+  ctx.effect('XDELIVERED', key, read.group, read.consumer, delivered)
 }
 
 /** Collects the changes that one command makes to the pending entries of a group. */
@@ -104,7 +104,7 @@ export class ClaimOutcome {
     putId(bytes, CLAIMED.LAST_ID, lastId ?? ID_MIN)
     putCount(bytes, CLAIMED.TIME, deliveredMs)
     bytes[CLAIMED.ACTIVE] = active ? 1 : 0
-    this.#ctx.effectList(['XCLAIMED', this.#key, this.#names.group, this.#names.consumer, bytes])
+    this.#ctx.effect('XCLAIMED', this.#key, this.#names.group, this.#names.consumer, bytes)
     return true
   }
 }

@@ -80,7 +80,7 @@ export function addToCounter(
 ): void {
   if (delta === 0) return
   policy.setCounter(name, Math.min(policy.counter(name) + delta, Number.MAX_SAFE_INTEGER))
-  ctx.effectList(['XCFGRESTORE', key, 'COUNTER', name, policy.counter(name)])
+  ctx.effect('XCFGRESTORE', key, 'COUNTER', name, policy.counter(name))
   ctx.server.timers?.count(name, delta)
 }
 

@@ -5,7 +5,6 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import { equalIds, ID_MAX, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import type { StreamIdList } from '../../base/stream-id-list.js'
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
 import { Stream } from '../../types/stream/stream-api.js'
@@ -27,7 +26,7 @@ import { newEntriesMax, requireConsumerRoom, requireNothingWithheld } from './de
 import { failExhausted, wakeLimitedReaders } from './delivery/failures.js'
 import { canProgress, needsPlan, nextLookMs, prepareTargets, readWithPolicy } from './delivery/policy-read.js'
 import { hasDelivery } from './delivery/policy-outcome.js'
-import { attempt, granted, listIds, pagedGroup, streamAt, streamIfAny, withRoom } from './stream-arguments.js'
+import { listIds, pagedGroup, streamAt, streamIfAny, withRoom } from './stream-arguments.js'
 import { claim, claimable, DELIVERY_BYTES, DeliveriesReply, hasClaimable, nextClaimMs } from './stream-claim-read.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery, reserveOutcomes } from './stream-outcomes.js'
 import { openGroup, preloadRead } from './stream-preload.js'
@@ -397,7 +396,8 @@ export const xreadgroup = defineCommand<ReadOptions>({
 interface AckOptions {
   key: string
   group: string
-  ids: StreamIdList | ReplyError
+  /** Read only after the key was looked up, which may replay another XACK. */
+  ids: Args
 }
 
 export const xack = defineCommand<AckOptions>({
@@ -410,15 +410,15 @@ export const xack = defineCommand<AckOptions>({
   since: '5.0.0',
   summary: 'Acknowledges pending entries and returns how many were acknowledged.',
   complexity: 'O(log N) per ID',
-  parse: a => ({ key: a.key(), group: a.text(), ids: attempt(a, listIds) }),
+  parse: a => ({ key: a.key(), group: a.text(), ids: a }),
   preload(db, options) {
     const found = openGroup(db, options.key, options.group)
-    if (found !== undefined) preloadAcks(found.group, granted(options.ids))
+    if (found !== undefined) preloadAcks(found.group, listIds(options.ids))
   },
   run(ctx, options) {
     const group = streamAt(ctx, options.key)?.group(options.group)
     if (group === undefined) return ctx.reply.integer(0)
-    const ids = granted(options.ids)
+    const ids = listIds(options.ids)
     // Removing the first ID reads before it changes anything.
     if (ids.count > 1) preloadAcks(group, ids)
     const acknowledged = group.ackAll(ids)

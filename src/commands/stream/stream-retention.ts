@@ -57,15 +57,15 @@ function apply(ctx: CommandContext, key: string, stream: Stream, policy: StreamP
     // Reads the page that the trim cuts.
     if (prefix < stream.length) stream.idAtRank(prefix)
     stream.trim({ by: 'maxlen', length: stream.length - prefix, approximate: false, limit: 0 })
-    ctx.effectList(['XTRIM', key, 'MAXLEN', '=', stream.length])
+    ctx.effect('XTRIM', key, 'MAXLEN', '=', stream.length)
   }
   if (holes.length > 0) {
     stream.deleteAll(holes)
-    ctx.effectList(['XDEL', key, ...holes.map(formatId)])
+    ctx.effect('XDEL', key, holes.map(formatId))
   }
   for (const { group, ids } of pending) {
     group.ackAll(group.pendingAmong(ids))
-    ctx.effectList(['XACK', key, group.name, ...ids.map(formatId)])
+    ctx.effect('XACK', key, group.name, ids.map(formatId))
   }
   addToCounter(ctx, key, policy, 'trimmed', prefix + holes.length)
   addToCounter(ctx, key, policy, 'dropped-unfinished', unfinished)

@@ -68,8 +68,8 @@ function createStream(ctx: CommandContext, key: string): Stream {
   ctx.reserveEffects(2 * (EFFECT_FRAMING_BYTES + key.length))
   const stream = Stream.create(ctx.keyspace.rows)
   ctx.db.put(key, stream)
-  ctx.effectList(['XGROUP', 'CREATE', key, 'new', '0', 'MKSTREAM'])
-  ctx.effectList(['XGROUP', 'DESTROY', key, 'new'])
+  ctx.effect('XGROUP', 'CREATE', key, 'new', '0', 'MKSTREAM')
+  ctx.effect('XGROUP', 'DESTROY', key, 'new')
   return stream
 }
 
@@ -104,7 +104,7 @@ export const xschedule = defineCommand({
     const item = { key: scheduleKey(dueMs, sequence), value }
     putScheduled(ensureStreamPolicy(ctx, key, stream ?? createStream(ctx, key)), item)
     ctx.reply.latin1(tokenOf(item.key))
-    ctx.effectSpliced(2, 4, 'AT', String(dueMs))
+    ctx.effect(ctx.request.encoded(0, 2), 'AT', String(dueMs), ctx.request.encoded(4))
     ctx.touched(key)
     ctx.notify('t', 'xschedule', key)
   },
@@ -206,8 +206,8 @@ export function addDueEntries(ctx: CommandContext, key: string, stream: Stream, 
     for (let i = 0; i < fields.argc; i++) effect.push(fields.bytes(i))
     stream.append(id, fields.argc / 2, value, fields.headerOf(0), value.length, nodeLimits(ctx))
     policy.schedule.dropFirst(1)
-    ctx.effectList(effect)
-    ctx.effectList(['XUNSCHEDULE', key, tokenOf(token)])
+    ctx.effect(effect)
+    ctx.effect('XUNSCHEDULE', key, tokenOf(token))
     ctx.notify('t', 'xadd', key)
     added++
   }

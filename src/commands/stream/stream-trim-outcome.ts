@@ -54,5 +54,5 @@ export function exactClause(trim: TrimClause, { length }: TrimOutcome): BulkValu
 }
 
 export function journalHoles(ctx: CommandContext, key: string, { holes }: TrimOutcome): void {
-  if (holes.length > 0) ctx.effectList(['XDEL', key, ...holes.map(formatId)])
+  if (holes.length > 0) ctx.effect('XDEL', key, holes.map(formatId))
 }

@@ -3,17 +3,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
-import {
-  compareIds,
-  equalIds,
-  formatId,
-  ID_MAX,
-  ID_MIN,
-  idOf,
-  isZeroId,
-  nextId,
-  parseAutoSeqId,
-} from '../../base/stream-id.js'
+import { compareIds, equalIds, ID_MAX, ID_MIN, idOf, isZeroId, nextId, parseAutoSeqId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Request } from '../../resp/request.js'
 import { eachOnce } from '../../types/stream/stream-api.js'
@@ -46,8 +36,7 @@ import type { TrimOutcome } from './stream-trim-outcome.js'
 const ENTRY_BYTES_MAX = 1 << 30
 const STAR = 42
 const NINE = 57
-/** Index of the ID in `XADD key MAXLEN ~ n id`. */
-const ID_AFTER_PLAIN_TRIM = 5
+const NO_ARGUMENTS = [] as const
 
 interface AddOptions {
   key: string
@@ -162,7 +151,11 @@ function append(ctx: CommandContext, options: AddOptions, present: StreamValue |
 
 function journalAdd(ctx: CommandContext, { id: asked, autoSeq, idIndex }: AddOptions, id: StreamId): void {
   if (asked !== undefined && !autoSeq) ctx.changed()
-  else ctx.effectWithId(idIndex, id)
+  else journalWithId(ctx, idIndex, id)
+}
+
+function journalWithId(ctx: CommandContext, idIndex: number, id: StreamId): void {
+  ctx.effect(ctx.request.encoded(0, idIndex), id, ctx.request.encoded(idIndex + 1))
 }
 
 /** What nearly every XADD is; whatever has an option is done apart, so that this stays small enough to be inlined. */
@@ -209,14 +202,8 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
 function journalTrimmedAdd(ctx: CommandContext, options: AddOptions, id: StreamId, trimmed: TrimOutcome): void {
   const { key, idIndex, idempotence, trim } = options
   const { request } = ctx
-  if (idIndex === ID_AFTER_PLAIN_TRIM) ctx.effectSpliced(2, idIndex + 1, 'MAXLEN', '=', trimmed.length, id)
-  else {
-    const args = ['XADD', key, ...exactClause(trim!, trimmed)]
-    if (idempotence !== undefined) for (let i = idempotence.from; i < idempotence.to; i++) args.push(request.bytes(i))
-    args.push(formatId(id))
-    for (let i = idIndex + 1; i < request.argc; i++) args.push(request.bytes(i))
-    ctx.effectList(args)
-  }
+  const producer = idempotence === undefined ? NO_ARGUMENTS : request.encoded(idempotence.from, idempotence.to)
+  ctx.effect(request.encoded(0, 2), exactClause(trim!, trimmed), producer, id, request.encoded(idIndex + 1))
   journalHoles(ctx, key, trimmed)
 }
 
@@ -236,7 +223,7 @@ function answersDuplicate(
   if (known === undefined) return false
   stream.idempotence.countDuplicate()
   ctx.reply.streamId(known)
-  ctx.effectWithId(idIndex, known)
+  journalWithId(ctx, idIndex, known)
   return true
 }
 
@@ -321,7 +308,7 @@ export const xtrim = defineCommand<TrimOptions>({
     const trimmed = runTrim(ctx, trim, stream, planTrim(ctx, trim, stream, 0))
     ctx.reply.integer(trimmed.removed)
     if (trimmed.removed === 0) return
-    if (trim.needsOutcome) ctx.effectList(['XTRIM', key, ...exactClause(trim, trimmed)])
+    if (trim.needsOutcome) ctx.effect('XTRIM', key, exactClause(trim, trimmed))
     else ctx.changed(trimmed.removed)
     journalHoles(ctx, key, trimmed)
     ctx.touched(key)

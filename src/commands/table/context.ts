@@ -1,10 +1,10 @@
 // What a command may see and do beside its own options. Interfaces only: exec/ implements them, server.ts joins the
 // two.
 
-import type { StreamId } from '../../base/stream-id.js'
 import type { LargeArgument } from '../../resp/large-argument.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
+import type { EffectArgument } from '../../storage/wal/effects.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import type { LongReply } from '../shared/long-reply.js'
 import type { Server, Session } from './server.js'
@@ -34,31 +34,18 @@ export interface CommandContext {
    */
   changed(count?: number): void
   /**
-   * Journals this command (latin1 strings, bytes, numbers) in place of the request; may be called several times.
-   * Implies changed().
+   * Journals this command in place of the request; may be called several times. Implies changed(). Pass a list whose
+   * length a client controls as one argument, and unchanged parts of the request as `request.encoded()`.
    */
-  effect(...args: (Buffer | string | number | bigint | LargeArgument)[]): void
-  /** As effect(), for an argument list of any length. */
-  effectList(args: readonly (Buffer | string | number | bigint)[]): void
+  effect(...args: (EffectArgument | LargeArgument)[]): void
   /**
    * Makes room in the journal for `bytes` of effects. Room for the request itself is made before any write command
    * runs; one whose effects can be much larger calls this before it changes anything.
    * @throws ReplyError when the record would be too large, or memory is short
    */
   reserveEffects(bytes: number): void
-  /** As effect(), in another database than the selected one. */
-  effectIn(database: number, ...args: (Buffer | string | number | bigint)[]): void
-  /**
-   * Journals the request with arguments [argFrom, argTo) replaced by the same number of arguments; without building
-   * the rest again. For XADD, whose '*' becomes an ID and whose trim becomes exact.
-   */
-  effectSpliced(argFrom: number, argTo: number, ...args: (string | number | StreamId)[]): void
-  /** As effectSpliced() of argument `index` alone, in whose place the ID is written. */
-  effectWithId(index: number, id: StreamId): void
   /** Journals the request now, if changed() called for that, so that further effects can follow it. */
   journalRequest?(): void
-  /** Nothing is journaled although changed() was called: state that may be lost by a crash (statistics). */
-  noEffect(): void
 
   /** The key's value changed, appeared or went: wakes WATCH and the blocked. `db` defaults to the selected one. */
   touched(key: string, db?: Database): void

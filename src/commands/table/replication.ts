@@ -74,6 +74,8 @@ export interface Replication {
   readonly holdsExpiry: boolean
   /** The link is down and replica-serve-stale-data is off. */
   readonly refusesStale: boolean
+  /** A single primary that needs no replica: neither admitWrite() nor refusesStale objects to anything. */
+  readonly isUnconstrained: boolean
   /** Before a client's write: the error reply that refuses it, if any. */
   admitWrite(): string | undefined
   /** Relays PUBLISH or SPUBLISH. */

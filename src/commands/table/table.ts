@@ -28,6 +28,8 @@ export class TableRow {
   readonly whileSubscribed: boolean
   /** EXEC, or a call of a script or function. */
   readonly runsCommands: boolean
+  /** A command for clients that works on keys, and changes nothing else about the server or its session. */
+  readonly isData: boolean
   /** Rows of a container's subcommands. */
   readonly children: NameIndex<TableRow> | undefined
   // Specs have many shapes, so reading these from the spec is a megamorphic load.
@@ -49,6 +51,8 @@ export class TableRow {
     this.unqueued = UNQUEUED.has(spec.name)
     this.whileSubscribed = WHILE_SUBSCRIBED.has(spec.name)
     this.runsCommands = spec.name === 'exec' || (spec.group === 'scripting' && spec.keys.length > 0)
+    this.isData =
+      spec.keys.length > 0 && !OTHER_GROUPS.has(spec.group) && (spec.flags & (Flag.Internal | Flag.Admin)) === 0
     this.children = spec.subcommands === undefined ? undefined : new NameIndex()
   }
 
@@ -63,6 +67,7 @@ export class TableRow {
   }
 }
 
+const OTHER_GROUPS: ReadonlySet<string> = new Set(['pubsub', 'transactions', 'connection', 'server', 'cluster'])
 const UNQUEUED = new Set(['multi', 'exec', 'discard', 'watch', 'quit', 'reset'])
 const WHILE_SUBSCRIBED = new Set([
   'ping',

@@ -70,7 +70,7 @@ function storeMatches(ctx: CommandContext, key: string, members: readonly Scored
   if (existed) ctx.effect('DEL', key)
   for (let from = 0; from < members.length; from += BATCH) {
     const pairs = members.slice(from, from + BATCH).flatMap(({ member, score }) => [formatDouble(score), member])
-    ctx.effectList(['ZADD', key, ...pairs])
+    ctx.effect('ZADD', key, pairs)
   }
 }
 

@@ -125,6 +125,8 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   notedEvictableBytes = 0
   /** In a cluster: its next output answers a command that used data. */
   showsData = false
+  /** See Admission. */
+  ordinaryInRun = -1
   /** Already in the tick's list. */
   enlisted = false
   closing = false

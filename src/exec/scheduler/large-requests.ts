@@ -44,7 +44,7 @@ export class LargeRequests {
   execute(session: ClientSession, request: LargeRequest): void {
     const host = this.#host
     const row = host.table.lookup(request)
-    const { staging } = host.runner.sink
+    const staging = host.runner.sink.usableStaging
     const alone = session.inMulti || host.busyClients.active || host.monitors.size > 0 || session.replyMode !== 'on'
     if (row?.spec.takesLarge !== true || staging === undefined || alone) return this.#executeWhole(session, request)
     if (host.runner.dead || session.closing) return
@@ -90,7 +90,7 @@ class Stage {
 
   readonly #work = (): void => {
     const { host, session, row, request, staging } = this
-    const isOver = session.closing || host.runner.dead || host.runner.sink.staging !== staging
+    const isOver = session.closing || host.runner.dead || host.runner.sink.usableStaging !== staging
     const isHeld = host.runner.server.cluster?.router.holds(session, row, request) === true
     if (!isOver && !isHeld && this.#arguments.length > 0 && host.refusal(session, row, request) === undefined) {
       host.runner.background(() => this.#writePart(this.#arguments[0]))

@@ -11,6 +11,7 @@ import { numberedKey, Row, Table, type StoreObject } from '../row.js'
 import type { Evictable, PageCache } from '../rows.js'
 import { ByteReader } from '../pages/byte-reader.js'
 import { ByteWriter } from '../pages/byte-writer.js'
+import { FILTER_MEMORY_BYTES } from '../pages/key-filter.js'
 import { ascends, PAGE_KIND, type Page } from '../pages/page.js'
 import {
   DESCRIPTOR_BYTES_EXPECTED,
@@ -29,7 +30,7 @@ export const NODES_INLINE_MAX = 8
 /** Number of the inline block; rows begin at 1. */
 export const INLINE_BLOCK_NO = 0
 /** What a node, its key and its place in the arrays take in memory; an estimate. */
-const NODE_MEMORY_BYTES = 280
+const NODE_MEMORY_BYTES = 300
 /** What a block takes in memory without its descriptors. */
 export const BLOCK_MEMORY_BYTES = 280
 
@@ -103,6 +104,11 @@ export class BlockBody<K, P extends Page<K>> {
     this.nodes[at].count = count
     this.nodes[at].bodyBytes = bodyBytes
     if (!this.#isFew) this.#counts[at] = count
+  }
+
+  setDeltaBytes(at: number, bytes: number): void {
+    this.#changedAt(at)
+    this.nodes[at].deltaBytes = bytes
   }
 
   /** The node at `at` has another summary. */
@@ -314,7 +320,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
   }
 
   get memoryBytes(): number {
-    return this.nodeCount * NODE_MEMORY_BYTES
+    return this.nodeCount * (NODE_MEMORY_BYTES + (this.tree.codec.filterOf === undefined ? 0 : FILTER_MEMORY_BYTES))
   }
 
   rowKey(): Buffer {
@@ -322,9 +328,8 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
   }
 
   encodeRow(): Buffer {
-    const descriptors = this.body?.encode() ?? this.tree.descriptorsOf?.(this)
-    assert(descriptors !== undefined, 'a dirty block is resident')
-    return encodePageRow(PAGE_KIND.descriptors, this.nodeCount, descriptors)
+    assert(this.body !== undefined, 'a dirty block is resident')
+    return encodePageRow(PAGE_KIND.descriptors, this.nodeCount, this.body.encode())
   }
 
   /** Takes the sums of its first nodes. */
@@ -352,7 +357,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
   evict(): boolean {
     const body = this.body
     if (this.dirtyEpoch !== 0 || body === undefined) return false
-    for (const node of body.nodes) if (node.resident !== undefined) return false
+    for (const node of body.nodes) if (node.resident !== undefined || node.delta !== undefined) return false
     this.#evicted = new WeakRef(body)
     this.body = undefined
     return true

@@ -5,7 +5,8 @@ import { CorruptionError } from '../../base/errors.js'
 import { LargeMap } from '../../base/large-map.js'
 
 export interface TreeSize {
-  readonly pages: number
+  /** Rows of Pages; a check adds the deltas as it meets them. */
+  pages: number
   /** Rows of Blocks; 0 while the descriptors stand in the root. */
   readonly blocks: number
 }

@@ -1,7 +1,7 @@
 // OrderedPages: items sorted by key, in pages of bounded size, with resident descriptors (nodes) in blocks with partial
 // sums. A node is the Row of its page; a block is the Row of its descriptors; the root (the list of blocks, or the
 // descriptors themselves while they are few) is bytes that the owner keeps in its head row.
-// Used by: types/. Uses: page-tree (finding), page-node, descriptor-block, block-list, tree-root.
+// A change either rewrites its page (willChange, changed) or is described in the page's delta (willAmend, amended).
 //
 // Invariants: (1) a page row, its descriptor and the sums above it change together, so root, block and page are touched
 // together, before the change; (2) everything that may fail (loading) comes before the first touch; (3) no page in the
@@ -23,9 +23,11 @@ import {
   nodesOfLastBlock,
 } from './descriptor-block.js'
 import { ascends, type Page, type PageCodec } from '../pages/page.js'
+import { DELTA_BYTES_MAX, PageDelta } from './page-delta.js'
+import { readDelta } from './page-read.js'
 import { PAGE_NO_MAX, PageNode } from './page-node.js'
 import { PageTree } from './page-tree.js'
-import { FIRST_NO, type Root } from './tree-root.js'
+import { FIRST_NO } from './tree-root.js'
 
 export type { PageNode } from './page-node.js'
 export type { Position } from './page-tree.js'
@@ -51,17 +53,11 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   #heldBytes = 0
 
   /**
-   * @param root what encodeRoot() gave, or YoungTree.grownUp(); undefined for an empty new tree
+   * @param root what encodeRoot() gave; undefined for an empty new tree
    * @param onRootChange called before every change of what encodeRoot() gives: the owner touches its head row there
    * @throws CorruptionError when `root` is damaged
    */
-  constructor(
-    rows: Rows,
-    owner: StoreObject,
-    codec: PageCodec<K, P>,
-    onRootChange: () => void,
-    root?: Buffer | Root<K, P>,
-  ) {
+  constructor(rows: Rows, owner: StoreObject, codec: PageCodec<K, P>, onRootChange: () => void, root?: Buffer) {
     super(rows, owner, codec, root)
     this.#owner = owner
     this.#onRootChange = onRootChange
@@ -83,7 +79,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   willChange(node: PageNode<K, P>): P {
     const page = this.page(node)
     this.#touch(this.homeOf(node))
-    this.rows.touch(node)
+    this.#touchPage(node)
     if (node.pin !== undefined) this.#unpin(node)
     if (node.resident === undefined) node.admit(page, this.rows.cache) // a full cache took it back before it was dirty
     return page
@@ -106,6 +102,54 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     this.#account(node, page)
     if (mustSplit) this.#split(node, page)
     else if (shrank && bytes < this.codec.bodyBytesMax * MERGE_BELOW) this.#mergePages(node)
+  }
+
+  /**
+   * Whether a change that takes up to `bytes` to describe, and adds up to `growth` to the page, may go into its delta.
+   * The page must then need neither a split nor a merge.
+   */
+  canAmend(node: PageNode<K, P>, bytes: number, growth: number): boolean {
+    if (node.dirtyEpoch === this.rows.epoch || this.rows.epoch === undefined) return false
+    const max = this.codec.bodyBytesMax
+    const isInBounds = node.bodyBytes + growth <= max && node.bodyBytes + Math.min(growth, 0) >= max * MERGE_BELOW
+    return isInBounds && node.deltaBytes + bytes <= DELTA_BYTES_MAX && this.codec.applyChanges !== undefined
+  }
+
+  /** Reads the node's delta, if it has one. @throws PageMiss, CorruptionError */
+  loadDelta(node: PageNode<K, P>): void {
+    const { cache } = this.rows
+    if (node.delta !== undefined) node.delta.usedTick = cache.tick
+    else if (node.deltaBytes > 0) {
+      this.bodyOf(this.homeOf(node).block)
+      cache.admit((node.delta = readDelta(node, this.rows)))
+    }
+  }
+
+  /**
+   * Returns the node's delta, dirty and with room for `bytes`. The caller appends the change to it, makes it in the
+   * page too if that is resident now, and calls amended().
+   */
+  willAmend(node: PageNode<K, P>, bytes: number): PageDelta {
+    const { rows } = this
+    const delta = node.delta ?? (node.deltaBytes === 0 ? new PageDelta(node) : readDelta(node, rows))
+    rows.touch((node.delta = delta))
+    this.#touch(this.homeOf(node))
+    // A running checkpoint may still have to write the page as it is.
+    if (node.dirtyEpoch !== 0) rows.capture?.(node)
+    if (node.pin !== undefined) this.#unpin(node)
+    rows.cache.admit(delta)
+    delta.reserve(bytes, rows.cache)
+    return delta
+  }
+
+  /** @param items, bytes what the page has gained */
+  amended(node: PageNode<K, P>, items: number, bytes: number): void {
+    const body = this.homeOf(node)
+    this.#setDeltaBytes(node, node.delta!.length)
+    this.#setSizes(body, node, node.count + items, node.bodyBytes + bytes)
+    if (node.resident === undefined) return
+    assert(node.resident.bodyBytes === node.bodyBytes, 'a page and its delta change alike')
+    node.resized(this.rows.cache)
   }
 
   /** A new empty page at the end, whose separator is `firstKey`; the caller fills it and calls changed(). */
@@ -146,7 +190,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     const body = this.homeOf(node)
     this.bodyOf(body.block)
     this.#touch(body)
-    this.rows.touch(node)
+    this.#touchPage(node)
     this.#remove(node)
   }
 
@@ -193,7 +237,8 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
       for (const node of body.nodes) {
         cache.forget(node)
         // A running checkpoint may still have to write a dirty one.
-        if (!node.evict()) node.releasePage()
+        if (!node.unload()) node.releasePage()
+        if (node.delta !== undefined) cache.forget(node.delta)
       }
       if (!block.inline) cache.forget(block)
     }
@@ -208,16 +253,31 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     if (block.body === undefined) block.admit(body, this.rows.cache)
   }
 
+  /** The page will be written whole, or deleted, so its delta goes. Its block is touched. */
+  #touchPage(node: PageNode<K, P>): void {
+    const { rows } = this
+    rows.touch(node)
+    if (node.deltaBytes === 0) return
+    const delta = node.delta ?? new PageDelta(node)
+    rows.touch(delta)
+    delta.remove(rows.cache)
+    node.delta = undefined
+    this.#setDeltaBytes(node, 0)
+  }
+
+  #setDeltaBytes(node: PageNode<K, P>, bytes: number): void {
+    this.rows.deltasGrew?.(bytes - node.deltaBytes)
+    this.homeOf(node).setDeltaBytes(node.index, bytes)
+  }
+
   /** Leaves the page as it is to the replies that hold it, before it changes. */
   #unpin(node: PageNode<K, P>): void {
     node.pin?.keep(this.codec)
     node.pin = undefined
   }
 
-  #account(node: PageNode<K, P>, page: P): void {
-    const body = this.homeOf(node)
+  #setSizes(body: BlockBody<K, P>, node: PageNode<K, P>, count: number, bodyBytes: number): void {
     const { block } = body
-    const { count, bodyBytes, summary, visibleSummary } = page
     const countDelta = count - node.count
     if (countDelta !== 0) {
       block.count += countDelta
@@ -228,6 +288,13 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     body.setSizes(node.index, count, bodyBytes)
     block.bodyBytes += bytesDelta
     this.itemBytes += bytesDelta
+  }
+
+  #account(node: PageNode<K, P>, page: P): void {
+    const body = this.homeOf(node)
+    const { block } = body
+    const { count, bodyBytes, summary, visibleSummary } = page
+    this.#setSizes(body, node, count, bodyBytes)
     body.setSummary(node.index, summary)
     if (summary < block.summaryMin) block.summaryMin = summary
     node.visibleSummary = visibleSummary
@@ -378,7 +445,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     const { cache } = this.rows
     if (node.resident !== undefined) cache.forget(node)
     node.releasePage()
-    node.resident = undefined
+    node.resident = node.filter = undefined
     node.removed = true
     node.body = undefined
     if (this.#spares === NO_SPARES) this.#spares = [node]
@@ -448,8 +515,8 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
       if (left?.resident === undefined || right?.resident === undefined) continue
       if (left.dirtyEpoch === 0 || right.dirtyEpoch === 0) continue
       if (left.bodyBytes + right.bodyBytes > this.codec.bodyBytesMax * MERGED_MAX) continue
-      this.rows.touch(left)
-      this.rows.touch(right)
+      this.#touchPage(left)
+      this.#touchPage(right)
       this.#unpin(left)
       left.resident.absorb(right.resident)
       this.#account(left, left.resident)

@@ -9,8 +9,10 @@ import { numberedKey, Row, Table, type StoreObject } from '../row.js'
 import type { Evictable, PageCache } from '../rows.js'
 import type { ByteReader } from '../pages/byte-reader.js'
 import type { ByteWriter } from '../pages/byte-writer.js'
-import type { BlockBody, DescriptorBlock } from './descriptor-block.js'
+import type { BlockBody } from './descriptor-block.js'
 import type { Page, PageCodec } from '../pages/page.js'
+import type { KeyFilter } from '../pages/key-filter.js'
+import type { PageDelta } from './page-delta.js'
 import type { PagePin } from './page-pin.js'
 import { newPageRow, PAGE_HEADER, PageImage } from '../pages/page-row.js'
 
@@ -22,8 +24,6 @@ export interface TreeIdentity<K, P extends Page<K>> {
   readonly id: number
   readonly codec: PageCodec<K, P>
   owner: StoreObject
-  /** The encoded descriptors of a block that is dirty and has no body, as in a young tree. */
-  descriptorsOf?(block: DescriptorBlock<K, P>): Buffer
 }
 
 export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
@@ -43,6 +43,11 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   /** The page's visibleSummary, in memory only: what is stored is `summary`, a looser bound. */
   visibleSummary = 0
   cacheSlot = -1
+  /** The length of its delta, which is in memory as `delta` or else in the store. */
+  deltaBytes = 0
+  delta: PageDelta | undefined = undefined
+  /** Only while the page is not resident, and not always then. */
+  filter: KeyFilter | undefined = undefined
 
   constructor(
     readonly tree: TreeIdentity<K, P>,
@@ -74,6 +79,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   /** `page` is its page from now on, and in the cache. */
   admit(page: P, cache: PageCache): void {
     this.resident = page
+    this.filter = undefined
     this.cachedBytes = page.memoryBytes
     cache.admit(this)
   }
@@ -116,6 +122,12 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   }
 
   evict(): boolean {
+    if (this.dirtyEpoch === 0 && this.resident !== undefined) this.filter = this.tree.codec.filterOf?.(this.resident)
+    return this.unload()
+  }
+
+  /** As evict(), leaving nothing behind. */
+  unload(): boolean {
     if (this.dirtyEpoch !== 0) return false
     this.releasePage(true)
     this.resident = undefined
@@ -133,7 +145,7 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   }
 }
 
-// Descriptor: varints page number, items, body bytes, summary; then the separator with its length.
+// Descriptor: varints page number, items, body bytes, summary or delta bytes; then the separator with its length.
 
 export const DESCRIPTOR_BYTES_EXPECTED = 40
 
@@ -143,7 +155,7 @@ export function writeDescriptor<K, P extends Page<K>>(writer: ByteWriter, node: 
   writer.varint(node.pageNo)
   writer.varint(count)
   writer.varint(bodyBytes)
-  writer.varint(node.summary)
+  writer.varint(node.tree.codec.applyChanges === undefined ? node.summary : node.deltaBytes)
   writer.sized(node.tree.codec.encodeKey(node.firstKey))
 }
 
@@ -158,7 +170,7 @@ export function readDescriptor<K, P extends Page<K>>(reader: ByteReader, tree: T
   if (count === 0) throw new CorruptionError(`${reader.what} describes page ${pageNo} as empty`)
   node.count = count
   node.bodyBytes = bodyBytes
-  node.summary = summary
-  node.visibleSummary = summary
+  if (tree.codec.applyChanges === undefined) node.summary = node.visibleSummary = summary
+  else node.deltaBytes = summary
   return node
 }

@@ -1,25 +1,34 @@
-// From the row of a page to the page: checks header, count and length against the descriptor. Used by: page-tree,
-// young-tree, tree-snapshot.
+// From the records of a page and of its delta to the page, checked against the descriptor.
 
 import { CorruptionError } from '../../base/errors.js'
 import { Table } from '../row.js'
 import type { Rows } from '../rows.js'
 import type { Page } from '../pages/page.js'
+import { decodeDelta, deltaKey, PageDelta } from './page-delta.js'
 import type { PageNode } from './page-node.js'
-import { decodePageRow } from '../pages/page-row.js'
+import { countIn, decodePageRow } from '../pages/page-row.js'
 
 /** Reads the page of `node` into the cache. @throws what Rows.read() and decodePageOf() do */
 export function loadPage<K, P extends Page<K>>(node: PageNode<K, P>, rows: Rows, treeBytes?: number): P {
-  const page = decodePageOf(node, rows.read(Table.Pages, node.rowKey()), node.count, node.bodyBytes)
+  const value = rows.read(Table.Pages, node.rowKey())
+  const delta = node.deltaBytes === 0 ? undefined : (node.delta ?? readDelta(node, rows))
+  const page = decodePageOf(node, value, node.count, node.bodyBytes, delta?.changes)
   node.resident = page
+  node.filter = undefined
   node.cachedBytes = page.memoryBytes
+  if (delta !== undefined) rows.cache.admit((node.delta = delta))
   rows.cache.admitRead(node, treeBytes)
   return page
 }
 
+/** The node has one. The caller gives it to the node and to the cache. @throws what Rows.read() does */
+export function readDelta<K, P extends Page<K>>(node: PageNode<K, P>, rows: Rows): PageDelta {
+  return new PageDelta(node, decodeDelta(node, rows.read(Table.Pages, deltaKey(node)), node.deltaBytes))
+}
+
 /**
  * The page of `node` out of its row's value, whose bytes become the page's own.
- * @param count, bodyBytes what the descriptor says of it
+ * @param count, bodyBytes what the descriptor says of it, which is with `changes` applied
  * @throws CorruptionError naming the page
  */
 export function decodePageOf<K, P extends Page<K>>(
@@ -27,14 +36,22 @@ export function decodePageOf<K, P extends Page<K>>(
   value: Buffer | undefined,
   count: number,
   bodyBytes: number,
+  changes?: Buffer,
 ): P {
   const { codec } = node.tree
-  const body = decodePageRow(value, codec.kind, count, node.what)
-  if (body.length !== bodyBytes) {
+  const storedCount = changes === undefined ? count : (countIn(value) ?? count)
+  const body = decodePageRow(value, codec.kind, storedCount, node.what)
+  if (changes === undefined && body.length !== bodyBytes) {
     throw new CorruptionError(`${node.what} has ${body.length} bytes where ${bodyBytes} are expected`)
   }
   try {
-    return codec.decode(body, count)
+    const page = codec.decode(body, storedCount)
+    if (changes === undefined) return page
+    codec.applyChanges!(page, changes)
+    if (page.count === count && page.bodyBytes === bodyBytes) return page
+    throw new CorruptionError(
+      `with its delta it has ${page.count} items in ${page.bodyBytes} bytes, which its descriptor denies`,
+    )
   } catch (error) {
     if (error instanceof CorruptionError) throw new CorruptionError(`${node.what}: ${error.message}`, { cause: error })
     throw error

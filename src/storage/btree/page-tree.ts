@@ -9,9 +9,9 @@ import { BlockList } from './block-list.js'
 import type { BlockBody, DescriptorBlock } from './descriptor-block.js'
 import type { Page, PageCodec } from '../pages/page.js'
 import type { PageNode, TreeIdentity } from './page-node.js'
+import { deltaKey } from './page-delta.js'
 import { loadPage } from './page-read.js'
 import { decodeRoot, encodeRoot, FIRST_NO } from './tree-root.js'
-import type { Root } from './tree-root.js'
 import { TreeSnapshot } from './tree-snapshot.js'
 import type { PageFilter } from './tree-snapshot.js'
 
@@ -33,14 +33,14 @@ export abstract class PageTree<K, P extends Page<K>> {
   protected nextPageNo: number = FIRST_NO
   protected nextBlockNo: number = FIRST_NO
 
-  protected constructor(rows: Rows, owner: StoreObject, codec: PageCodec<K, P>, root: Buffer | Root<K, P> | undefined) {
+  protected constructor(rows: Rows, owner: StoreObject, codec: PageCodec<K, P>, root: Buffer | undefined) {
     this.rows = rows
     this.codec = codec
     if (root === undefined) {
       this.tree = { id: rows.newId(), codec, owner }
       return
     }
-    const decoded = 'tree' in root ? root : decodeRoot(root, codec, owner)
+    const decoded = decodeRoot(root, codec, owner)
     this.tree = decoded.tree
     this.nextPageNo = decoded.nextPageNo
     this.nextBlockNo = decoded.nextBlockNo
@@ -317,8 +317,9 @@ export abstract class PageTree<K, P extends Page<K>> {
       left -= beside.count
       if (beside.resident !== undefined) continue
       bytesLeft -= beside.bodyBytes
-      if (bytesLeft < 0 || rows.length === AHEAD_PAGES_MAX) break
+      if (bytesLeft < 0 || rows.length >= AHEAD_PAGES_MAX) break
       rows.push({ table: Table.Pages, key: beside.rowKey(), load: () => this.#loadAhead(beside) })
+      if (needsDelta(beside)) rows.push({ table: Table.Pages, key: deltaKey(beside) })
     }
     return rows
   }
@@ -335,8 +336,10 @@ export abstract class PageTree<K, P extends Page<K>> {
     // A resident page keeps its block resident: without this a later look-up would make a second node for the page.
     this.bodyOf(block)
     const { misses } = this.rows
-    if (misses.armed && Math.abs(items) > node.count) {
-      misses.expect(this.#pagesBeside(node, items), () => this.#loadAhead(node))
+    if (misses.armed && (Math.abs(items) > node.count || needsDelta(node))) {
+      const ahead = this.#pagesBeside(node, items)
+      if (needsDelta(node)) ahead.unshift({ table: Table.Pages, key: deltaKey(node) })
+      misses.expect(ahead, () => this.#loadAhead(node))
     }
     return loadPage(node, this.rows, this.bodyBytes)
   }
@@ -355,6 +358,10 @@ export abstract class PageTree<K, P extends Page<K>> {
 const AHEAD_PAGES_MAX = 64
 const AHEAD_BYTES_MAX = 1 << 20
 const AHEAD_OF_CACHE_MAX = 1 / 4
+
+function needsDelta({ deltaBytes, delta }: { deltaBytes: number; delta: unknown }): boolean {
+  return deltaBytes > 0 && delta === undefined
+}
 
 function lowest<N>(nodes: readonly N[], bound: (node: N) => number): number {
   let low: number = Number.MAX_SAFE_INTEGER

@@ -32,6 +32,7 @@ class TreeWalk<K, P extends Page<K>> {
   readonly #inspection: Inspection
   readonly #check: TreeCheck<K, P>
   #whole = true
+  #deltas = 0
   /** The last key met, and whether one was. */
   #last: K | undefined
 
@@ -44,12 +45,14 @@ class TreeWalk<K, P extends Page<K>> {
   run(): boolean {
     const { blocks } = this.#tree
     const stored = blocks.filter(block => !block.inline).length
-    this.#inspection.ownsTree(this.#tree.treeId, { pages: this.#tree.pageCount, blocks: stored })
+    const size = { pages: this.#tree.pageCount, blocks: stored }
+    this.#inspection.ownsTree(this.#tree.treeId, size)
     const selected = this.#inspection.portion?.select(this.#tree.treeId, blocks)
     for (let i = 0; i < blocks.length; i++) {
       if (selected?.has(blocks[i].number) === false) this.#whole = false
       else this.#block(blocks[i], blocks[i + 1])
     }
+    size.pages += this.#deltas
     return this.#whole
   }
 
@@ -67,6 +70,7 @@ class TreeWalk<K, P extends Page<K>> {
     const consequence = this.#lost(node.count, node.firstKey, limit)
     const read = this.#inspection.attempt(() => this.#whatIsIn(node, this.#tree.page(node), limit), consequence)
     this.#inspection.pageRead()
+    if (node.deltaBytes > 0) this.#deltas++
     if (!read) this.#whole = false
   }
 

@@ -14,13 +14,7 @@ import {
   readNodes,
 } from './descriptor-block.js'
 import { ascends, type Page, type PageCodec } from '../pages/page.js'
-import {
-  DESCRIPTOR_BYTES_EXPECTED,
-  PAGE_NO_MAX,
-  writeDescriptor,
-  type PageNode,
-  type TreeIdentity,
-} from './page-node.js'
+import { DESCRIPTOR_BYTES_EXPECTED, PAGE_NO_MAX, writeDescriptor, type TreeIdentity } from './page-node.js'
 
 const VERSION = 1
 const FORM_INLINE = 0
@@ -47,19 +41,9 @@ export function encodeRoot<K, P extends Page<K>>(
     return writer.done()
   }
   const nodes = blocks[0]?.body?.nodes ?? []
-  const writer = inlineRootWriter(tree, nextPageNo, nextBlockNo, nodes.length)
+  const writer = rootWriter(tree, FORM_INLINE, nextPageNo, nextBlockNo, nodes.length)
   for (const node of nodes) writeDescriptor(writer, node)
   return writer.done()
-}
-
-/** Has written the root of a tree whose `descriptors` are part of it, but for those. */
-export function inlineRootWriter<K, P extends Page<K>>(
-  tree: TreeIdentity<K, P>,
-  nextPageNo: number,
-  nextBlockNo: number,
-  descriptors: number,
-): ByteWriter {
-  return rootWriter(tree, FORM_INLINE, nextPageNo, nextBlockNo, descriptors)
 }
 
 /** Has written what comes before the entries, which are descriptors or blocks. */
@@ -164,14 +148,7 @@ function readInline<K, P extends Page<K>>(
   entries: number,
 ): DescriptorBlock<K, P>[] {
   if (entries > NODES_INLINE_MAX) throw new CorruptionError(`${reader.what} describes ${entries} pages inline`)
-  return inlineBlocks(tree, readNodes(reader, tree, entries))
-}
-
-/** The blocks of a tree with these nodes, which are few: one, or none. */
-export function inlineBlocks<K, P extends Page<K>>(
-  tree: TreeIdentity<K, P>,
-  nodes: readonly PageNode<K, P>[],
-): DescriptorBlock<K, P>[] {
+  const nodes = readNodes(reader, tree, entries)
   if (nodes.length === 0) return []
   const block = new DescriptorBlock(tree, INLINE_BLOCK_NO, nodes[0].firstKey)
   block.body = bodyOf(block, nodes)

@@ -12,6 +12,7 @@ import { Table } from '../row.js'
 import type { RowsView } from '../rows.js'
 import { DescriptorBlock } from './descriptor-block.js'
 import type { Page } from '../pages/page.js'
+import { decodeDelta, deltaKey } from './page-delta.js'
 import type { PageNode } from './page-node.js'
 import { PagePin } from './page-pin.js'
 import { decodePageOf } from './page-read.js'
@@ -33,6 +34,9 @@ interface PageRef<K, P extends Page<K>> {
   readonly node: PageNode<K, P>
   readonly count: number
   readonly bodyBytes: number
+  readonly deltaBytes: number
+  /** Those of its delta, if that was in memory. */
+  readonly changes: Buffer | undefined
   readonly pin: PagePin<P> | undefined
 }
 
@@ -113,13 +117,13 @@ export class TreeSnapshot<K, P extends Page<K>> {
   }
 
   #hold(node: PageNode<K, P>): PageRef<K, P> {
-    const { count, bodyBytes, resident } = node
-    if (node.dirtyEpoch === 0) return { node, count, bodyBytes, pin: undefined }
+    const { bodyBytes, resident } = node
+    if (node.dirtyEpoch === 0) return refOf(node)
     assert(resident !== undefined, 'a changed page is resident')
     const pin = (node.pin ??= new PagePin(resident))
     pin.holders++
     this.pinnedBytes += bodyBytes
-    return { node, count, bodyBytes, pin }
+    return refOf(node, pin)
   }
 
   #ordered(pages: PageRef<K, P>[]): PageRef<K, P>[] {
@@ -176,10 +180,21 @@ export class TreeSnapshot<K, P extends Page<K>> {
     else pin.page.release?.()
   }
 
-  #pageOf({ node, count, bodyBytes, pin }: PageRef<K, P>): P {
+  #pageOf(ref: PageRef<K, P>): P {
+    return this.#inMemory(ref) ?? this.#readPage(ref)
+  }
+
+  #inMemory({ node, deltaBytes, pin }: PageRef<K, P>): P | undefined {
     if (pin !== undefined) return pin.page
-    if (node.resident !== undefined && this.#view.isUnchanged(node)) return node.resident
-    return decodePageOf(node, this.#view.read(Table.Pages, node.rowKey()), count, bodyBytes)
+    // As long as the page's own record stays the same, its delta only grows.
+    return this.#view.isUnchanged(node) && node.deltaBytes === deltaBytes ? node.resident : undefined
+  }
+
+  #readPage({ node, count, bodyBytes, deltaBytes, changes }: PageRef<K, P>): P {
+    const view = this.#view
+    const isStored = deltaBytes > 0 && changes === undefined
+    const all = isStored ? decodeDelta(node, view.read(Table.Pages, deltaKey(node)), deltaBytes) : changes
+    return decodePageOf(node, view.read(Table.Pages, node.rowKey()), count, bodyBytes, all)
   }
 
   /** Takes the next spans, as many as are fetched at a time, and has those fetched that are not in memory. */
@@ -197,9 +212,9 @@ export class TreeSnapshot<K, P extends Page<K>> {
       }
       spans.push(span)
       bytes += ref.bodyBytes
-      const { node, pin } = ref
-      const inMemory = pin !== undefined || (node.resident !== undefined && this.#view.isUnchanged(node))
-      if (!inMemory) keys.push(node.rowKey())
+      if (this.#inMemory(ref) !== undefined) continue
+      keys.push(ref.node.rowKey())
+      if (ref.deltaBytes > 0 && ref.changes === undefined) keys.push(deltaKey(ref.node))
     }
     return { spans, ready: keys.length === 0 ? undefined : this.#view.fetch(Table.Pages, keys) }
   }
@@ -256,8 +271,11 @@ export class TreeSnapshot<K, P extends Page<K>> {
     assert(twin !== undefined, 'a block without pages was clean')
     const isLive = live.body !== undefined && this.#view.isUnchanged(live)
     const body = isLive ? live.body! : twin.decodeRow(this.#view.read(Table.Blocks, twin.rowKey()))
-    return this.#ordered(
-      body.nodes.map(node => ({ node, count: node.count, bodyBytes: node.bodyBytes, pin: undefined })),
-    )
+    return this.#ordered(body.nodes.map(node => refOf(node)))
   }
+}
+
+function refOf<K, P extends Page<K>>(node: PageNode<K, P>, pin?: PagePin<P>): PageRef<K, P> {
+  const { count, bodyBytes, deltaBytes, delta } = node
+  return { node, count, bodyBytes, deltaBytes, changes: delta?.changes, pin }
 }

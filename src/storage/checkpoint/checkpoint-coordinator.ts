@@ -57,12 +57,19 @@ export interface CoordinatorParts extends CheckpointEvents {
   refreshReaders(): void
 }
 
+/** Of the effects that replay has read and not run yet. */
+export interface DeferredSizes {
+  readonly journalBytes: number
+  /** What they will make dirty. */
+  readonly dirtyBytes: number
+}
+
 const POLL_MS = 1000
 const DISK_POLL_MS = 200
 /** Too small for the free pages that long blocks leave unused. */
 const SMALL_RESERVE_BYTES = 8 << 20
 /** Between two polls. */
-const QUIET_RECORDS_MAX = 1000
+const QUIET_COMMANDS_MAX = 1000
 const MIB = 1 << 20
 /** The share of their memory limit at which changes start a checkpoint. */
 const DUE_RATIO = 0.8
@@ -91,7 +98,10 @@ export class CheckpointCoordinator {
   /** The journal's next sequence number and size at the last snapshot point. */
   #snapshotSequence: number
   #snapshotBytes = 0
-  #polledSequence = 0
+  /** Journal.commands at that point, at that of the last committed checkpoint, and at the last poll. */
+  #snapshotCommands: number
+  #committedCommands: number
+  #polledCommands = 0
   /** Set while replay waits for a checkpoint. */
   #replayPoint: ReplayPoint | undefined
   #closed = false
@@ -101,7 +111,7 @@ export class CheckpointCoordinator {
   constructor(parts: CoordinatorParts, position: StorePosition) {
     this.#parts = parts
     this.#position = this.#snapshotPosition = position
-    this.#snapshotSequence = position.sequence
+    this.#snapshotSequence = this.#snapshotCommands = this.#committedCommands = position.sequence
     this.checkpoints = new Checkpoints(this.#checkpointHost(), parts.dirty, parts.writer, parts.clock, parts.log)
     this.backlog = new Backlog(this.#backlogHost(), parts.onRelieved ?? (() => undefined))
     this.memory = new DirtyMemory(parts.dirty, parts.ids, parts.pageBytes, parts.packed)
@@ -120,10 +130,10 @@ export class CheckpointCoordinator {
     return this.#position
   }
 
-  /** Records in the journal that no committed checkpoint contains. */
-  get pendingRecords(): number {
-    const since = this.checkpoints.running ? this.#position.sequence : this.#snapshotSequence
-    return (this.#parts.sink.opened?.nextSequence ?? since) - since
+  /** Commands in the journal that no committed checkpoint contains. A replayed record counts as one. */
+  get pendingCommands(): number {
+    const since = this.checkpoints.running ? this.#committedCommands : this.#snapshotCommands
+    return (this.#parts.sink.opened?.commands ?? since) - since
   }
 
   /** Call once the journal is open. */
@@ -202,11 +212,10 @@ export class CheckpointCoordinator {
   }
 
   /** After a failure replay goes on without checkpoints: a full disk must not prevent startup. */
-  isDueInReplay(point: ReplayPoint, deferredBytes: number): boolean {
+  isDueInReplay(point: ReplayPoint, deferred: DeferredSizes): boolean {
     const { disk } = this.#parts
     if (!this.checkpoints.lastOk) return false
-    const journaled = point.bytes - this.#snapshotBytes
-    const growth = deferredBytes > 0 ? journaled + deferredBytes : this.#rowGrowth(journaled)
+    const growth = this.#rowGrowth(point.bytes - this.#snapshotBytes - deferred.journalBytes) + deferred.dirtyBytes
     if (this.memory.pinnedRatio(growth) >= 1 || (this.overflow >= 1 && this.#isDirty)) return true
     return this.memory.transactionRatio(growth, disk.treeBytes) >= 1
   }
@@ -290,10 +299,10 @@ export class CheckpointCoordinator {
   #isDue(): boolean {
     if (this.checkpoints.running || !this.checkpoints.lastOk) return false
     const { sink, cache } = this.#parts
-    const { nextSequence, bytes } = sink.journal
+    const { commands, bytes } = sink.journal
     if (this.#diskCost(bytes) >= this.#parts.disk.checkpointBytes || this.memoryRatio >= DUE_RATIO) return true
     const sizes = { bytesUsed: cache.bytesUsed, bytesMax: this.memory.limits.cacheTriggerBytes ?? cache.bytesMax }
-    const records = nextSequence - this.#snapshotSequence
+    const records = commands - this.#snapshotCommands
     return isTriggered(this.triggers, this.#changes, records, bytes, this.checkpoints, sizes)
   }
 
@@ -322,15 +331,15 @@ export class CheckpointCoordinator {
     checkpoints.startIfWanted()
   }
 
-  /** Packed records are replayed before clients are served. While writes pause, a checkpoint rewrites none in vain. */
+  /** A checkpoint shortens the replay, and while writes pause it rewrites no packed record in vain. */
   #isQuietAfterBurst(): boolean {
     const { sink, packed } = this.#parts
-    const { nextSequence } = sink.journal
-    const isQuiet = nextSequence - this.#polledSequence <= QUIET_RECORDS_MAX
-    this.#polledSequence = nextSequence
+    const { commands } = sink.journal
+    const isQuiet = commands - this.#polledCommands <= QUIET_COMMANDS_MAX
+    this.#polledCommands = commands
     const { replayRecords } = this.triggers
     if (!isQuiet || replayRecords === 0 || packed.dirtyBytes === 0 || this.checkpoints.running) return false
-    return nextSequence - this.#snapshotSequence >= replayRecords
+    return commands - this.#snapshotCommands >= replayRecords
   }
 
   #poll(): void {
@@ -377,6 +386,7 @@ export class CheckpointCoordinator {
     const extra = this.#parts.extraRows?.() ?? []
     onCut?.()
     this.#snapshotSequence = point?.sequence ?? sink.journal.nextSequence
+    this.#snapshotCommands = point?.sequence ?? sink.journal.commands
     this.#snapshotBytes = (point ?? sink.journal).bytes
     return [
       { table: Table.Meta, key: POSITION_KEY, value: encodePosition(this.#snapshotPosition) },
@@ -390,6 +400,7 @@ export class CheckpointCoordinator {
     this.#parts.refreshReaders()
     this.#parts.ids.committed()
     this.#position = this.#snapshotPosition
+    this.#committedCommands = this.#snapshotCommands
     if (journal === undefined) return
     const before = journal.bytes
     journal.contained(this.#position.sequence)

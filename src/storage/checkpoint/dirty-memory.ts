@@ -1,8 +1,10 @@
 // Estimates the memory that the changes since the last snapshot point need: on the main thread until they are clean,
 // and in the LMDB transaction that writes them.
 
+import { PageDelta } from '../btree/page-delta.js'
 import type { PackedStore } from '../packed/packed-store.js'
 import { Table, TABLE_COUNT } from '../row.js'
+import type { Row } from '../row.js'
 import type { DirtyRows } from './dirty-rows.js'
 import type { ObjectIds } from './object-ids.js'
 
@@ -35,6 +37,10 @@ export class DirtyMemory {
   #classified = 0
   /** Counted as dirty, but freed already and not written. */
   #deletedPageBytes = 0
+  /** Values that take whole pages, which LMDB does not keep for reuse. */
+  readonly #large = { count: 0, bytes: 0 }
+  /** They lie inside the pages that are copied. */
+  readonly #deltas = { count: 0, bytes: 0 }
   #snapshotPinnedBytes = 0
   #pinnedBytes = 0
 
@@ -50,6 +56,7 @@ export class DirtyMemory {
   reset(): void {
     this.#scattered.fill(0)
     this.#classified = this.#deletedPageBytes = 0
+    this.#large.count = this.#large.bytes = this.#deltas.count = this.#deltas.bytes = 0
     this.#snapshotPinnedBytes = this.#pinnedBytes
   }
 
@@ -70,11 +77,12 @@ export class DirtyMemory {
    * @param loadedBytes all data in memory, of which the changes are a part
    */
   transactionRatio(journaledBytes: number, treeBytes: readonly number[], loadedBytes = Infinity): number {
-    const records = Math.min(this.#recordBytes(journaledBytes), loadedBytes)
-    let copied = 0
+    const records = Math.max(Math.min(this.#recordBytes(journaledBytes), loadedBytes) - this.#deltas.bytes, 0)
+    let copied = Math.max(this.#dirty.deltaGrowth, 0) * (1 + PAGE_SLACK)
     for (let i = 0; i < TABLE_COUNT; i++) copied += Math.min(this.#scattered[i] * this.#pageBytes, treeBytes[i])
     const slack = Math.min(journaledBytes, records) * PAGE_SLACK
-    const small = Math.min(records + slack, this.#dirty.count * this.#pageBytes)
+    const smallCount = this.#dirty.count - this.#large.count - this.#deltas.count
+    const small = Math.min(Math.max(records - this.#large.bytes, 0) + slack, smallCount * this.#pageBytes)
     const { transactionBytes, retainedBytes = Infinity } = this.limits
     const all = copied + Math.max(records, small) + this.#packed.dirtyStoredBytes
     return Math.max(all / transactionBytes, (copied + small) / retainedBytes)
@@ -90,10 +98,19 @@ export class DirtyMemory {
     for (let i = this.#classified; i < count; i++) {
       const row = this.#dirty.at(i)!
       const { owner, table } = row
-      if (table === Table.Pages && row.removed) this.#deletedPageBytes += row.rowBytes()
+      if (table === Table.Pages) this.#classifyPage(row)
       // Keys begin with the id, so the records of new objects are appended to their tables.
       if (owner === undefined || !this.#ids.isNew(owner.id)) this.#scattered[table]++
     }
     this.#classified = count
+  }
+
+  #classifyPage(row: Row): void {
+    const bytes = row.rowBytes()
+    const kind = row instanceof PageDelta ? this.#deltas : bytes >= this.#pageBytes ? this.#large : undefined
+    if (row.removed) this.#deletedPageBytes += bytes
+    if (kind === undefined) return
+    kind.count++
+    if (!row.removed) kind.bytes += bytes
   }
 }

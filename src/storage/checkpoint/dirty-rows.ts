@@ -28,6 +28,8 @@ export class DirtyRows {
   epoch = 1
   /** Bytes of the rows touched in this epoch, roughly. */
   bytes = 0
+  /** What the deltas of pages have gained in this epoch. */
+  deltaGrowth = 0
   readonly writeBuffers = new WriteBuffers()
   #list = new LongList<Row>()
   /** The cut whose rows are not all encoded yet. */
@@ -52,6 +54,11 @@ export class DirtyRows {
     markDirty(row, this.epoch)
     this.bytes += row.rowBytes()
     this.#list.push(row)
+  }
+
+  /** As Rows.capture. */
+  capture(row: Row): void {
+    this.#encoding?.capture(row)
   }
 
   /** As Rows.touchNew. */
@@ -81,7 +88,7 @@ export class DirtyRows {
     const cut = new Cut(this.epoch, this.#list, this.bytes)
     this.epoch++
     this.#list = new LongList()
-    this.bytes = 0
+    this.bytes = this.deltaGrowth = 0
     this.#encoding = cut
     return cut
   }
@@ -146,7 +153,8 @@ export class Cut {
 
   /** Encodes a row of this cut now, because it is about to change. */
   capture(row: Row): void {
-    if (row.dirtyEpoch !== this.epoch || row.capturedEpoch === this.epoch || this.isMoot(row)) return
+    const isTaken = row.capturedEpoch === this.epoch || row.capturedEpoch <= FIRST_IMAGE
+    if (row.dirtyEpoch !== this.epoch || isTaken || this.isMoot(row)) return
     row.capturedEpoch = FIRST_IMAGE - this.#captured.push(row.removed ? undefined : this.#kept(row.imageRow()))
   }
 

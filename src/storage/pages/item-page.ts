@@ -4,7 +4,6 @@
 // as waste until the page moves to a new buffer. On disk the items lie in key order without waste.
 // Beside each offset stands the key's prefix: the bytes behind those that all keys of the page begin with. A search
 // goes over these, which lie side by side, and looks at a key only where prefixes are equal.
-// Used by: types/. Uses: item-bytes.
 
 import { assert } from '../../base/assert.js'
 import { copyBytes } from '../../base/copy-bytes.js'
@@ -28,6 +27,9 @@ import {
   valueOffset,
   type Content,
 } from './item-bytes.js'
+import { applyItemChanges } from './item-changes.js'
+import { addPrefix, newFilter } from './key-filter.js'
+import type { KeyFilter } from './key-filter.js'
 import { PAGE_KIND, type Page, type PageCodec } from './page.js'
 import { bodyBytesFilling } from './page-row.js'
 
@@ -228,9 +230,21 @@ export class ItemPage implements Page<Buffer> {
     return this.#bytes.readDoubleBE(valueOffset(this.#bytes, this.#offset(index)))
   }
 
-  /** Writes a number over a value that numberAt() gives, and that nobody was handed a view of. */
-  putNumber(index: number, value: number): void {
-    this.#bytes.writeDoubleBE(value, valueOffset(this.#bytes, this.#offset(index)))
+  /** What the item takes in the body. */
+  bytesAt(index: number): number {
+    const at = this.#offset(index)
+    return itemEnd(this.#bytes, at) - at
+  }
+
+  keyFilter(): KeyFilter {
+    const filter = newFilter(this.#skip)
+    for (let i = 0; i < this.count; i++) addPrefix(filter, this.#places[i * WORDS])
+    return filter
+  }
+
+  /** Makes room for `bytes` of further items at once. */
+  reserve(bytes: number): void {
+    if (this.#used + bytes > this.#bytes.length) this.#rewrite(bytes)
   }
 
   get(key: Buffer): Buffer | undefined {
@@ -263,7 +277,9 @@ export class ItemPage implements Page<Buffer> {
     else this.#sharesLess()
   }
 
-  replace(index: number, value: Content): void {
+  /** @param inPlace `value` is bytes of the same length, and nobody was given a view of the old one */
+  replace(index: number, value: Content, inPlace = false): void {
+    if (inPlace) return void this.#bytes.set(value as Buffer, valueOffset(this.#bytes, this.#offset(index)))
     const key = this.keyAt(index)
     this.#waste(index)
     this.count-- // the item must not be carried along should the bytes move
@@ -531,5 +547,8 @@ export function itemCodec(kind: number = PAGE_KIND.items): PageCodec<Buffer, Ite
     separator: shortestAbove,
     empty: () => new ItemPage(NO_BYTES, 0),
     decode: (body, count) => ItemPage.decode(body, count),
+    applyChanges: applyItemChanges,
+    // Only keys that begin with a hash have prefixes that tell them apart.
+    filterOf: kind === PAGE_KIND.fields ? page => page.keyFilter() : undefined,
   }
 }

@@ -77,6 +77,11 @@ function putHead(value: Buffer, kind: number, count: number, bodyBytes: number):
   value.writeUInt32BE(bodyBytes, PAGE_HEADER.BODY_BYTES)
 }
 
+/** What the header of a page with a delta claims; undefined without a header. */
+export function countIn(value: Buffer | undefined): number | undefined {
+  return value !== undefined && value.length >= PAGE_HEADER.BODY ? value.readUInt32BE(PAGE_HEADER.COUNT) : undefined
+}
+
 /**
  * The body of the row `value`, a view of it.
  * @param what names the row in errors

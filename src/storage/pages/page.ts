@@ -3,6 +3,7 @@
 // lists).
 
 import type { PageArena } from '../cache/page-arena.js'
+import type { KeyFilter } from './key-filter.js'
 import type { PageImage } from './page-row.js'
 
 /** Page kinds on disk. Frozen: add, never change. */
@@ -12,6 +13,8 @@ export const PAGE_KIND = {
   groupPel: 2,
   consumerPel: 3,
   macroNodes: 4,
+  /** Changes of a page of any kind. */
+  delta: 5,
   items: 16,
   /** Fields of a hash, members of a set or sorted set, by hash. */
   fields: 17,
@@ -89,6 +92,10 @@ export interface PageCodec<K, P extends Page<K>> {
    * @throws CorruptionError when the body contradicts itself
    */
   decode(body: Buffer, count: number): P
+  /** Present when pages may have deltas; their summary must then be 0. @throws CorruptionError */
+  readonly applyChanges?: (page: P, changes: Buffer) => void
+  /** What stays in memory of a page that is evicted. */
+  readonly filterOf?: ((page: P) => KeyFilter) | undefined
 }
 
 /** True when a page that begins at `key` may follow one that begins at `before`. */

@@ -16,6 +16,7 @@ import { lastingBytes } from './lasting-bytes.js'
 import { PAGE_KIND, type Page, type PageCodec } from './page.js'
 import { bodyBytesFilling, PageImage } from './page-row.js'
 import { streamIdKey } from './stream-id-key.js'
+import { applyWireChanges } from './wire-changes.js'
 import { ENTRY_HEADER_BYTES_MAX, EntryCursor, putEntryHeader } from './wire-entry.js'
 import { WireIndex } from './wire-index.js'
 
@@ -297,4 +298,5 @@ export const wireCodec: PageCodec<StreamId, WirePage> = {
     if (count === 0 || body.length === 0) throw new CorruptionError('wire page without entries')
     return new WirePage(body, count)
   },
+  applyChanges: applyWireChanges,
 }

@@ -1,6 +1,12 @@
 // The journal as the executor sees it. An effect is a command in its deterministic form, kept as the RESP array that a
-// client would have sent ('*3\r\n$4\r\nXDEL\r\n…'); replaying a data folder means running those commands again.
-// One record holds all effects of one command, transaction or script: replayed whole or not at all.
+// client would have sent ('*3\r\n$4\r\nXDEL\r\n…'); replaying a data directory means running those commands again.
+// All effects of one command, transaction or script are in one record, which is replayed whole or not at all.
+
+import type { BulkValue, EncodedArguments } from '../../base/bulk.js'
+import type { StreamId } from '../../base/stream-id.js'
+
+/** One argument of an effect, or several. Strings are latin1. */
+export type EffectArgument = BulkValue | StreamId | EncodedArguments | readonly BulkValue[]
 
 /** What must be known of those who bring the bytes of a command in records of their own before it. */
 export interface Staging {
@@ -12,31 +18,27 @@ export interface Staging {
 
 export interface EffectSink {
   /** Undefined where a command must have all its bytes: others than the journal read it. */
-  readonly staging?: Staging | undefined
+  readonly usableStaging?: Staging | undefined
   /** Makes room for `bytes` of further effects; absent in a sink without limits. @throws ReplyError when it cannot */
   reserve?(bytes: number): void
-  /** Opens a record; effects until `end` belong together. `nowMs` is the frozen clock of the command. */
-  begin(nowMs: number): void
-  /** Adds an effect: one command as a complete RESP array in `bytes[from, to)`, which are copied. */
-  add(database: number, bytes: Buffer, from: number, to: number): void
-  /** Adds an effect from its arguments. Strings are latin1. */
-  addArguments(database: number, args: readonly (Buffer | string | number | bigint)[]): void
   /**
-   * Adds an effect that is `bytes[from, to)` (a complete RESP array) with the bytes in [cutFrom, cutTo) replaced by
-   * `piece` (itself a whole bulk string or several); for XADD, whose `*` becomes an ID. The argument count is the same.
+   * Effects until `end` belong together.
+   * @param nowMs the frozen clock of the command
+   * @param mayShare whether the record may also hold other commands that allow it
    */
-  addSpliced(
-    database: number,
-    bytes: Buffer,
-    from: number,
-    to: number,
-    cutFrom: number,
-    cutTo: number,
-    piece: Buffer,
-    pieceBytes: number,
-  ): void
-  /** Closes the record. A record without effects leaves nothing behind. */
+  begin(nowMs: number, mayShare?: boolean): void
+  /** The arguments are copied. */
+  add(database: number, args: readonly EffectArgument[]): void
+  /** Without effects nothing is left behind. */
   end(): void
-  /** Gives up the open record: nothing of it is written. */
+  /** Nothing since `begin` is written. */
+  abandon(): void
+}
+
+/** Sees each effect as it is recorded. */
+export interface EffectObserver {
+  /** @param command its own copy @param isRemoval a DEL that no client sent, as for an expired key */
+  effect(database: number, command: Buffer, nowMs: number, isRemoval: boolean): void
+  end(): void
   abandon(): void
 }

@@ -1,19 +1,22 @@
 // Codec of journal records. RecordBuffer builds them one behind the other in one growing buffer, so that a tick's
 // records leave with one write; readRecord reads one back. The layout is drawn in docs/format/journal.md.
-// Used by: journal.ts, recovery.ts.
 //
 // Invariants of RecordBuffer: (1) bytes[0, used) are whole records except for their checksums, which the write fills
-// in;
-// (2) an open record lies behind them and is forgotten by abandon(); (3) sequence numbers are gapless.
+// in; (2) the effects since begin() or reopen() lie behind them, and only end() makes a header count them; (3) sequence
+// numbers are gapless.
 
 import { isAllocationFailure } from '../../base/allocation.js'
 import { assert } from '../../base/assert.js'
-import { bulkBytesMax, putBulk } from '../../base/bulk.js'
+import { bulkBytesMax, EncodedArguments, putBulk } from '../../base/bulk.js'
+import type { BulkValue } from '../../base/bulk.js'
 import { copyIntoView, viewOf } from '../../base/copy-bytes.js'
 import { putHeader } from '../../base/decimal.js'
 import { ReplyError, replyErrors } from '../../base/errors.js'
+import { ID_BULK_BYTES_MAX, putIdBulk } from '../../base/id-bulk.js'
+import type { StreamId } from '../../base/stream-id.js'
 import { crc32c } from '../../native/crc32c.js'
 import { RECORD } from '../../native/journal-write.js'
+import type { EffectArgument } from './effects.js'
 import { SEGMENT_VERSION } from './journal-segment.js'
 
 /** Offsets inside one effect of a record. On disk, so frozen. */
@@ -30,6 +33,9 @@ export const EFFECTS_BYTES_MAX = 2000 << 20
 export const EFFECTS_TOO_LARGE = 'ERR the writes of one command, transaction or script may not exceed 2000 MiB'
 /** Allocated beyond a reservation, for headers, settings and rewritten arguments. */
 const RESERVE_SLACK_BYTES = 4096
+/** A longer record takes no further command: a replica applies a record without a break. */
+const SHARED_BYTES_MAX = 8192
+const NOT_SHARED = -1
 const TWO_32 = 4294967296
 const MULTI_BULK = 42 // '*'
 /** A kind, a count, a line end. */
@@ -55,9 +61,13 @@ export class RecordBuffer {
   #view = viewOf(this.bytes)
   /** End of the whole records. */
   used = 0
-  /** Start of the open record's header is `used`; this is its end so far. 0 when none is open. */
+  /** The header of the open record, or of the last one. */
+  #start = 0
+  /** The end of the open record so far; 0 when none is open. */
   #at = 0
   #effects = 0
+  /** The clock of the record at #start, if it may take further commands. */
+  #sharedMs = NOT_SHARED
   /** An effect did not fit: the open record is incomplete and must not be written. */
   #overflowed = false
 
@@ -65,7 +75,11 @@ export class RecordBuffer {
     return this.#at !== 0
   }
 
-  /** The size of the open record so far. */
+  get isReopened(): boolean {
+    return this.#start < this.used
+  }
+
+  /** What was added since begin() or reopen(). */
   get openBytes(): number {
     return this.#at === 0 ? 0 : this.#at - this.used
   }
@@ -86,9 +100,10 @@ export class RecordBuffer {
     }
   }
 
-  begin(sequence: number, nowMs: number): void {
+  begin(sequence: number, nowMs: number, mayShare = false): void {
     assert(this.#at === 0, 'a journal record is open already')
-    const start = this.used
+    const start = (this.#start = this.used)
+    this.#sharedMs = mayShare ? nowMs : NOT_SHARED
     this.#reserve(start, RECORD.BODY)
     const view = this.#view
     view.setUint32(start + RECORD.SEQUENCE, sequence >>> 0, true)
@@ -100,47 +115,50 @@ export class RecordBuffer {
     this.#overflowed = false
   }
 
-  add(database: number, bytes: Buffer, from: number, to: number): void {
-    this.#openEffect(database, to - from)
-    this.#copy(bytes, from, to)
+  /** Continues the last record, which must not be written yet. False unless it is short, shared and of this time. */
+  reopen(nowMs: number): boolean {
+    const bytes = this.used - this.#start
+    if (nowMs !== this.#sharedMs || bytes <= 0 || bytes > SHARED_BYTES_MAX) return false
+    assert(this.#at === 0, 'a journal record is open already')
+    this.#at = this.used
+    this.#effects = 0
+    this.#overflowed = false
+    return true
   }
 
-  addSpliced(
-    database: number,
-    bytes: Buffer,
-    from: number,
-    to: number,
-    cutFrom: number,
-    cutTo: number,
-    piece: Buffer,
-    pieceBytes: number,
-  ): void {
-    this.#openEffect(database, to - from - (cutTo - cutFrom) + pieceBytes)
-    this.#copy(bytes, from, cutFrom)
-    this.#copy(piece, 0, pieceBytes)
-    this.#copy(bytes, cutTo, to)
-  }
-
-  addArguments(database: number, args: readonly (Buffer | string | number | bigint)[]): void {
-    const lengthAt = this.#at + EFFECT.LENGTH
-    this.#openEffect(database, 0)
-    const from = this.#at
+  /** Returns where the effect's command begins. */
+  add(database: number, args: readonly EffectArgument[]): number {
+    assert(this.#at !== 0, 'no journal record is open')
+    const from = this.#at + EFFECT.BODY
     this.#reserve(from, HEADER_BYTES_MAX)
-    this.#at = putHeader(this.bytes, from, MULTI_BULK, args.length)
+    this.#at = putHeader(this.bytes, from, MULTI_BULK, argumentCount(args))
     for (let i = 0; i < args.length; i++) {
-      this.#reserve(this.#at, bulkBytesMax(args[i]))
-      this.#at = putBulk(this.bytes, this.#at, args[i])
+      const arg = args[i]
+      if (arg instanceof EncodedArguments) this.#addEncoded(arg)
+      else if (typeof arg !== 'object' || arg instanceof Uint8Array) this.#addValue(arg)
+      else if (isList(arg)) for (let k = 0; k < arg.length; k++) this.#addValue(arg[k])
+      else this.#addId(arg)
     }
-    this.#view.setUint32(lengthAt, this.#at - from, true)
+    this.#view.setUint32(from - EFFECT.BODY + EFFECT.DATABASE, database, true)
+    this.#view.setUint32(from - EFFECT.BODY + EFFECT.LENGTH, this.#at - from, true)
+    this.#effects++
+    return from
   }
 
-  /** True when the record had effects and is kept. */
+  /** A copy of the open record from `from` on. */
+  copyFrom(from: number): Buffer {
+    return Buffer.from(this.bytes.subarray(from, this.#at))
+  }
+
+  /** True when effects were added and are kept. */
   end(): boolean {
     assert(this.#at !== 0, 'no journal record is open')
     const kept = this.#effects > 0 && !this.#overflowed
     if (kept) {
-      this.#view.setUint32(this.used + RECORD.LENGTH, this.#at - this.used, true)
-      this.#view.setUint32(this.used + RECORD.EFFECTS, this.#effects, true)
+      const start = this.#start
+      const earlier = this.isReopened ? this.#view.getUint32(start + RECORD.EFFECTS, true) : 0
+      this.#view.setUint32(start + RECORD.LENGTH, this.#at - start, true)
+      this.#view.setUint32(start + RECORD.EFFECTS, earlier + this.#effects, true)
       this.used = this.#at
     }
     this.#at = 0
@@ -160,29 +178,33 @@ export class RecordBuffer {
     this.bytes.copy(target.bytes, target.used, from, this.used)
     target.used += length
     this.used = from
+    this.#sharedMs = target.#sharedMs = NOT_SHARED
   }
 
   /** Forgets the whole records; an open one must not exist. */
   clear(): void {
     assert(this.#at === 0, 'a journal record is open')
     this.used = 0
+    this.#sharedMs = NOT_SHARED
     if (this.bytes.length > BUFFER_BYTES_KEPT_MAX) {
       this.bytes = Buffer.allocUnsafeSlow(BUFFER_BYTES_START)
       this.#view = viewOf(this.bytes)
     }
   }
 
-  #openEffect(database: number, length: number): void {
-    assert(this.#at !== 0, 'no journal record is open')
-    this.#reserve(this.#at, EFFECT.BODY + length)
-    this.#view.setUint32(this.#at + EFFECT.DATABASE, database, true)
-    this.#view.setUint32(this.#at + EFFECT.LENGTH, length, true)
-    this.#at += EFFECT.BODY
-    this.#effects++
+  #addEncoded({ bytes, from, to }: EncodedArguments): void {
+    this.#reserve(this.#at, to - from)
+    this.#at = copyIntoView(bytes, from, to, this.bytes, this.#view, this.#at)
   }
 
-  #copy(source: Buffer, from: number, to: number): void {
-    this.#at = copyIntoView(source, from, to, this.bytes, this.#view, this.#at)
+  #addValue(value: BulkValue): void {
+    this.#reserve(this.#at, bulkBytesMax(value))
+    this.#at = putBulk(this.bytes, this.#at, value)
+  }
+
+  #addId(id: StreamId): void {
+    this.#reserve(this.#at, ID_BULK_BYTES_MAX)
+    this.#at = putIdBulk(this.bytes, this.#at, id, this.#view)
   }
 
   #reserve(at: number, more: number): void {
@@ -208,6 +230,17 @@ export class RecordBuffer {
   }
 }
 
+const isList = Array.isArray as (arg: EffectArgument) => arg is readonly BulkValue[]
+
+function argumentCount(args: readonly EffectArgument[]): number {
+  let count = 0
+  for (let i = 0; i < args.length; i++) {
+    const arg = args[i]
+    count += arg instanceof EncodedArguments ? arg.count : isList(arg) ? arg.length : 1
+  }
+  return count
+}
+
 /**
  * Length of the good record at `at`, or 0 when there is none: cut short, wrong checksum, or lengths that do not fit.
  */
@@ -220,6 +253,15 @@ export function recordBytesAt(bytes: Buffer, at: number): number {
 
 export function sequenceAt(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at + RECORD.SEQUENCE) + bytes.readUInt32LE(at + RECORD.SEQUENCE + 4) * TWO_32
+}
+
+export function nowMsAt(bytes: Buffer, at: number): number {
+  return bytes.readUInt32LE(at + RECORD.NOW_MS) + bytes.readUInt32LE(at + RECORD.NOW_MS + 4) * TWO_32
+}
+
+/** Where the effect at `at` ends. */
+export function effectEnd(bytes: Buffer, at: number): number {
+  return at + EFFECT.BODY + bytes.readUInt32LE(at + EFFECT.LENGTH)
 }
 
 /** The record at `at`, whose checksum holds; undefined when its effects do not fill it exactly. Slices, not copies. */
@@ -243,6 +285,5 @@ export function readRecord(
     effects.push({ database, bytes: bytes.subarray(from, position) })
   }
   if (position !== end) return undefined
-  const nowMs = bytes.readUInt32LE(at + RECORD.NOW_MS) + bytes.readUInt32LE(at + RECORD.NOW_MS + 4) * TWO_32
-  return { version, sequence: sequenceAt(bytes, at), nowMs, effects }
+  return { version, sequence: sequenceAt(bytes, at), nowMs: nowMsAt(bytes, at), effects }
 }

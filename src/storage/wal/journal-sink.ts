@@ -1,53 +1,47 @@
 // The sink for effects. It exists before the journal does, which opens for writing only after replay.
 
 import { assert } from '../../base/assert.js'
-import type { EffectSink, Staging } from './effects.js'
-import { Journal } from './journal.js'
+import type { EffectArgument, EffectObserver, EffectSink, Staging } from './effects.js'
+import type { Journal } from './journal.js'
 
 export class JournalSink implements EffectSink {
   readonly staging: Staging = { cuts: 0, holders: 0 }
   /** Undefined until replay has ended. */
-  opened: Journal | undefined
+  opened: Journal | undefined = undefined
+  observer: EffectObserver | undefined = undefined
+  #nowMs = 0
 
   get journal(): Journal {
     assert(this.opened !== undefined, 'the journal is not open: replay() comes first')
     return this.opened
   }
 
+  get usableStaging(): Staging | undefined {
+    return this.observer === undefined ? this.staging : undefined
+  }
+
   reserve(bytes: number): void {
-    this.journal.reserve(bytes)
+    this.journal.records.reserve(bytes)
   }
 
-  begin(nowMs: number): void {
-    this.journal.begin(nowMs)
+  begin(nowMs: number, mayShare = false): void {
+    this.journal.begin(nowMs, mayShare)
+    if (this.observer !== undefined) this.#nowMs = nowMs
   }
 
-  add(database: number, bytes: Buffer, from: number, to: number): void {
-    this.journal.add(database, bytes, from, to)
-  }
-
-  addArguments(database: number, args: readonly (Buffer | string | number | bigint)[]): void {
-    this.journal.addArguments(database, args)
-  }
-
-  addSpliced(
-    database: number,
-    bytes: Buffer,
-    from: number,
-    to: number,
-    cutFrom: number,
-    cutTo: number,
-    piece: Buffer,
-    pieceBytes: number,
-  ): void {
-    this.journal.addSpliced(database, bytes, from, to, cutFrom, cutTo, piece, pieceBytes)
+  add(database: number, args: readonly EffectArgument[]): void {
+    const { records } = this.journal
+    const from = records.add(database, args)
+    this.observer?.effect(database, records.copyFrom(from), this.#nowMs, args.length === 2 && args[0] === 'DEL')
   }
 
   end(): void {
     this.journal.end()
+    this.observer?.end()
   }
 
   abandon(): void {
-    this.journal.abandon()
+    this.journal.records.abandon()
+    this.observer?.abandon()
   }
 }

@@ -6,7 +6,7 @@
 // Invariants:
 // (1) sequence numbers on the disk are gapless from the checkpoint's position on;
 // (2) acknowledgements leave in the order of their ticks, and in `always` never before the sync that covers them;
-// (3) in `always` every record that is not known to be on the device is in #syncing or #records: after a failed sync
+// (3) in `always` every record that is not known to be on the device is in #syncing or `records`: after a failed sync
 //     the kernel may have dropped the pages, so they are written again, to a new segment, before anything is
 //     acknowledged;
 // (4) while `writeFault` is set, ticks that recorded something stay unacknowledged; they are retried until it works.
@@ -16,7 +16,6 @@ import type { Clock } from '../../base/clock.js'
 import type { Log } from '../../base/log.js'
 import { Acknowledgements } from './acknowledgements.js'
 import type { Done } from './acknowledgements.js'
-import type { EffectSink } from './effects.js'
 import { newEpoch, withEpoch } from './history.js'
 import type { Epoch, History } from './history.js'
 import { RecordBuffer, sequenceAt } from './journal-record.js'
@@ -52,7 +51,7 @@ const SYNCS_PER_MARK = 32
 const RETRY_MS_MIN = 100
 const RETRY_MS_MAX = 1000
 
-export class Journal implements EffectSink {
+export class Journal {
   /** The epoch of the next record, and the history that ends with it. */
   epoch: Epoch
   history: History
@@ -63,15 +62,17 @@ export class Journal implements EffectSink {
   writeFault: string | undefined = undefined
   /** Syncs that succeeded. */
   syncs = 0
+  /** As nextSequence, but goes up for each command, also when it shares a record. */
+  commands: number
+  /** Records of this tick, and in `always` those of earlier ticks that the running sync does not cover. */
+  records = new RecordBuffer()
 
   readonly #log: Log
   readonly #onRecordsLost: () => void
   readonly #segments: SegmentChain
   readonly #waiting = new Acknowledgements()
   readonly #group: SyncGroup
-  /** Records of this tick, and in `always` those of earlier ticks that the running sync does not cover. */
-  #records = new RecordBuffer()
-  /** How much of #records is written. */
+  /** How much of `records` is written. */
   #written = 0
   /** In `always`: the records that the running sync, or one that failed, is to cover. */
   #syncing = new RecordBuffer()
@@ -99,7 +100,7 @@ export class Journal implements EffectSink {
     this.#segments.retain = options.retain
     this.#group = new SyncGroup(options.clock, () => this.#syncForWaiting())
     this.policy = options.policy
-    this.nextSequence = options.nextSequence
+    this.nextSequence = this.commands = options.nextSequence
     this.#sequenceAtCommit = options.nextSequence
   }
 
@@ -131,48 +132,26 @@ export class Journal implements EffectSink {
 
   // --- recording
 
-  reserve(bytes: number): void {
-    this.#records.reserve(bytes)
-  }
-
-  begin(nowMs: number): void {
-    this.#records.begin(this.nextSequence, nowMs)
-  }
-
-  add(database: number, bytes: Buffer, from: number, to: number): void {
-    this.#records.add(database, bytes, from, to)
-  }
-
-  addArguments(database: number, args: readonly (Buffer | string | number | bigint)[]): void {
-    this.#records.addArguments(database, args)
-  }
-
-  addSpliced(
-    database: number,
-    bytes: Buffer,
-    from: number,
-    to: number,
-    cutFrom: number,
-    cutTo: number,
-    piece: Buffer,
-    pieceBytes: number,
-  ): void {
-    this.#records.addSpliced(database, bytes, from, to, cutFrom, cutTo, piece, pieceBytes)
+  /** @param mayShare see EffectSink */
+  begin(nowMs: number, mayShare = false): void {
+    // A record of this tick is not written yet, unless a retry after a fault has taken it along.
+    const isLastUnwritten = this.nextSequence !== this.#sequenceAtCommit && this.records.used > this.#written
+    const mayJoin = mayShare && isLastUnwritten && this.writeFault === undefined
+    if (!mayJoin || !this.records.reopen(nowMs)) this.records.begin(this.nextSequence, nowMs, mayShare)
   }
 
   end(): void {
-    if (this.#records.end()) this.nextSequence++
-  }
-
-  abandon(): void {
-    this.#records.abandon()
+    const { isReopened } = this.records
+    if (!this.records.end()) return
+    this.commands++
+    if (!isReopened) this.nextSequence++
   }
 
   // --- the end of a tick
 
   /** True when everything recorded was committed: the state in memory is that before record `nextSequence`. */
   get betweenTicks(): boolean {
-    return !this.#records.open && this.#sequenceAtCommit === this.nextSequence
+    return !this.records.open && this.#sequenceAtCommit === this.nextSequence
   }
 
   /**
@@ -181,7 +160,7 @@ export class Journal implements EffectSink {
    */
   commit(done: Done, clients = 1): void {
     const recorded = this.nextSequence !== this.#sequenceAtCommit
-    const bytes = this.#records.used - this.#written
+    const bytes = this.records.used - this.#written
     this.#sequenceAtCommit = this.nextSequence
     // A tick that only read may have read what is not durable yet, and its replies may follow others: it queues as
     // well.
@@ -214,20 +193,20 @@ export class Journal implements EffectSink {
     })
   }
 
-  /** Brings #records to the current segment. False (and a fault) when that failed; then all is as before. */
+  /** Brings `records` to the current segment. False (and a fault) when that failed; then all is as before. */
   #write(): boolean {
     try {
-      this.#segments.write(this.#records, this.#written)
+      this.#segments.write(this.records, this.#written)
     } catch (error) {
       this.#fail('Errors writing to the journal', error)
       return false
     }
     if (this.policy === 'always') {
       this.#segments.writeAhead()
-      this.#written = this.#records.used
+      this.#written = this.records.used
       return true
     }
-    this.#records.clear()
+    this.records.clear()
     this.#written = 0
     this.#unretained = true
     this.#segments.reserveAhead()
@@ -236,8 +215,8 @@ export class Journal implements EffectSink {
   }
 
   #firstUnwritten(): number {
-    if (this.#records.used === this.#written) return this.nextSequence
-    return sequenceAt(this.#records.bytes, this.#written)
+    if (this.records.used === this.#written) return this.nextSequence
+    return sequenceAt(this.records.bytes, this.#written)
   }
 
   // --- syncing
@@ -283,21 +262,21 @@ export class Journal implements EffectSink {
   }
 
   #swapBuffers(): void {
-    const records = this.#records
+    const records = this.records
     // After a failed sync both hold records that the new segment has, those of #syncing first.
     if (this.#syncing.used > 0) return this.#joinBuffers()
-    this.#records = this.#syncing
+    this.records = this.#syncing
     this.#syncing = records
     // A sync may start in the middle of a tick, whose records are not written yet.
-    records.moveTail(this.#written, this.#records)
+    records.moveTail(this.#written, this.records)
     this.#written = 0
   }
 
   #joinBuffers(): void {
     const tail = new RecordBuffer()
-    this.#records.moveTail(this.#written, tail)
-    this.#records.moveTail(0, this.#syncing)
-    this.#records = tail
+    this.records.moveTail(this.#written, tail)
+    this.records.moveTail(0, this.#syncing)
+    this.records = tail
     this.#written = 0
   }
 
@@ -345,12 +324,12 @@ export class Journal implements EffectSink {
   #retry(): void {
     try {
       if (this.#relocate) this.#startAfresh()
-      else this.#segments.write(this.#records, this.#written)
+      else this.#segments.write(this.records, this.#written)
     } catch (error) {
       this.#fail('Errors writing to the journal', error)
       return
     }
-    this.#written = this.#records.used
+    this.#written = this.records.used
     this.#waiting.heldWritten()
     // Only a sync proves that the device takes writes again, whatever the policy.
     this.#startSync()
@@ -358,12 +337,12 @@ export class Journal implements EffectSink {
 
   /** After a failed sync: gives up the segments it concerned, and writes what memory has of them to a new one. */
   #startAfresh(): void {
-    const older = this.#syncing.used > 0 ? this.#syncing : this.#records
+    const older = this.#syncing.used > 0 ? this.#syncing : this.records
     const first = older.used > 0 ? sequenceAt(older.bytes, 0) : this.nextSequence
     // Segments with older records keep their tails; recovery stops reading them where the new one begins.
     this.#segments.abandon(first)
     this.#segments.write(this.#syncing, 0)
-    this.#segments.write(this.#records, 0)
+    this.#segments.write(this.records, 0)
     this.#relocate = false
   }
 
@@ -402,7 +381,7 @@ export class Journal implements EffectSink {
   #startEmpty(): void {
     this.#segments.rotate()
     this.#segments.deleteBelow(this.nextSequence, this.nextSequence)
-    this.#records.clear()
+    this.records.clear()
     this.#syncing.clear()
     this.#written = 0
     this.#relocate = false
@@ -419,12 +398,12 @@ export class Journal implements EffectSink {
 
   /** Bytes recorded and not yet written. */
   get bufferedBytes(): number {
-    return this.#records.used - this.#written
+    return this.records.used - this.#written
   }
 
   /** What the running command has recorded so far, which is not part of `bufferedBytes` yet. */
   get openBytes(): number {
-    return this.#records.openBytes
+    return this.records.openBytes
   }
 
   get segmentCount(): number {

@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path'
 import { isOutOfSpace, syncPath, withFile } from '../../base/durable-file.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import type { Log } from '../../base/log.js'
-import { INDEXED, indexRecords, NO_SUBJECT } from '../../native/journal-index.js'
+import { intactRecordBytes } from '../../native/journal-verify.js'
 import { beginWriteBack, RECORD } from '../../native/journal-write.js'
 import { mappedFile } from '../../native/mapped-file.js'
 import { continues, withEpoch } from './history.js'
@@ -50,12 +50,8 @@ export interface ReplayPoint {
 }
 
 type Apply = (record: JournalRecord) => void
-/**
- * Is offered the sound record at `at`, which has one effect, in place of Apply; true when it sees to the record.
- * @param bytes its segment, which may be kept
- * @param subject see native/journal-index; of this segment only
- */
-export type Postpone = (bytes: Buffer, at: number, subject: number) => boolean
+/** Takes the place of Apply for the verified record at `at` of a long segment, whose bytes it may keep. */
+export type ApplyInPlace = (segment: Buffer, at: number) => void
 type Warnings = Pick<Log, 'warning'>
 
 /** What recovery does to files. A check hands in one that does nothing. */
@@ -101,11 +97,11 @@ const MENDING: Mending = {
 
 /** Records between two steps of a recovery. */
 const RECORDS_PER_STEP = 64
-const BYTES_PER_STEP = 1 << 20
-/** The index takes memory for each record; those beyond it are verified one by one. */
-const INDEXED_BYTES_MAX = 128 << 20
+const BYTES_PER_STEP = 32 << 10
+/** At once: they are still in the processor's cache when they are replayed. */
+const VERIFIED_BYTES = 2 << 20
 /** Fewer take no time, and what is wrong with them had better refuse the start. */
-const POSTPONED_RECORDS_MIN = 1000
+const IN_PLACE_EFFECTS_MIN = 1000
 
 /**
  * As recoveryOf(), in one go.
@@ -142,7 +138,7 @@ export function* recoveryOf(
   start: ReplayStart,
   log: Warnings,
   apply: Apply,
-  postpone?: Postpone,
+  applyInPlace?: ApplyInPlace,
   mending = MENDING,
   knownSyncedTo?: number,
 ): Generator<ReplayPoint, Recovered, undefined> {
@@ -168,7 +164,7 @@ export function* recoveryOf(
   let bytesBefore = 0
   for (let i = 0; i < found.length; i++) {
     const reader = new SegmentReader(folder, found, i, log, mending, syncedTo, history)
-    for (const at of reader.read(position, apply, postpone)) {
+    for (const at of reader.read(position, apply, applyInPlace)) {
       yield { bytes: bytesBefore + at, sequence: reader.next, history: reader.history }
     }
     next = reader.next
@@ -241,7 +237,7 @@ class SegmentReader {
   }
 
   /** Gives the place of the next record now and then. */
-  *read(position: number, apply: Apply, postpone: Postpone | undefined): Generator<number, void, undefined> {
+  *read(position: number, apply: Apply, applyInPlace: ApplyInPlace | undefined): Generator<number, void, undefined> {
     const header = decodeSegmentHeader(this.#bytes)
     if (header === undefined) return this.#damagedAt(0, this.#first, position)
     if (header.version < 1 || header.version > SEGMENT_VERSION) {
@@ -256,23 +252,23 @@ class SegmentReader {
     const firstReplayed = Math.max(this.#first, position)
     let at = header.bytes
     let next = this.#first
-    const index = indexRecords(this.#bytes.subarray(0, INDEXED_BYTES_MAX), at, next)
+    const isCurrent = header.version === SEGMENT_VERSION
+    let verifiedTo = at
     let stepAt = at
-    const mayPostpone =
-      postpone !== undefined &&
-      header.version === SEGMENT_VERSION &&
-      index.length >= POSTPONED_RECORDS_MIN * INDEXED.WORDS
-    for (let word = 0; next < this.#limit; word += INDEXED.WORDS) {
-      const isKnown = word < index.length
-      const length = isKnown ? index[word + INDEXED.BYTES] : this.#soundBytesAt(at, next)
+    let effects = 0
+    while (next < this.#limit) {
+      if (isCurrent && at === verifiedTo) {
+        verifiedTo += intactRecordBytes(this.#bytes, at, next, VERIFIED_BYTES)
+        if (effects < IN_PLACE_EFFECTS_MIN) effects += effectCount(this.#bytes, at, verifiedTo)
+      }
+      const length = at < verifiedTo ? this.#bytes.readUInt32LE(at + RECORD.LENGTH) : this.#soundBytesAt(at, next)
       if (length === 0) return this.#damagedAt(at, next, position)
       if (next === firstReplayed && header.epoch !== undefined) this.#enter(header.epoch, next)
-      const subject = isKnown && next >= position ? index[word + INDEXED.SUBJECT] : NO_SUBJECT
-      if (!mayPostpone || subject === NO_SUBJECT || !postpone(this.#bytes, at, subject)) {
+      if (applyInPlace === undefined || at >= verifiedTo || effects < IN_PLACE_EFFECTS_MIN) {
         const record = readRecord(this.#bytes, at, length, header.version)
         if (record === undefined) return this.#damagedAt(at, next, position)
         if (next >= position) apply(record)
-      }
+      } else if (next >= position) applyInPlace(this.#bytes, at)
       at += length
       next++
       if (next === this.#limit || (next % RECORDS_PER_STEP !== 0 && at - stepAt < BYTES_PER_STEP)) continue
@@ -332,6 +328,14 @@ class SegmentReader {
     if (at === 0) this.#mending.remove(this.#path)
     else this.#mending.cut(this.#path, at)
   }
+}
+
+/** Of the verified records in bytes[from, to). */
+function effectCount(bytes: Buffer, from: number, to: number): number {
+  let count = 0
+  for (let at = from; at < to; at += bytes.readUInt32LE(at + RECORD.LENGTH))
+    count += bytes.readUInt32LE(at + RECORD.EFFECTS)
+  return count
 }
 
 /** A segment up to the end of its records. */

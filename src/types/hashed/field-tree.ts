@@ -1,5 +1,5 @@
 // The large form of a hash or set: ordered pages of items by (hash of the field, field). Every operation costs O(log
-// n); what is resident are descriptors and the pages the cache keeps. Used by: fields-value. Uses: pages, field-hash.
+// n); what is resident are descriptors and the pages the cache keeps.
 
 import { randomBytes } from 'node:crypto'
 import { assert } from '../../base/assert.js'
@@ -7,7 +7,7 @@ import { CorruptionError } from '../../base/errors.js'
 import { itemCodec } from '../../storage/pages/item-page.js'
 import type { ItemPage } from '../../storage/pages/item-page.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
-import { OrderedPages } from '../../storage/btree/ordered-pages.js'
+import { ItemPages } from '../../storage/btree/item-pages.js'
 import type { PageNode, Position } from '../../storage/btree/ordered-pages.js'
 import { PAGE_KIND } from '../../storage/pages/page.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
@@ -32,17 +32,17 @@ const number = Buffer.alloc(8)
 export class FieldTree implements Fields, Trees {
   readonly form = FORM.tree
   readonly #hash: FieldHash
-  readonly #pages: OrderedPages<Buffer, ItemPage>
+  readonly #pages: ItemPages
   /** What was looked up last, and where it is: a change mostly follows a look-up. Void after every change. */
   #lastField: string | undefined
-  /** Where that field is or belongs; no node if it would be the first. */
+  /** Where that field is or belongs; no node if it would be the first, and index -1 if the page was not read. */
   #node: PageNode<Buffer, ItemPage> | undefined = undefined
   #index = 0
   #isPresent = false
 
   private constructor(rows: Rows, owner: StoreObject, hash: FieldHash, touchHead: () => void, root?: Buffer) {
     this.#hash = hash
-    this.#pages = new OrderedPages(rows, owner, CODEC, touchHead, root)
+    this.#pages = new ItemPages(rows, owner, CODEC, touchHead, root)
   }
 
   /** A new, empty tree. @param touchHead called before every change of what encode() gives */
@@ -104,8 +104,7 @@ export class FieldTree implements Fields, Trees {
     // The same value again makes nothing dirty: a member added twice, say.
     if (!this.#pages.page(node).holds(this.#index, value)) {
       this.#lastField = undefined
-      this.#pages.willChange(node).replace(this.#index, value)
-      this.#pages.changed(node)
+      this.#pages.replaceAt(node, this.#index, value)
     }
     return false
   }
@@ -113,18 +112,16 @@ export class FieldTree implements Fields, Trees {
   /** As set(), of a number that numberOf() gives: eight bytes, big-endian, changed in place. */
   putNumber(field: string, value: number): void {
     const node = this.#find(field)
-    if (node === undefined) {
-      number.writeDoubleBE(value)
-      this.#insert(field, number)
-    } else this.#pages.willChange(node).putNumber(this.#index, value)
+    number.writeDoubleBE(value)
+    if (node === undefined) this.#insert(field, number)
+    else this.#pages.replaceAt(node, this.#index, number, true)
   }
 
   delete(field: string): boolean {
     const node = this.#find(field)
     if (node === undefined) return false
     this.#lastField = undefined
-    this.#pages.willChange(node).removeRange(this.#index, this.#index + 1)
-    this.#pages.changed(node)
+    this.#pages.removeAt(node, this.#index)
     return true
   }
 
@@ -140,12 +137,16 @@ export class FieldTree implements Fields, Trees {
     const pages = this.#pages
     const key = this.#hash.keyOf(field)
     const node = pages.nodeFor(key)
-    // Also for a key below the page: callers rely on a lookup to meet corruption before they change anything.
-    const page = node && pages.page(node)
-    if (node === undefined || page === undefined || pages.isBefore(key, node)) {
-      this.#node = undefined
-      this.#isPresent = false
+    this.#node = undefined
+    this.#isPresent = false
+    if (node === undefined || pages.isBefore(key, node)) {
+      // Callers rely on a lookup to meet corruption before they change anything.
+      if (node !== undefined) pages.page(node)
+    } else if (pages.lacks(node, key)) {
+      this.#node = node
+      this.#index = -1
     } else {
+      const page = pages.page(node)
       const index = page.lowerBound(key)
       this.#node = node
       this.#index = index
@@ -158,10 +159,10 @@ export class FieldTree implements Fields, Trees {
   #insert(field: string, value: Content): void {
     this.#lastField = undefined
     const key = this.#hash.repeatKey(field)
-    const node = this.#node ?? this.#pages.nodeForInsert(key)
-    this.#pages.willChange(node).insert(this.#node === undefined ? 0 : this.#index, key, value)
+    const node = this.#node
     this.#node = undefined
-    this.#pages.changed(node)
+    if (node === undefined) this.#pages.insert(key, value)
+    else this.#pages.insertInto(node, this.#index, key, value)
   }
 
   at(rank: number): string {

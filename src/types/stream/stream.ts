@@ -98,7 +98,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
    */
   append(id: StreamId, pairs: number, fields: Buffer, from: number, to: number, limits: NodeLimits): void {
     assert(this.topId.isBelow(id), 'an ID is above the last one')
-    this.entries.prepareAppend()
+    this.entries.prepareAppend(to - from)
     this.nodes.prepareAppend(to - from, limits)
     this.touch()
     this.nodes.append(id, pairs, fields, from, limits, this.entries)

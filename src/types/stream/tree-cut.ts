@@ -1,11 +1,18 @@
 // Cutting items off the front of a tree: what every trim comes down to.
 
 import { assert } from '../../base/assert.js'
-import type { OrderedPages } from '../../storage/btree/ordered-pages.js'
+import type { OrderedPages, PageNode } from '../../storage/btree/ordered-pages.js'
 import type { Page } from '../../storage/pages/page.js'
 
-/** Removes the first `count` items; whole pages without reading them, so that at most one page is read. */
-export function dropFirstItems<K, P extends Page<K>>(tree: OrderedPages<K, P>, count: number): void {
+/**
+ * Removes the first `count` items; whole pages without reading them, so that at most one page is read.
+ * @param byDelta removes some items of the first page without rewriting it, or returns false
+ */
+export function dropFirstItems<K, P extends Page<K>>(
+  tree: OrderedPages<K, P>,
+  count: number,
+  byDelta?: (node: PageNode<K, P>, items: number) => boolean,
+): void {
   assert(count <= tree.count, 'more items to drop than there are')
   // The one page that is read is read before anything changes: it may turn out damaged.
   const cut = tree.at(count)
@@ -17,7 +24,8 @@ export function dropFirstItems<K, P extends Page<K>>(tree: OrderedPages<K, P>, c
     if (node.count <= rest) {
       rest -= node.count
       tree.removeNode(node)
-    } else {
+    } else if (byDelta?.(node, rest) === true) rest = 0
+    else {
       tree.willChange(node).removeRange(0, rest)
       tree.changed(node)
       rest = 0

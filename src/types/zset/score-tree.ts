@@ -1,6 +1,5 @@
 // The large form of a sorted set: two trees of pages, one by the hash of the member for look-ups and scans, one by
 // (score, member) for ranges and ranks. Every operation costs O(log n) for each member it gives or changes.
-// Used by: zset-value. Uses: pages, hashed/field-tree, score-key.
 // Invariants: (1) both trees hold the same members with the same scores, that by member also the leftovers;
 // (2) what may fail, reading pages, comes before the first change that a client could see.
 
@@ -12,7 +11,7 @@ import { itemCodec } from '../../storage/pages/item-page.js'
 import type { ItemPage } from '../../storage/pages/item-page.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
 import { KeyBuffer } from '../../storage/pages/key-buffer.js'
-import { OrderedPages } from '../../storage/btree/ordered-pages.js'
+import { ItemPages } from '../../storage/btree/item-pages.js'
 import type { PageNode, Position } from '../../storage/btree/ordered-pages.js'
 import { PAGE_KIND } from '../../storage/pages/page.js'
 import { checkTree } from '../../storage/btree/tree-check.js'
@@ -48,10 +47,10 @@ const SWEPT_PER_WRITE = 8
 
 export class ScoreTree implements ScoredMembers, Trees {
   readonly #byMember: FieldTree
-  readonly #byScore: OrderedPages<Buffer, ItemPage>
+  readonly #byScore: ItemPages
   #leftovers: Leftovers | undefined
 
-  private constructor(byMember: FieldTree, byScore: OrderedPages<Buffer, ItemPage>, leftovers?: Leftovers) {
+  private constructor(byMember: FieldTree, byScore: ItemPages, leftovers?: Leftovers) {
     this.#leftovers = leftovers
     this.#byMember = byMember
     this.#byScore = byScore
@@ -59,7 +58,7 @@ export class ScoreTree implements ScoredMembers, Trees {
 
   /** New, empty trees. @param touchHead called before every change of what encode() gives */
   static create(rows: Rows, owner: StoreObject, touchHead: () => void): ScoreTree {
-    return new ScoreTree(FieldTree.create(rows, owner, touchHead), new OrderedPages(rows, owner, CODEC, touchHead))
+    return new ScoreTree(FieldTree.create(rows, owner, touchHead), new ItemPages(rows, owner, CODEC, touchHead))
   }
 
   /** @param bytes what encode() gave. @throws CorruptionError */
@@ -73,7 +72,7 @@ export class ScoreTree implements ScoredMembers, Trees {
   ): ScoreTree {
     const reader = new ByteReader(bytes, what)
     const byMember = FieldTree.decode(rows, owner, touchHead, reader.sized())
-    const byScore = new OrderedPages(rows, owner, CODEC, touchHead, reader.sized())
+    const byScore = new ItemPages(rows, owner, CODEC, touchHead, reader.sized())
     const leftovers = form === ZSET_FORM.tree ? undefined : Leftovers.decode(reader.sized(), what)
     reader.end()
     if (leftovers === undefined ? byMember.count !== byScore.count : byMember.count < byScore.count) {
@@ -84,7 +83,7 @@ export class ScoreTree implements ScoredMembers, Trees {
 
   /** New trees with the members of `other`, page by page. */
   static copyOf(other: ScoreTree, rows: Rows, owner: StoreObject, touchHead: () => void): ScoreTree {
-    const byScore = new OrderedPages(rows, owner, CODEC, touchHead)
+    const byScore = new ItemPages(rows, owner, CODEC, touchHead)
     copyPages(CODEC, other.#byScore, byScore)
     const leftovers = other.#leftovers && Leftovers.decode(other.#leftovers.encode(), 'a copy')
     return new ScoreTree(FieldTree.copyOf(other.#byMember, rows, owner, touchHead), byScore, leftovers)
@@ -172,15 +171,18 @@ export class ScoreTree implements ScoredMembers, Trees {
     // The member's page in the other tree was read by who asked for `old`.
     const from = old === undefined ? undefined : this.#positionOf(scoreKey(old, member, oldKeys))
     const key = scoreKey(score, member, newKeys)
-    const node = tree.nodeForInsert(key)
-    const page = tree.page(node)
-    const isSamePage = from?.node === node
-    if (from !== undefined && isSamePage) page.removeRange(from.index, from.index + 1)
-    page.insert(page.lowerBound(key), key, Object.is(score, -0) ? MINUS_ZERO : NO_BYTES)
-    tree.changed(node)
-    // Another page is where it was: a page that splits moves none of its neighbours' items.
-    if (from !== undefined && !isSamePage) this.#removeAt(from)
+    // Zero and minus zero have one key.
+    if (old === score) tree.replaceAt(from!.node, from!.index, markOf(score))
+    else this.#move(from, key, member, score, old)
     this.#byMember.putNumber(member, score)
+  }
+
+  #move(from: Position<Buffer, ItemPage> | undefined, key: Buffer, member: string, score: number, old?: number): void {
+    const tree = this.#byScore
+    const node = tree.insert(key, markOf(score))
+    // Another page is where it was: a page that splits moves none of its neighbours' items.
+    if (from !== undefined)
+      this.#removeAt(from.node !== node ? from : this.#positionOf(scoreKey(old!, member, oldKeys)))
   }
 
   delete(member: string, score: number): void {
@@ -279,6 +281,7 @@ export class ScoreTree implements ScoredMembers, Trees {
       const { node, index } = start
       const taken = Math.min(left, node.count - index)
       if (taken === node.count) tree.removeNode(node)
+      else if (taken === 1) tree.removeAt(node, index)
       else {
         tree.willChange(node).removeRange(index, index + taken)
         tree.changed(node)
@@ -313,9 +316,12 @@ export class ScoreTree implements ScoredMembers, Trees {
   }
 
   #removeAt({ node, index }: Position<Buffer, ItemPage>): void {
-    this.#byScore.willChange(node).removeRange(index, index + 1)
-    this.#byScore.changed(node)
+    this.#byScore.removeAt(node, index)
   }
+}
+
+function markOf(score: number): Buffer {
+  return Object.is(score, -0) ? MINUS_ZERO : NO_BYTES
 }
 
 function scoreFrom(content: Content): number {

@@ -7,7 +7,6 @@ import { Journal } from '../../../src/storage/wal/journal.js'
 import { systemFiles } from '../../../src/storage/wal/journal-segment.js'
 import { createLog } from '../../../src/base/log.js'
 import { segmentsIn } from '../../storage/wal/journal-fixture.js'
-import { encodeCommand } from '../../support/resp-client.js'
 import type { Teardown } from '../../support/temp-dir.js'
 import { tempDir } from '../../support/temp-dir.js'
 
@@ -26,9 +25,8 @@ async function journalOf(t: Teardown, commands: readonly (readonly string[])[], 
     onRecordsLost: () => undefined,
   })
   for (const command of commands) {
-    const bytes = encodeCommand(command)
     journal.begin(1)
-    journal.add(0, bytes, 0, bytes.length)
+    journal.records.add(0, command)
     journal.end()
     await new Promise<void>(resolve => journal.commit(() => resolve()))
   }

@@ -15,7 +15,7 @@ function setUp(t: { teardown(fn: () => void): void }) {
   const harness = new ExecHarness([...stringCommands, ...connectionCommands])
   t.teardown(() => harness.close())
   const staging: Staging = { cuts: 0, holders: 0 }
-  Object.assign(harness.sink, { staging })
+  Object.assign(harness.sink, { usableStaging: staging })
   const { session, transport } = harness.client()
   const argument = new LargeArgument(BYTES)
   argument.take(Buffer.alloc(BYTES, 'x'), 0, BYTES)
@@ -78,7 +78,7 @@ t.test('a refusal, a follower, MULTI, MONITOR or a command that knows no pieces 
   t.same(refused.names(), [])
 
   const followed = setUp(t)
-  Object.assign(followed.harness.sink, { staging: undefined })
+  Object.assign(followed.harness.sink, { usableStaging: undefined })
   followed.session.onRequest(followed.requestFor('SET', 'k'))
   followed.harness.endTick()
   t.same([followed.transport.sent, followed.names()], ['+OK\r\n', ['0:SET k ']])

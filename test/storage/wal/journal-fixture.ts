@@ -120,7 +120,7 @@ export function openJournal(folder: string, options: Partial<JournalOptions> = {
 /** Records one effect, `SET key text`. */
 export function record(journal: Journal, text: string): void {
   journal.begin(1000)
-  journal.addArguments(0, ['SET', 'key', text])
+  journal.records.add(0, ['SET', 'key', text])
   journal.end()
 }
 

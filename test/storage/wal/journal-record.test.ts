@@ -1,5 +1,7 @@
 import { InvariantError } from '../../../src/base/assert.js'
 import t from 'tap'
+import { idOf } from '../../../src/base/stream-id.js'
+import { requestOf } from '../../../src/resp/request.js'
 import { RECORD, writeRecords } from '../../../src/native/journal-write.js'
 import { readRecord, RecordBuffer, recordBytesAt, sequenceAt } from '../../../src/storage/wal/journal-record.js'
 
@@ -18,9 +20,8 @@ function effectsAt(bytes: Buffer, at: number): string[] {
 t.test('an effect is kept as the RESP array that a client would have sent', async t => {
   const records = new RecordBuffer()
   records.begin(2 ** 33 + 1, 1_700_000_000_000)
-  records.addArguments(15, ['SET', Buffer.from([0xff, 0]), -7, 2n ** 64n, '\xe9'])
-  const sent = Buffer.from('PING*1\r\n$4\r\nTIME\r\nPING')
-  records.add(0, sent, 4, sent.length - 4)
+  records.add(15, ['SET', Buffer.from([0xff, 0]), -7, 2n ** 64n, '\xe9'])
+  records.add(0, [requestOf(['TIME']).encoded()])
   t.equal(records.end(), true)
   const bytes = sealed(records)
   t.match(readRecord(bytes, 0, bytes.length), { sequence: 2 ** 33 + 1, nowMs: 1_700_000_000_000 })
@@ -30,14 +31,12 @@ t.test('an effect is kept as the RESP array that a client would have sent', asyn
   ])
 })
 
-t.test('a splice puts a piece in place of the bytes that were cut out', async t => {
+t.test('parts of a request are copied as they were received', async t => {
   const records = new RecordBuffer()
   const value = 'v'.repeat(100)
-  const sent = Buffer.from(`..*4\r\n$4\r\nXADD\r\n$1\r\ns\r\n$1\r\n*\r\n$100\r\n${value}\r\n..`)
-  const cut = sent.indexOf('$1\r\n*')
-  const piece = Buffer.from('$5\r\n123-0\r\nnot this')
+  const sent = requestOf(['XADD', 's', '*', value])
   records.begin(1, 0)
-  records.addSpliced(1, sent, 2, sent.length - 2, cut, cut + 7, piece, 11)
+  records.add(1, [sent.encoded(0, 2), idOf(123, 0), sent.encoded(3)])
   records.end()
   t.same(effectsAt(sealed(records), 0), [`1 *4\r\n$4\r\nXADD\r\n$1\r\ns\r\n$5\r\n123-0\r\n$100\r\n${value}\r\n`])
 })
@@ -48,7 +47,7 @@ t.test('records of any size follow one another; huge ones give their memory back
   const sizes = [1, 3 * room, 10, 17 * room]
   for (const [i, size] of sizes.entries()) {
     records.begin(i + 1, i)
-    records.addArguments(0, ['SET', 'k', Buffer.alloc(size, i)])
+    records.add(0, ['SET', 'k', Buffer.alloc(size, i)])
     records.end()
   }
   const bytes = sealed(records)
@@ -68,7 +67,7 @@ t.test('records of any size follow one another; huge ones give their memory back
 t.test('an open record is in nobody else’s way: abandoned, or without effects, it leaves nothing', async t => {
   const records = new RecordBuffer()
   records.begin(1, 0)
-  records.addArguments(0, ['A'])
+  records.add(0, ['A'])
   t.equal(records.open, true)
   t.throws(() => records.begin(2, 0), InvariantError)
   t.throws(() => records.clear(), InvariantError)
@@ -78,14 +77,14 @@ t.test('an open record is in nobody else’s way: abandoned, or without effects,
   t.equal(records.end(), false)
   t.equal(records.used, 0)
   t.throws(() => records.end(), InvariantError)
-  t.throws(() => records.addArguments(0, ['B']), InvariantError)
+  t.throws(() => records.add(0, ['B']), InvariantError)
 })
 
 t.test('the tail moves behind the records of another buffer', async t => {
   const [from, to] = [new RecordBuffer(), new RecordBuffer()]
   const add = (records: RecordBuffer, sequence: number) => {
     records.begin(sequence, 0)
-    records.addArguments(0, [`record ${sequence}`])
+    records.add(0, [`record ${sequence}`])
     records.end()
   }
   add(to, 1)
@@ -104,8 +103,8 @@ t.test('the tail moves behind the records of another buffer', async t => {
 t.test('effects that do not fill their record exactly are no record', async t => {
   const records = new RecordBuffer()
   records.begin(1, 0)
-  records.addArguments(0, ['A'])
-  records.addArguments(0, ['B'])
+  records.add(0, ['A'])
+  records.add(0, ['B'])
   records.end()
   const read = (change: (bytes: Buffer) => void) => {
     const bytes = Buffer.from(records.bytes.subarray(0, records.used))

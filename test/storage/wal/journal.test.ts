@@ -22,10 +22,9 @@ t.test('what was committed is read back, in order and with its clock', async t =
   record(journal, 'a')
   record(journal, 'b')
   t.equal(await committed(journal), undefined)
-  const request = Buffer.from('xx*3\r\n$4\r\nXADD\r\n$1\r\ns\r\n$1\r\n*\r\nyy')
   journal.begin(2 ** 41 + 5)
-  journal.addSpliced(3, request, 2, request.length - 2, 23, 30, Buffer.from('$3\r\n5-1\r\nspare'), 9)
-  journal.addArguments(15, [Buffer.from([0, 255]), 12n, 7])
+  journal.records.add(3, ['XADD', 's', '5-1'])
+  journal.records.add(15, [Buffer.from([0, 255]), 12n, 7])
   journal.end()
   await committed(journal)
   await journal.close()
@@ -48,12 +47,38 @@ t.test('what was committed is read back, in order and with its clock', async t =
   )
 })
 
+t.test('commands of one tick and one millisecond share a short record, if they allow it', async t => {
+  const folder = temporaryFolder(t)
+  const journal = openJournal(folder)
+  const command = (name: string, nowMs: number, mayShare = true, value = '') => {
+    journal.begin(nowMs, mayShare)
+    journal.records.add(0, [name, value])
+    if (name === 'x') journal.records.abandon()
+    else journal.end()
+  }
+  for (const name of 'abxc') command(name, 1)
+  command('d', 2)
+  command('e', 2, false)
+  command('f', 2)
+  await committed(journal)
+  command('g', 2)
+  command('h', 2, true, 'v'.repeat(10_000))
+  command('i', 2)
+  await committed(journal)
+  t.same([journal.nextSequence, journal.commands], [7, 10])
+  await journal.close()
+  const names = recover(folder).records.map(({ effects }) =>
+    effects.map(({ bytes }) => bytes.latin1Slice(8, 9)).join(''),
+  )
+  t.same(names, ['abc', 'd', 'e', 'f', 'gh', 'i'])
+})
+
 t.test('an abandoned record, and one without effects, leave nothing behind', async t => {
   const folder = temporaryFolder(t)
   const journal = openJournal(folder)
   journal.begin(1)
-  journal.addArguments(0, ['SET', 'key', 'never'])
-  journal.abandon()
+  journal.records.add(0, ['SET', 'key', 'never'])
+  journal.records.abandon()
   journal.begin(1)
   journal.end()
   t.ok(journal.betweenTicks)

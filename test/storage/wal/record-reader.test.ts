@@ -28,8 +28,8 @@ function reference(bytes: Buffer) {
 
 const buffer = new RecordBuffer()
 buffer.begin(2 ** 40 + 1, 1_800_000_000_000)
-buffer.addArguments(70_000, ['SET', 'k', 'v'])
-buffer.addArguments(0, ['DEL', 'k'])
+buffer.add(70_000, ['SET', 'k', 'v'])
+buffer.add(0, ['DEL', 'k'])
 buffer.end()
 const record = sealed(buffer.bytes.subarray(0, buffer.used))
 

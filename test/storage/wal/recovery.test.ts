@@ -109,7 +109,7 @@ t.test('a group of effects comes back whole or not at all', async t => {
   const journal = openJournal(folder)
   record(journal, 'before')
   journal.begin(1)
-  for (const text of ['a', 'b', 'c']) journal.addArguments(0, ['SET', 'k', text])
+  for (const text of ['a', 'b', 'c']) journal.records.add(0, ['SET', 'k', text])
   journal.end()
   await committed(journal)
   await journal.close()

@@ -22,7 +22,7 @@ function records(...sequences: number[]): RecordBuffer {
   const buffer = new RecordBuffer()
   for (const sequence of sequences) {
     buffer.begin(sequence, 0)
-    buffer.addArguments(0, ['SET', 'k', 'v'])
+    buffer.add(0, ['SET', 'k', 'v'])
     buffer.end()
   }
   return buffer
@@ -113,7 +113,7 @@ t.test('a segment that is very large reserves no more at once than others', asyn
   const { files, chain } = setUp(t)
   const large = new RecordBuffer()
   large.begin(1, 0)
-  large.addArguments(0, ['SET', 'k', Buffer.alloc(30 << 20, 'x')])
+  large.add(0, ['SET', 'k', Buffer.alloc(30 << 20, 'x')])
   large.end()
   chain.write(large, 0)
   chain.reserveAhead()

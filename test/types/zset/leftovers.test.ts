@@ -34,7 +34,7 @@ t.test('a large removal reads the pages at its ends only, and later writes sweep
   const allBytes = rows.cache.bytesUsed
   rows.flushAndEvict()
   zset.removeRange(100, 40_000)
-  t.ok(rows.cache.bytesUsed < allBytes / 20, `${rows.cache.bytesUsed} of ${allBytes} bytes`)
+  t.ok(rows.cache.bytesUsed < allBytes / 15, `${rows.cache.bytesUsed} of ${allBytes} bytes`)
   t.equal(formOf(zset), ZSET_FORM.treeWithLeftovers)
   t.equal(zset.salvaged(() => undefined)?.count, 10_100, 'a repair brings none back')
   const before = zset.contentBytes

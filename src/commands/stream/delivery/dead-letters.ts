@@ -95,7 +95,7 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   const stream = existing ?? Stream.create(ctx.keyspace.rows)
   if (existing === undefined) ctx.db.put(key, stream)
   stream.append(id, words.length / 2, fields, 0, fields.length, nodeLimits(ctx))
-  ctx.effectList(['XADD', key, formatId(id), ...words])
+  ctx.effect('XADD', key, formatId(id), words)
   ctx.touched(key)
   ctx.notify('t', 'xadd', key)
 }

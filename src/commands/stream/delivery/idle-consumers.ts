@@ -76,7 +76,7 @@ function deleteConsumer(ctx: CommandContext, target: KeyedGroup, name: string): 
   PolicyOutcome.record(ctx, target, outcome => {
     outcome.reserve(key.length + group.name.length + name.length)
     group.deleteConsumer(name)
-    ctx.effectList(['XGROUP', 'DELCONSUMER', key, group.name, name])
+    ctx.effect('XGROUP', 'DELCONSUMER', key, group.name, name)
     ctx.notify('t', 'xgroup-delconsumer', key)
     outcome.count('consumers-expired')
   })

@@ -189,7 +189,7 @@ export class PolicyOutcome {
     }
     if (this.#changes.length === 0) return
     target.group.settlePending()
-    ctx.effectList(['XGROUPSTATE', target.key, target.group.name, packr.pack(this.#changes)])
+    ctx.effect('XGROUPSTATE', target.key, target.group.name, packr.pack(this.#changes))
     ctx.wake(target.key)
     this.#changes = []
     this.#counts.clear()

@@ -133,7 +133,7 @@ function runRedrive(ctx: CommandContext, { key, group, count }: RedriveOptions):
   })
   const ids = letters.map(({ letterId }) => letterId)
   source.deleteAll(ids)
-  ctx.effectList(['XDEL', sourceKey, ...ids.map(formatId)])
+  ctx.effect('XDEL', sourceKey, ids.map(formatId))
   ctx.touched(sourceKey)
   ctx.notify('t', 'xdel', sourceKey)
   ctx.reply.integer(letters.length)

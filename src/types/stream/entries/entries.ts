@@ -1,4 +1,4 @@
-// The entries of a stream: an ordered tree of wire pages, and the slices of them that answer reads. Used by: stream.
+// The entries of a stream: an ordered tree of wire pages, and the slices of them that answer reads.
 //
 // Appends go straight to the last page while they fit, and the tree is told when somebody next looks at it: among
 // many streams each of the ten objects on the way through the tree would be a miss of the processor's cache. This rests
@@ -12,12 +12,16 @@ import type { Inspection } from '../../../storage/btree/inspection.js'
 import { OrderedPages, TREE_BYTES } from '../../../storage/btree/ordered-pages.js'
 import type { PageNode } from '../../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
-import { decodeRoot } from '../../../storage/btree/tree-root.js'
-import type { Root } from '../../../storage/btree/tree-root.js'
 import { wholePages } from '../../../storage/btree/whole-pages.js'
+import {
+  APPEND_HEAD_BYTES,
+  appendBytesMax,
+  putAppend,
+  putTrim,
+  TRIM_BYTES,
+} from '../../../storage/pages/wire-changes.js'
 import { wireCodec } from '../../../storage/pages/wire-page.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
-import { YoungTree } from '../../../storage/btree/young-tree.js'
 import type { HeadRow } from '../head-row.js'
 import { fieldNamesOfEntry } from '../trim/listpack-size.js'
 import { TreeRead } from '../../long-read.js'
@@ -37,6 +41,8 @@ export type { WireSlice } from './entry-run.js'
  * it would be read or kept, and written again, for every few entries (docs/design/streams.md).
  */
 const SEALED_BYTES_MIN = 1024
+/** Longer entries would fill a delta within one checkpoint, and the page would be written all the same. */
+const AMENDED_BYTES_MAX = 512
 
 type Tree = OrderedPages<StreamId, WirePage>
 type Node = PageNode<StreamId, WirePage>
@@ -45,38 +51,26 @@ export class Entries {
   /** The last page, dirty and not pinned, with its node; how many of its entries the tree does not know of. */
   #tail: WirePage | undefined = undefined
   #tailNode: Node | undefined = undefined
-  #untold = 0
-  #pages: Tree | YoungTree<StreamId, WirePage>
+  #unflushed = 0
+  readonly #pages: Tree
   readonly #head: HeadRow
 
   /** @param root what encodeRoot() gave */
   constructor(head: HeadRow, root?: Buffer) {
     this.#head = head
-    const stored = root && decodeRoot(root, wireCodec, head.object)
-    if (stored === undefined) this.#pages = new YoungTree(head.rows, head.object, wireCodec)
-    else this.#pages = YoungTree.ofSinglePage(head.rows, stored) ?? this.#treeOf(stored)
+    this.#pages = new OrderedPages(head.rows, head.object, wireCodec, () => head.touch(), root)
   }
 
-  #treeOf(root: Root<StreamId, WirePage>): Tree {
-    const head = this.#head
-    return new OrderedPages(head.rows, head.object, wireCodec, () => head.touch(), root)
-  }
-
-  /** The pages as they are kept, which know of all entries then. */
-  get #told(): Tree | YoungTree<StreamId, WirePage> {
-    if (this.#untold > 0) this.#pages.changed(this.#tailNode!)
+  /** The pages, which know of all entries then. */
+  get #tree(): Tree {
+    if (this.#unflushed > 0) this.#pages.changed(this.#tailNode!)
     this.#tail = this.#tailNode = undefined
-    this.#untold = 0
+    this.#unflushed = 0
     return this.#pages
   }
 
-  get #tree(): Tree {
-    const pages = this.#told
-    return pages instanceof YoungTree ? (this.#pages = this.#treeOf(pages.grownUp())) : pages
-  }
-
   get count(): number {
-    return this.#pages.count + this.#untold
+    return this.#pages.count + this.#unflushed
   }
 
   get treeId(): number {
@@ -84,8 +78,8 @@ export class Entries {
   }
 
   get bodyBytes(): number {
-    const untold = this.#tail === undefined ? 0 : this.#tail.bodyBytes - this.#tailNode!.bodyBytes
-    return this.#pages.bodyBytes + untold
+    const unflushed = this.#tail === undefined ? 0 : this.#tail.bodyBytes - this.#tailNode!.bodyBytes
+    return this.#pages.bodyBytes + unflushed
   }
 
   /** Of all pages and their tree. */
@@ -98,12 +92,12 @@ export class Entries {
   }
 
   encodeRoot(): Buffer {
-    return this.#told.encodeRoot()
+    return this.#tree.encodeRoot()
   }
 
   /** Lets go of all pages in memory: the stream is being dropped or unloaded. */
   release(): void {
-    this.#told.release()
+    this.#tree.release()
   }
 
   /** As KeyValue.check(); true when they are whole. @param lastId no entry may lie behind it */
@@ -159,14 +153,22 @@ export class Entries {
     copyPages(wireCodec, source.#tree, this.#tree)
   }
 
-  /** Reads what append() will need, while a command can still come back for it or be refused. */
-  prepareAppend(): void {
-    if (this.#tail === undefined) this.#nodeToExtend()
+  /** Reads what append() will need for an entry of `bytes`, while a command can still be retried or refused. */
+  prepareAppend(bytes = 0): void {
+    if (this.#tail?.fits(bytes) === true) return
+    const node = this.#tree.last()
+    if (node !== undefined && this.#goesIntoDelta(node, bytes)) this.#pages.loadDelta(node)
+    else this.#nodeToExtend()
+  }
+
+  #goesIntoDelta(last: Node, fieldBytes: number): boolean {
+    const bytes = appendBytesMax(fieldBytes)
+    return fieldBytes <= AMENDED_BYTES_MAX && this.#pages.canAmend(last, bytes, bytes)
   }
 
   /** The last node, with its page in memory; undefined when a new page is to begin whatever comes. */
   #nodeToExtend(): Node | undefined {
-    const pages = this.#told
+    const pages = this.#tree
     const node = pages.last()
     if (node === undefined || this.#isSealed(node)) return undefined
     pages.page(node)
@@ -188,7 +190,7 @@ export class Entries {
     const { arena, cache } = this.#head.rows
     const grows = !tail.hasRoom(to - from)
     tail.append(id, pairs, fields, from, to, arena)
-    this.#untold++
+    this.#unflushed++
     if (grows) this.#tailNode!.resized(cache)
   }
 
@@ -199,13 +201,21 @@ export class Entries {
   /** Right after append(): more entries for the same page, `encodedRoom` bytes at most. */
   appendEncoded(entries: Buffer, from: number, to: number, count: number): void {
     this.#tail!.appendEncoded(entries, from, to, count)
-    this.#untold += count
+    this.#unflushed += count
   }
 
   #appendInTree(id: StreamId, pairs: number, fields: Buffer, from: number, to: number): void {
     const { arena } = this.#head.rows
+    const amended = this.#tree.last()
+    if (amended !== undefined && this.#goesIntoDelta(amended, to - from)) {
+      const delta = this.#pages.willAmend(amended, appendBytesMax(to - from))
+      const at = delta.length
+      delta.length = putAppend(delta.bytes, at, id, pairs, fields, from, to)
+      amended.resident?.append(id, pairs, fields, from, to, arena)
+      return this.#pages.amended(amended, 1, delta.length - at - APPEND_HEAD_BYTES)
+    }
     const last = this.#nodeToExtend()
-    const node = last?.resident?.fits(to - from) === true ? last : this.#appendNode(id)
+    const node = last?.resident?.fits(to - from) === true ? last : this.#pages.appendNode(id)
     const page = this.#pages.willChange(node)
     // A stream that has filled a page is going to fill the next, and so with one that was sealed.
     if (last !== undefined && node !== last) page.reserve(arena)
@@ -214,11 +224,6 @@ export class Entries {
     this.#pages.changed(node)
     this.#tail = page
     this.#tailNode = node
-  }
-
-  #appendNode(id: StreamId): Node {
-    const pages = this.#pages
-    return (pages instanceof YoungTree && pages.isFull ? this.#tree : pages).appendNode(id)
   }
 
   get(id: StreamId): EntryRun | undefined {
@@ -385,6 +390,20 @@ export class Entries {
 
   /** Removes the first `count` entries; reads one page at most. */
   dropFirst(count: number): void {
-    dropFirstItems(this.#tree, count)
+    dropFirstItems(this.#tree, count, (node, entries) => this.#trimByDelta(node, entries))
+  }
+
+  #trimByDelta(node: Node, entries: number): boolean {
+    const tree = this.#pages
+    if (!tree.canAmend(node, TRIM_BYTES, 0)) return false
+    const page = tree.page(node)
+    const bytes = page.offsetOf(entries) - page.offsetOf(0)
+    if (!tree.canAmend(node, TRIM_BYTES, -bytes)) return false
+    const firstId = page.keyAt(entries)
+    const delta = tree.willAmend(node, TRIM_BYTES)
+    delta.length = putTrim(delta.bytes, delta.length, firstId)
+    node.resident?.removeRange(0, entries)
+    tree.amended(node, -entries, -bytes)
+    return true
   }
 }

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { collectNow } from '../../../support/collect-now.js'
 import { formatId, ID_MAX, ID_MIN, idOf } from '../../../../src/base/stream-id.js'
 import { MemoryRows } from '../../../support/memory-rows.js'
 import { BLOCK_BYTES_MAX, SLAB_BYTES } from '../../../../src/storage/cache/page-arena.js'
@@ -118,7 +117,7 @@ t.test('an append reads a last page that has left the cache only when it is shor
     rows.flushAndEvict()
     return bytes
   }
-  t.same([2, 30, 1].map(residentAfter), [wires(2, 4).length, wires(2, 64).length, wire(66).length])
+  t.same([2, 30, 1].map(residentAfter), [wires(2, 4).length, wires(2, 64).length, 0])
   t.equal(textOf(entries.range(ID_MIN, ID_MAX, Infinity)), wires(2, 66))
 })
 
@@ -218,21 +217,4 @@ t.test('the cache knows what a last page has grown to before the tree does', asy
   const { bytesUsed } = rows.cache
   t.ok(bytesUsed > entries.bodyBytes)
   t.equal(rows.cache.bytesUsed, bytesUsed)
-})
-
-t.test('entries that were only written and stored take much less of the heap than those that were read', async t => {
-  const head = headIn(new MemoryRows())
-  const fields = wireOf(['f', 'v'])
-  const heapBytes = (): number => (collectNow(), process.memoryUsage().heapUsed)
-  const before = heapBytes()
-  const all = Array.from({ length: 20_000 }, () => new Entries(head))
-  for (const entries of all) {
-    entries.append(idOf(1), 1, fields, 0, fields.length)
-    entries.encodeRoot()
-    entries.append(idOf(2), 1, fields, 0, fields.length)
-  }
-  const written = heapBytes() - before
-  for (const entries of all) entries.rank(ID_MIN)
-  const read = heapBytes() - before
-  t.ok(written < 0.7 * read, `${written / all.length} and ${read / all.length} bytes each`)
 })

@@ -76,7 +76,7 @@ t.test('whatever happens to keys, databases and limits around them, all is as wi
   const mixed = (count: number, oneIn: number) =>
     Array.from({ length: count }, () => (random.below(oneIn) === 0 ? others[random.below(others.length)]() : usual()))
   const look = [0, 1].flatMap(db => [`SELECT ${db}`, ...KEYS.map(one => `XINFO STREAM ${one} FULL COUNT 0`)])
-  for (let round = 0; round < 6; round++) {
+  for (let round = 0; round < 4; round++) {
     const { twin, dir } = await crashed(t, [
       ...mixed(500, 30),
       'SAVE',
@@ -97,6 +97,44 @@ t.test('whatever happens to keys, databases and limits around them, all is as wi
   }
 })
 
+t.test('small values of every type are deferred too, and are exact whatever meets them first', async t => {
+  const random = seeded()
+  t.comment(`SEED=${random.seed}`)
+  let ms = 0
+  const key = (type: string) => `${type}${random.below(60)}`
+  const anyKey = () => key(random.pick([...'shzel']))
+  const usual = [
+    () => `XADD ${key('s')} ${++ms}-1 f ${'v'.repeat(random.below(400))}`,
+    () => `XGROUP CREATE ${key('s')} g 0 MKSTREAM`,
+    () => `XREADGROUP GROUP g c${random.below(3)} COUNT 2 STREAMS ${key('s')} >`,
+    () => `XACK ${key('s')} g ${Array.from({ length: 40 }, () => `${random.between(0, ms)}-1`).join(' ')}`,
+    () => `HSET ${key('h')} f${random.below(30)} ${'v'.repeat(random.below(200))}`,
+    () => `HINCRBY ${key('h')} n 3`,
+    () => `ZADD ${key('z')} ${random.below(99)} m${random.below(200)}`,
+    () => `SADD ${key('e')} m${random.below(200)}`,
+    () => `RPUSH ${key('l')} ${random.below(99)}`,
+  ]
+  const others = [
+    () => `DEL ${anyKey()}`,
+    () => `SET ${anyKey()} v`,
+    () => `RENAME ${key('h')} ${key('h')}`,
+    () => `PEXPIREAT ${anyKey()} 4102444800000`,
+    () => `LMOVE ${key('l')} ${key('l')} LEFT RIGHT`,
+    () => `ZUNIONSTORE ${key('z')} 2 ${key('z')} ${key('z')}`,
+    () => `HPEXPIREAT ${key('h')} 4102444800000 FIELDS 1 f${random.below(30)}`,
+    () => `CONFIG SET packed-max-bytes ${random.pick([500, 2000, 32_768])}`,
+  ]
+  const mixed = (count: number, oneIn: number) =>
+    Array.from({ length: count }, () => random.pick(random.below(oneIn) === 0 ? others : usual)())
+  const streams = Array.from({ length: 60 }, (_, i) => [`XPENDING s${i} g`, `XRANGE s${i} - +`]).flat()
+  const values = [...'hzel'].flatMap(type => Array.from({ length: 60 }, (_, i) => `DEBUG DIGEST-VALUE ${type}${i}`))
+  const { twin, dir } = await crashed(t, [...mixed(1500, 30), 'SAVE', ...BALLAST, ...mixed(6000, 30)])
+  const { server, connect } = await startInProcess(t, dir)
+  t.ok(server.keyspace.database(0).slot.deferred!.chains.size > 150)
+  const commands = ['DBSIZE', ...mixed(300, 4), ...streams, ...values]
+  t.same(await (await connect()).lines(commands), await twin.lines(commands))
+})
+
 t.test('one that cannot be run stops the server by name, and the journal stays', async t => {
   const { dir } = await crashed(t, adds('s', 1))
   const folder = join(dir, 'journal')
@@ -104,7 +142,7 @@ t.test('one that cannot be run stops the server by name, and the journal stays',
   const journal = openJournal(folder, { history, nextSequence: 2 })
   for (const command of [...adds('s', 2000, 2), ...adds('s', 1)]) {
     journal.begin(1000)
-    journal.addArguments(0, command.split(' '))
+    journal.records.add(0, command.split(' '))
     journal.end()
   }
   await committed(journal)

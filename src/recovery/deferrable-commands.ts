@@ -1,0 +1,29 @@
+// The effects that replay may defer. On an existing key, which is their first argument, they never remove it, give it
+// a deadline or use another key.
+
+import type { CommandTable } from '../commands/table/table.js'
+import type { TypeName } from '../types/key-value.js'
+
+export interface Deferral {
+  readonly type: TypeName
+  /** Also on a paged value. A paged stream may have a policy, whose timers must be known from the start. */
+  readonly inPages: boolean
+  /** The value may grow by the size of the effect. */
+  readonly grows: boolean
+}
+
+const DEFERRALS: readonly [names: string, deferral: Deferral][] = [
+  ['xadd', { type: 'stream', inPages: true, grows: true }],
+  ['xtrim', { type: 'stream', inPages: true, grows: false }],
+  ['xdelivered xclaimed xgroup|create xgroup|createconsumer', { type: 'stream', inPages: false, grows: true }],
+  ['xack xdel', { type: 'stream', inPages: false, grows: false }],
+  ['hset hmset hsetnx hincrby', { type: 'hash', inPages: true, grows: true }],
+  ['zadd zincrby', { type: 'zset', inPages: true, grows: true }],
+  ['sadd', { type: 'set', inPages: true, grows: true }],
+  ['lpush rpush', { type: 'list', inPages: true, grows: true }],
+]
+
+/** By TableRow.index. */
+export function deferralsOf(table: CommandTable): (Deferral | undefined)[] {
+  return table.rows.map(row => DEFERRALS.find(([names]) => names.split(' ').includes(row.name))?.[1])
+}

@@ -1,0 +1,231 @@
+// Effects that change nothing but the value of one existing key are not run at startup. They are noted by their key,
+// and run when somebody first asks for its value, or in time slices afterwards. Why: docs/design/recovery.md.
+//
+// Invariants: (1) the effects of a key run in their order, under the settings of their time; (2) no checkpoint starts
+// while any is left, since the journal would go; (3) whoever is interrupted by them finds clock and counters unchanged.
+
+import { assert } from '../base/assert.js'
+import type { Executor } from '../exec/executor.js'
+import { DeferredKeys } from '../keyspace/deferred-keys.js'
+import { hashBytes } from '../keyspace/key-hash.js'
+import { Mark, NO_RECORD } from '../keyspace/key-records.js'
+import type { RecordRef } from '../keyspace/key-records.js'
+import type { Database, KeyEntry, Keyspace } from '../keyspace/keyspace.js'
+import type { Slot } from '../keyspace/slot.js'
+import { RECORD } from '../native/journal-write.js'
+import { parseOne } from '../resp/request-parser.js'
+import { Request } from '../resp/request.js'
+import type { DeferredSizes } from '../storage/checkpoint/checkpoint-coordinator.js'
+import type { Store } from '../storage/store.js'
+import { EFFECT, effectEnd, nowMsAt, sequenceAt } from '../storage/wal/journal-record.js'
+import { typeByCode } from '../types/types.js'
+import { deferralsOf } from './deferrable-commands.js'
+import type { Deferral } from './deferrable-commands.js'
+import { DeferredEffects, LINK_BYTES } from './deferred-effects.js'
+import type { Replay } from './replay.js'
+
+/** Run before others have their turn: about a millisecond. */
+const EFFECTS_AT_ONCE = 256
+/** Opening a key takes as long as so many effects. */
+const OPENING_EFFECTS = { packed: 1, paged: 16 }
+/** What a paged value takes once it is changed, apart from the changes. */
+const PAGED_BYTES = 12 * 1024
+/** What a stored record takes in a cell, as a multiple. */
+const CELL_SHARE = 1.5
+/** Of a key in DeferredKeys. */
+const KEY_BYTES = 40
+const KEYS_MAX = 1 << 22
+
+export interface DeferredParts {
+  readonly store: Store
+  readonly keyspace: Keyspace
+  readonly executor: Executor
+}
+
+export class DeferredReplay implements DeferredSizes {
+  journalBytes = 0
+  dirtyBytes = 0
+  readonly #parts: DeferredParts
+  readonly #replay: Replay
+  readonly #lateReplay: Replay
+  readonly #request = new Request()
+  /** By TableRow.index. */
+  readonly #deferrals: readonly (Deferral | undefined)[]
+  readonly #slots = new Set<Slot>()
+  #effects = new DeferredEffects()
+  /** Kept, since who asked for a value only to drop it passes over corruption. */
+  #failure: unknown
+
+  /** @param lateReplay for this alone: it runs in the middle of other commands, replayed ones too */
+  constructor(parts: DeferredParts, replay: Replay, lateReplay: Replay) {
+    this.#parts = parts
+    this.#replay = replay
+    this.#lateReplay = lateReplay
+    this.#deferrals = deferralsOf(parts.executor.table)
+  }
+
+  /** As ApplyInPlace: runs or defers each effect of a record. @throws CorruptionError */
+  apply(segment: Buffer, recordAt: number): void {
+    const end = recordAt + segment.readUInt32LE(recordAt + RECORD.LENGTH)
+    for (let at = recordAt + RECORD.BODY; at < end; at = effectEnd(segment, at)) {
+      const database = segment.readUInt32LE(at + EFFECT.DATABASE)
+      if (this.#defer(database, segment, recordAt, at)) continue
+      this.#parts.keyspace.releaseCursors()
+      run(this.#replay, database, segment, recordAt, at)
+    }
+  }
+
+  /** Runs all deferred effects, in short steps. apply() may continue after the last step. @throws CorruptionError */
+  *drain(): Generator<void, void, undefined> {
+    for (const slot of this.#slots) {
+      const { chains } = slot.deferred!
+      // The iterator also meets the keys that move or are given back meanwhile.
+      const refs = chains.keys()
+      while (this.#failure === undefined && chains.size > 0) yield this.#runSlice(slot, refs)
+      if (this.#failure !== undefined) throw this.#failure
+      slot.deferred = undefined
+    }
+    this.#slots.clear()
+    this.#effects = new DeferredEffects()
+    this.journalBytes = this.dirtyBytes = 0
+  }
+
+  /** The journal was read to its end. @param beforeCut called when all have run @throws CorruptionError */
+  workOff(beforeCut: () => void): void {
+    if (this.#failure !== undefined) throw this.#failure
+    if (this.#slots.size === 0) return beforeCut()
+    const { store, executor } = this.#parts
+    const steps = this.drain()
+    const slice = (): void => {
+      if (store.closed || executor.runner.dead) return
+      executor.runner.background(() => {
+        if (steps.next().done !== true) return void setImmediate(slice)
+        beforeCut()
+        store.sink.staging.holders--
+      })
+    }
+    store.sink.staging.holders++
+    setImmediate(slice)
+  }
+
+  #defer(database: number, segment: Buffer, recordAt: number, at: number): boolean {
+    const request = this.#request
+    const end = effectEnd(segment, at)
+    if (parseOne(segment, at + EFFECT.BODY, request, end) !== end) return false
+    const row = this.#parts.executor.table.lookup(request)
+    const deferral = row?.takes(request.argc) === true ? this.#deferrals[row.index] : undefined
+    const slot = this.#parts.keyspace.databases[database]?.slot
+    if (deferral === undefined || slot === undefined) return false
+    const [from, length] = [request.starts[row!.argsAt], request.lengths[row!.argsAt]]
+    const ref = slot.directory.findBytes(hashBytes(segment, from, length), segment, from, length)
+    if (ref === NO_RECORD || !allows(deferral, slot, ref)) return false
+    const { chains } = slot.deferred ?? this.#begin(slot)
+    const chain = chains.get(ref)
+    if (chain === undefined && !this.#addKey(slot, ref)) return false
+    this.#effects.enter(segment, this.#replay.settings)
+    chains.set(ref, this.#effects.append(chain, recordAt, at))
+    this.journalBytes += end - at
+    this.dirtyBytes += LINK_BYTES + (deferral.grows ? end - at : 0)
+    return true
+  }
+
+  #begin(slot: Slot): DeferredKeys {
+    this.#slots.add(slot)
+    return (slot.deferred = new DeferredKeys(this.#catchUp))
+  }
+
+  /** False when the key cannot wait. */
+  #addKey(slot: Slot, ref: RecordRef): boolean {
+    const entry = slot.openEntry(ref)
+    if (entry?.quarantined === true || slot.deferred!.chains.size >= KEYS_MAX) return false
+    entry?.withhold(this.#catchUp)
+    const { records } = slot.directory
+    const isPacked = records.has(ref, Mark.Packed)
+    this.dirtyBytes += KEY_BYTES + (isPacked ? cleanBytesOf(slot, ref) : PAGED_BYTES)
+    return true
+  }
+
+  #runSlice(slot: Slot, refs: Iterator<RecordRef>): void {
+    for (let left = EFFECTS_AT_ONCE; left > 0 && this.#failure === undefined && slot.deferred!.chains.size > 0;) {
+      this.#parts.keyspace.releaseCursors()
+      const entry = slot.entryAt(refs.next().value as RecordRef)
+      left -= OPENING_EFFECTS[entry.isPacked ? 'packed' : 'paged']
+      left -= this.#runSome(entry, Math.max(left, 1))
+    }
+  }
+
+  /** @throws PageMiss for a command that can be retried, while there is more */
+  readonly #catchUp = (entry: KeyEntry): void => {
+    const { store, executor } = this.#parts
+    for (;;) {
+      this.#runSome(entry, EFFECTS_AT_ONCE)
+      assert(!executor.runner.dead, 'the journal can be replayed')
+      if (!entry.slot.deferred!.chains.has(entry.ref)) return
+      if (store.misses.armed) store.misses.rest()
+    }
+  }
+
+  /** Returns how many were run. */
+  #runSome(entry: KeyEntry, max: number): number {
+    const keys = entry.slot.deferred!
+    const chain = keys.take(entry)!
+    const db = this.#databaseOf(entry)
+    // Those of a flushed key are of no use.
+    if (db === undefined) return 0
+    let count = 0
+    this.#asAtReplay(() => {
+      // Nobody will ask for a quarantined key again, and what is set aside next must stand behind these.
+      for (; count < max || entry.quarantined; count++) {
+        const effect = this.#effects.shift(chain)
+        const { segment, settings } = this.#effects.stretchOf(effect)
+        this.#lateReplay.settings = settings
+        run(this.#lateReplay, db.index, segment, this.#effects.recordAt(effect), this.#effects.effectAt(effect))
+        if (effect === chain) return void count++
+      }
+      keys.give(entry, chain)
+    })
+    return count
+  }
+
+  #databaseOf({ slot }: KeyEntry): Database | undefined {
+    const { keyspace } = this.#parts
+    if (keyspace.databases[0].slot === slot) return keyspace.databases[0]
+    for (const db of keyspace.allDatabases()) if (db.slot === slot) return db
+    return undefined
+  }
+
+  #asAtReplay(work: () => void): void {
+    const { keyspace, store, executor } = this.#parts
+    const { nowMs, replaying, notesAccess, hits, misses } = keyspace
+    keyspace.replaying = true
+    keyspace.notesAccess = false
+    try {
+      store.misses.suspended(work)
+    } catch (error) {
+      // The start would have been refused. To go on would be to lose what was acknowledged.
+      this.#failure = error
+      if (executor.loading) throw error
+      executor.runner.failures.stop(error, 'the replay of the journal')
+    }
+    keyspace.nowMs = nowMs
+    keyspace.replaying = replaying
+    keyspace.notesAccess = notesAccess
+    keyspace.hits = hits
+    keyspace.misses = misses
+  }
+}
+
+function run(replay: Replay, database: number, segment: Buffer, recordAt: number, at: number): void {
+  replay.enter(sequenceAt(segment, recordAt), nowMsAt(segment, recordAt))
+  replay.runEffect(database, segment, at + EFFECT.BODY, effectEnd(segment, at))
+}
+
+function allows({ type, inPages }: Deferral, { directory: { records } }: Slot, ref: RecordRef): boolean {
+  return typeByCode(records.typeCode(ref))!.name === type && (inPages || records.has(ref, Mark.Packed))
+}
+
+/** The memory of a packed record that is not dirty yet. */
+function cleanBytesOf(slot: Slot, ref: RecordRef): number {
+  const { block, length } = slot.packed.storedPlaceOf(ref)
+  return block === 0 ? 0 : length * CELL_SHARE
+}

@@ -1,0 +1,76 @@
+// The changes in the delta of a page of stream entries: a byte that says what happened, an ID, and for an append the
+// entry behind its length.
+
+import { copyBytes } from '../../base/copy-bytes.js'
+import { CorruptionError } from '../../base/errors.js'
+import { getId, putId, STREAM_ID_BYTES } from '../../base/stream-id.js'
+import type { StreamId } from '../../base/stream-id.js'
+import { ENTRY_HEADER_BYTES_MAX, putEntryHeader } from './wire-entry.js'
+
+export const WIRE_CHANGE = { APPEND: 1, TRIM: 2 } as const
+export const TRIM_BYTES = 1 + STREAM_ID_BYTES
+/** What precedes the entry of an append. */
+export const APPEND_HEAD_BYTES = TRIM_BYTES + 2
+
+interface Entries {
+  readonly count: number
+  readonly bodyBytes: number
+  readonly encodedRoom: number
+  reserve(arena: undefined, bytes: number): void
+  lowerBound(id: StreamId): number
+  appendEncoded(entries: Buffer, from: number, to: number, count: number): void
+  removeRange(from: number, to: number): void
+}
+
+export function appendBytesMax(fieldBytes: number): number {
+  return APPEND_HEAD_BYTES + ENTRY_HEADER_BYTES_MAX + fieldBytes
+}
+
+/** Of an entry whose fields and values are RESP in fields[from, to). Returns the offset behind it. */
+export function putAppend(
+  bytes: Buffer,
+  at: number,
+  id: StreamId,
+  pairs: number,
+  fields: Buffer,
+  from: number,
+  to: number,
+): number {
+  bytes[at] = WIRE_CHANGE.APPEND
+  putId(bytes, at + 1, id)
+  const entryAt = at + APPEND_HEAD_BYTES
+  const end = copyBytes(fields, from, to, bytes, putEntryHeader(bytes, entryAt, id, pairs))
+  bytes.writeUInt16BE(end - entryAt, at + TRIM_BYTES)
+  return end
+}
+
+/** The entries below `firstId` are gone. Returns the offset behind it. */
+export function putTrim(bytes: Buffer, at: number, firstId: StreamId): number {
+  bytes[at] = WIRE_CHANGE.TRIM
+  putId(bytes, at + 1, firstId)
+  return at + TRIM_BYTES
+}
+
+/** @throws CorruptionError */
+export function applyWireChanges(page: Entries, changes: Buffer): void {
+  /** Once an entry is new, so are all behind it. */
+  let areNew = false
+  for (let at = 0; at < changes.length;) {
+    const change = changes[at]
+    const from = at + (change === WIRE_CHANGE.APPEND ? APPEND_HEAD_BYTES : TRIM_BYTES)
+    if (from > changes.length) throw new CorruptionError('a change is cut off')
+    const id = getId(changes, at + 1)
+    if (change === WIRE_CHANGE.TRIM) {
+      page.removeRange(0, page.lowerBound(id))
+      at = from
+      continue
+    }
+    if (change !== WIRE_CHANGE.APPEND) throw new CorruptionError(`unknown change ${change}`)
+    at = from + changes.readUInt16BE(at + TRIM_BYTES)
+    areNew ||= page.lowerBound(id) === page.count
+    if (!areNew) continue
+    page.reserve(undefined, page.bodyBytes + at - from)
+    if (at > changes.length || at - from > page.encodedRoom) throw new CorruptionError('an appended entry does not fit')
+    page.appendEncoded(changes, from, at, 1)
+  }
+}
