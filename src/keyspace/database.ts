@@ -108,6 +108,10 @@ export class Database {
     return this.#slot.keys.nameOf(bytes, from, length)
   }
 
+  existingName(bytes: Buffer, from: number, length: number): string | undefined {
+    return this.#slot.keys.existingName(bytes, from, length)
+  }
+
   /** See KeyLookup.expect(). */
   expect(name: KeptName): string {
     return this.#slot.keys.expect(name)
@@ -194,7 +198,7 @@ export class Database {
     for (const group of unlessDamaged(() => stream.groups(), [])) group.policy?.reindex()
   }
 
-  /** For replay, which works on the directory without opening keys. */
+  /** For those who work on the directory without opening keys. */
   get slot(): Slot {
     return this.#slot
   }

@@ -49,13 +49,24 @@ export class KeyLookup {
   /** The latin1 string of bytes[from, from + length), of which the next find() costs nothing. */
   nameOf(bytes: Buffer, from: number, length: number): string {
     if (length > KEPT_LENGTH_MAX) return latin1Of(bytes, from, from + length)
-    const host = this.#host
     const hash = hashBytes(bytes, from, length)
+    return (
+      this.#existing(hash, bytes, from, length) ?? this.#remember(latin1Of(bytes, from, from + length), hash, undefined)
+    )
+  }
+
+  /** As nameOf(), but may give undefined when there is no such key. */
+  existingName(bytes: Buffer, from: number, length: number): string | undefined {
+    if (length > KEPT_LENGTH_MAX) return latin1Of(bytes, from, from + length)
+    return this.#existing(hashBytes(bytes, from, length), bytes, from, length)
+  }
+
+  #existing(hash: number, bytes: Buffer, from: number, length: number): string | undefined {
+    const host = this.#host
     const ref = host.directory.findBytes(hash, bytes, from, length)
-    const open = ref === NO_RECORD ? undefined : host.openEntry(ref)
-    if (open !== undefined) return this.#remember(open.name, hash, open)
-    const name = latin1Of(bytes, from, from + length)
-    return this.#remember(name, hash, ref === NO_RECORD ? undefined : host.open(ref, name, hash))
+    if (ref === NO_RECORD) return undefined
+    const entry = host.openEntry(ref) ?? host.open(ref, latin1Of(bytes, from, from + length), hash)
+    return this.#remember(entry.name, hash, entry)
   }
 
   /** As nameOf(), of a name that is a string already. */

@@ -17,6 +17,7 @@ import type { DeferredKeys } from './deferred-keys.js'
 import { DirectoryMemory } from './directory-memory.js'
 import { KeyDirectory } from './key-directory.js'
 import { KeyEntry, KeyRow, PACKED } from './key-entry.js'
+import { hashBytes } from './key-hash.js'
 import { KeyLookup } from './key-lookup.js'
 import type { LookupHost } from './key-lookup.js'
 import { Field, Mark, NO_RECORD } from './key-records.js'
@@ -98,6 +99,16 @@ export class Slot implements LookupHost {
     entry.fieldDeadline = fieldExpiries.get(ref) || undefined
     if (this.deferred?.chains.has(ref) === true) entry.withhold(this.deferred.catchUp)
     return this.#register(entry)
+  }
+
+  /** False when the key named in bytes[from, from + length) is absent or all in memory. Opens nothing. */
+  mayBeCold(bytes: Buffer, from: number, length: number): boolean {
+    const ref = this.directory.findBytes(hashBytes(bytes, from, length), bytes, from, length)
+    if (ref === NO_RECORD) return false
+    if (this.deferred !== undefined) return true
+    return (
+      !this.directory.records.has(ref, Mark.Resident) && this.openEntry(ref)?.openValue?.object?.isResident !== true
+    )
   }
 
   /** Adds an absent key. */

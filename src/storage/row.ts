@@ -46,6 +46,8 @@ const UNLOADED = -1
 export class StoreObject {
   /** Epoch in which the object was dropped; 0 while it lives. */
   droppedEpoch = 0
+  /** Made in this process, and nothing of it or of its parts has left memory: there is nothing to preload. */
+  isResident = false
   /** Its rows and those of its children that no committed checkpoint holds yet. */
   #dirtyRows = 0
   /** UNLOADED once it has left memory. */
@@ -102,6 +104,11 @@ export class StoreObject {
     if (!this.unloadable) return false
     this.#pins = UNLOADED
     return true
+  }
+
+  noteEviction(): void {
+    this.isResident = false
+    this.#parent?.noteEviction()
   }
 
   countDirty(delta: number): void {
@@ -189,6 +196,7 @@ export function markClean(row: Row): void {
 export function markUnloaded(row: Row): void {
   assert(row.dirtyEpoch === 0, 'only a clean row is unloaded')
   row.dirtyEpoch = UNLOADED
+  row.owner?.noteEviction()
 }
 
 export function isUnloaded(row: Row): boolean {

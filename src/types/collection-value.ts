@@ -177,6 +177,7 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
     keep(contents)
     this.record = undefined
     this.object = new StoreObject(this.rows.newId())
+    this.object.isResident = true
     this.didChange(contents)
     this.rows.touchNew(this)
     owner?.promoted()
@@ -287,6 +288,7 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
 
   evict(): boolean {
     if (this.dirtyEpoch !== 0) return false
+    this.owner.noteEviction()
     this.#contents = undefined
     this.#admitted = false
     this.#hold(VALUE_BYTES)

@@ -26,7 +26,10 @@ function replyFields(ctx: CommandContext, hash: ReadableHash | undefined, write:
   else hash?.each((field, value) => write(ctx.reply, field, value))
 }
 
-function replyValue(reply: Reply, value: Content | undefined): void {
+function replyValue(reply: Reply, hash: ReadableHash | undefined, field: string): void {
+  const compact = hash?.compact
+  if (compact?.copyValue(field, reply) === true) return
+  const value = compact === undefined ? hash?.get(field) : undefined
   if (value === undefined) reply.nullBulk()
   else replyContent(reply, value)
 }
@@ -89,7 +92,7 @@ const hmget = defineCommand({
   run(ctx, { key, fields }) {
     const hash = hashAt(ctx, key)
     ctx.reply.array(fields.length)
-    for (let i = 0; i < fields.length; i++) replyValue(ctx.reply, hash?.get(fields[i]))
+    for (let i = 0; i < fields.length; i++) replyValue(ctx.reply, hash, fields[i])
   },
 })
 
@@ -124,12 +127,13 @@ const hscan = defineCommand({
 
 export const hashReaders: readonly CommandSpec<never>[] = [
   ofField('hget', ['RO', 'access'], '2.0.0', 'The value of a field of a hash.', (ctx, { key, field }) =>
-    replyValue(ctx.reply, hashAt(ctx, key)?.get(field)),
+    replyValue(ctx.reply, hashAt(ctx, key), field),
   ),
   hmget,
   ofAll('hgetall', 'All fields of a hash and their values.', (ctx, key) => {
     const hash = hashAt(ctx, key)
     ctx.reply.map(hash?.count ?? 0)
+    if (hash?.compact !== undefined) return hash.compact.copyAll(ctx.reply)
     replyFields(ctx, hash, (reply, field, value) => {
       reply.latin1(field)
       replyContent(reply, value)

@@ -14,11 +14,12 @@ export function parseKeys(args: Args): string[] {
 }
 
 /** DEL and UNLINK do the same here: values are dropped in O(1) and reclaimed in the background. */
-function removeKeys(ctx: CommandContext, keys: readonly string[]): void {
+function removeKeys(ctx: CommandContext, args: Args): void {
   let removed = 0
-  for (const key of keys) {
+  while (args.remaining > 0) {
+    const key = args.existingKey()
     // The look-up first: a key that has expired goes as an expired one and is not counted.
-    if (ctx.db.peek(key) === undefined) continue
+    if (key === undefined || ctx.db.peek(key) === undefined) continue
     ctx.db.remove(key)
     ctx.touched(key)
     ctx.notify('g', 'del', key)
@@ -41,7 +42,7 @@ const del = defineCommand({
   summary: 'Removes keys.',
   complexity: 'O(1) for each key; space is reclaimed in the background',
   tips: SHARDED,
-  parse: parseKeys,
+  parse: (args: Args) => args,
   run: removeKeys,
 })
 
@@ -56,7 +57,7 @@ const unlink = defineCommand({
   summary: 'Removes keys; the same as DEL, which never waits for space either.',
   complexity: 'O(1) for each key; space is reclaimed in the background',
   tips: SHARDED,
-  parse: parseKeys,
+  parse: (args: Args) => args,
   run: removeKeys,
 })
 

@@ -3,8 +3,7 @@
 
 import { ID_MAX, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { preloadClaims, preloadDelivery, preloadEntries, preloadLimit } from '../../types/stream/preload.js'
-import { Stream } from '../../types/stream/stream-api.js'
+import { mayBeCold, preloadClaims, preloadDelivery, preloadEntries, preloadLimit } from '../../types/stream/preload.js'
 import type { ConsumerGroup, Pending, StreamValue } from '../../types/stream/stream-api.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { preloadHeld } from './delivery/policy-read.js'
@@ -28,7 +27,7 @@ export function openGroup(db: Database, key: string, name: string): FoundGroup |
 /** For one stream of an XREADGROUP. @param id ID_NEW, or where the history begins */
 export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOptions, nowMs: number): void {
   const { stream } = found
-  if (!(stream instanceof Stream)) return
+  if (!mayBeCold(stream)) return
   const group = found.group as ConsumerGroup
   const consumer = group.consumer(options.consumer)
   let count = likelyCount(stream, options)

@@ -16,7 +16,7 @@ import type {
   StreamValue,
   WireSlice,
 } from '../../types/stream/stream-api.js'
-import { preloadAcks } from '../../types/stream/preload.js'
+import { mayBeCold, preloadAcks } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext, Wait } from '../table/context.js'
 import { ReadReply } from '../shared/long-reply.js'
@@ -272,7 +272,9 @@ function longHistory(ctx: CommandContext, { stream, group }: Target, rows: reado
 
 /** Replies with what is there for all streams; false, and nothing written, when there is nothing. */
 function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readonly Target[]): boolean {
-  ctx.keyspace.rows.misses.gather(targets.length, i => preloadRead(targets[i], targets[i].id, options, ctx.nowMs))
+  if (targets.length > 1 || mayBeCold(targets[0].stream)) {
+    ctx.keyspace.rows.misses.gather(targets.length, i => preloadRead(targets[i], targets[i].id, options, ctx.nowMs))
+  }
   requireReadFits(ctx, options, targets)
   if (targets.some(hasDelivery)) targets = prepareTargets(ctx, options, targets)
   const replies: StreamReply[] = []
@@ -416,11 +418,12 @@ export const xack = defineCommand<AckOptions>({
     if (found !== undefined) preloadAcks(found.group, listIds(options.ids))
   },
   run(ctx, options) {
-    const group = streamAt(ctx, options.key)?.group(options.group)
+    const stream = streamAt(ctx, options.key)
+    const group = stream?.group(options.group)
     if (group === undefined) return ctx.reply.integer(0)
     const ids = listIds(options.ids)
     // Removing the first ID reads before it changes anything.
-    if (ids.count > 1) preloadAcks(group, ids)
+    if (ids.count > 1 && mayBeCold(stream!)) preloadAcks(group, ids)
     const acknowledged = group.ackAll(ids)
     ctx.reply.integer(acknowledged)
     if (acknowledged === 0) return

@@ -9,6 +9,8 @@ import type { Request } from '../../resp/request.js'
 export interface KeyNames {
   /** The latin1 string of bytes[from, from + length) when it is the name of a key. */
   nameOf(bytes: Buffer, from: number, length: number): string | undefined
+  /** As nameOf(); undefined when there is no such key. */
+  existingName(bytes: Buffer, from: number, length: number): string | undefined
   /** The atom's text, which is about to be looked up. */
   expect(atom: Atom): string
 }
@@ -37,6 +39,14 @@ export class Args {
     const atom = request.atom(i)
     if (atom !== undefined) return this.names === undefined ? atom.text : this.names.expect(atom)
     return this.names?.nameOf(request.buffer, request.starts[i], request.lengths[i]) ?? request.text(i)
+  }
+
+  /** As key(), but may give undefined when there is no such key, and then makes no string. */
+  existingKey(): string | undefined {
+    const { request, names, at } = this
+    if (names === undefined || request.atom(at) !== undefined) return this.key()
+    this.at++
+    return names.existingName(request.buffer, request.starts[at], request.lengths[at])
   }
 
   /** The next argument as a latin1 string. */

@@ -229,6 +229,17 @@ function firstKeyOf(key: KeySpec, request: Request): number {
   return 0
 }
 
+/** 0 unless the argument has one to nine digits and nothing else. */
+function keyCountAt({ buffer, starts, lengths }: Request, at: number): number {
+  let count = 0
+  for (let i = 0; i < lengths[at]; i++) {
+    const digit = buffer[starts[at] + i] - 48
+    if (i === 9 || digit < 0 || digit > 9) return 0
+    count = count * 10 + digit
+  }
+  return count
+}
+
 type KeyRange = { first: number; last: number; step: number } | 'none' | 'invalid'
 
 function keyRange(key: KeySpec, request: Request, begin: number): KeyRange {
@@ -243,11 +254,10 @@ function keyRange(key: KeySpec, request: Request, begin: number): KeyRange {
   } else {
     const at = first + find.keyNumIndex
     if (at >= request.argc) return 'invalid'
-    const text = request.text(at)
-    if (!/^\d{1,9}$/.test(text)) return 'invalid'
-    if (Number(text) === 0) return 'invalid'
+    const count = keyCountAt(request, at)
+    if (count === 0) return 'invalid'
     first += find.firstKey
-    last = first + (Number(text) - 1) * find.step
+    last = first + (count - 1) * find.step
   }
   if (first >= request.argc || last >= request.argc || last < first) return 'invalid'
   return { first, last, step: find.step }

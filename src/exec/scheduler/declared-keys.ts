@@ -50,7 +50,7 @@ export function preloadDeclared(keyspace: Keyspace, session: ClientSession, row:
 
 function preloadCall(keyspace: Keyspace, { row, request, db }: Call): void {
   const { spec } = row
-  if (!readsValue(row, request)) return
+  if (!readsValue(row, request) || coldKeys(row, request, db).length === 0) return
   try {
     if (spec.group === 'generic') return preloadRewritten(row, request, db)
     if (spec.preload !== undefined) return spec.preload(db, spec.parse(new Args(request, row.argsAt)), keyspace.nowMs)
@@ -69,14 +69,27 @@ function preloadRewritten({ spec, flags, name }: TableRow, request: Request, db:
 }
 
 function preloadKeys({ rows }: Keyspace, row: TableRow, request: Request, db: Database): void {
-  const positions = keysOf(row.spec, request)
-  if (positions === undefined || positions.length === 0) return
-  rows.misses.gather(Math.min(positions.length, DECLARED_MAX), i => {
+  const positions = coldKeys(row, request, db)
+  if (positions.length === 0) return
+  rows.misses.gather(positions.length, i => {
     const at = positions[i]
     const value = db.held(db.nameOf(request.buffer, request.starts[at], request.lengths[at]))?.value
     value?.preload?.()
     if (value instanceof Stream && row.runsCommands) preloadLikely(value)
   })
+}
+
+/** The positions of the keys that may need a read. */
+function coldKeys(row: TableRow, request: Request, db: Database): number[] {
+  const positions = keysOf(row.spec, request) ?? []
+  const { buffer, starts, lengths } = request
+  let cold = 0
+  for (let i = 0; i < positions.length && i < DECLARED_MAX; i++) {
+    const at = positions[i]
+    if (db.slot.mayBeCold(buffer, starts[at], lengths[at])) positions[cold++] = at
+  }
+  positions.length = cold
+  return positions
 }
 
 function readsValue({ spec, name }: TableRow, request: Request): boolean {

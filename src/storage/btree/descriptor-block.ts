@@ -131,7 +131,7 @@ export class BlockBody<K, P extends Page<K>> {
   placeOf(rank: number): { at: number; index: number } {
     const { nodes } = this
     const counts = this.#counts
-    let index = rank
+    let index = rank | 0
     let at = 0
     if (this.#isFew) while (index >= nodes[at].count) index -= nodes[at++].count
     else while (index >= counts[at]) index -= counts[at++]

@@ -122,7 +122,9 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   }
 
   evict(): boolean {
-    if (this.dirtyEpoch === 0 && this.resident !== undefined) this.filter = this.tree.codec.filterOf?.(this.resident)
+    if (this.dirtyEpoch !== 0) return false
+    this.filter = this.resident && this.tree.codec.filterOf?.(this.resident)
+    this.owner.noteEviction()
     return this.unload()
   }
 

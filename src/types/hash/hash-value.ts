@@ -43,6 +43,12 @@ export class HashValue extends FieldsValue {
     return form === FORM.listpack ? 'listpack' : form === FORM.expiringListpack ? 'listpackex' : 'hashtable'
   }
 
+  /** Its fields while they lie in one record and none expires. */
+  get compact(): PackedFields | undefined {
+    const whole = this.contents
+    return whole instanceof PackedFields ? whole : undefined
+  }
+
   /** The value of a field (a latin1 string); bytes of it never change. */
   get(field: string): Content | undefined {
     return this.fields.get(field)

@@ -5,7 +5,7 @@ import type { HashValue } from './hash-value.js'
 
 export type ReadableHash = Pick<
   HashValue,
-  'count' | 'contentBytes' | 'get' | 'has' | 'expiryOf' | 'each' | 'scan' | 'longRead'
+  'compact' | 'count' | 'contentBytes' | 'get' | 'has' | 'expiryOf' | 'each' | 'scan' | 'longRead'
 >
 type Visit = (field: string, value: Content) => void
 
@@ -20,6 +20,7 @@ export function unexpired(hash: HashValue, nowMs: number): ReadableHash {
       if (!skips(field)) visit(field, value)
     }
   return {
+    compact: undefined,
     contentBytes: hash.contentBytes,
     get count() {
       return hash.count - hash.dueFields(nowMs, Infinity).length

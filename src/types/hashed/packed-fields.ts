@@ -5,7 +5,7 @@
 import { CorruptionError } from '../../base/errors.js'
 import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
-import { lengthAt } from '../../storage/pages/length-prefix.js'
+import { lengthAt, skipLength } from '../../storage/pages/length-prefix.js'
 import {
   COLLECTION,
   compactBytesMax,
@@ -33,6 +33,10 @@ export const FIELD_BYTES = 4
 const ABSENT = -1
 
 export type PackedForm = typeof FORM.packed | typeof FORM.listpack
+
+interface SliceTarget {
+  slice(bytes: Buffer, from: number, to: number): void
+}
 
 export class PackedFields implements Fields {
   count: number
@@ -90,6 +94,19 @@ export class PackedFields implements Fields {
     const at = this.#find(field)
     const { bytes } = this.record
     return at === ABSENT ? undefined : sizedText(bytes, skipSized(bytes, at))
+  }
+
+  /** As get(), without making a string. False when there is no such field. */
+  copyValue(field: string, target: SliceTarget): boolean {
+    const at = this.#find(field)
+    if (at !== ABSENT) copySized(this.record.bytes, skipSized(this.record.bytes, at), target)
+    return at !== ABSENT
+  }
+
+  /** Each field, then its value. */
+  copyAll(target: SliceTarget): void {
+    const { bytes } = this.record
+    for (let i = 0, at = firstItemAt(this.record); i < 2 * this.count; i++) at = copySized(bytes, at, target)
   }
 
   set(field: string, value: Content | BorrowedBytes): boolean {
@@ -150,6 +167,12 @@ export class PackedFields implements Fields {
     }
     return ABSENT
   }
+}
+
+function copySized(bytes: Buffer, at: number, target: SliceTarget): number {
+  const end = skipSized(bytes, at)
+  target.slice(bytes, skipLength(bytes, at), end)
+  return end
 }
 
 function skipPair(bytes: Buffer, at: number): number {

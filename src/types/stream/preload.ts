@@ -13,7 +13,7 @@ import { ConsumerGroup } from './groups/group.js'
 import type { ReferencePolicy } from './groups/references.js'
 import type { Pending } from './pel/pending.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from './stream-value.js'
-import { Stream } from './stream.js'
+import type { Stream } from './stream.js'
 
 /** More would be evicted again before it is used. */
 const BYTES_MAX = 16 << 20
@@ -22,6 +22,10 @@ const GROUPS_MAX = 64
 /** For a script, whose group, consumer and count are unknown. */
 const GUESSED_PARTS_MAX = 8
 const GUESSED_ENTRIES = 16
+
+export function mayBeCold(stream: StreamValue): stream is Stream {
+  return stream.object?.isResident === false
+}
 
 /** How many of `count` entries are worth preloading. */
 export function preloadLimit({ rows, length, entryBytes }: StreamValue, count: number): number {
@@ -61,7 +65,7 @@ function readBacklog(stream: Stream, start: StreamId, count: number): EntryRun[]
 }
 
 export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): void {
-  if (!(stream instanceof Stream)) return
+  if (!mayBeCold(stream)) return
   stream.rows.misses.gather(preloadLimit(stream, ids.length), i => void stream.has(ids[i]))
 }
 
@@ -126,7 +130,7 @@ function runLength(
 
 /** Before the entries `ids` are deleted. */
 export function preloadDeletion(stream: StreamValue, ids: readonly StreamId[], policy: ReferencePolicy): void {
-  if (!(stream instanceof Stream)) return
+  if (!mayBeCold(stream)) return
   const { misses } = stream.rows
   misses.gather(preloadLimit(stream, ids.length), i => stream.preloadDelete(ids[i]))
   if (policy !== 'drop' || stream.groupCount > GROUPS_MAX) return

@@ -56,6 +56,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   /** A new, empty stream. */
   static create(rows: Rows): Stream {
     const stream = new Stream(rows, new StoreObject(rows.newId()), undefined)
+    stream.object.isResident = true
     rows.touchNew(stream)
     return stream
   }

@@ -24,11 +24,11 @@ export function dropFirstItems<K, P extends Page<K>>(
     if (node.count <= rest) {
       rest -= node.count
       tree.removeNode(node)
-    } else if (byDelta?.(node, rest) === true) rest = 0
-    else {
-      tree.willChange(node).removeRange(0, rest)
-      tree.changed(node)
-      rest = 0
+      continue
     }
+    // As an integer: a computed count may be a double, and would make the counts of all pages doubles.
+    if (byDelta?.(node, rest | 0) === true) return
+    tree.willChange(node).removeRange(0, rest | 0)
+    return tree.changed(node)
   }
 }
