@@ -2,6 +2,7 @@
 
 import { putLatin1 } from './copy-bytes.js'
 import { digitsOf, putDecimal, putHeader, putLineEnd } from './decimal.js'
+import type { StreamId } from './stream-id.js'
 
 /** Strings are latin1. */
 export type BulkValue = Buffer | string | number | bigint
@@ -15,6 +16,9 @@ export class EncodedArguments {
     readonly count: number,
   ) {}
 }
+
+/** One argument of an effect for the journal, or several. */
+export type EffectArgument = BulkValue | StreamId | EncodedArguments | readonly BulkValue[]
 
 const DOLLAR = 36
 /** '$', the digits of a length, two line ends. */

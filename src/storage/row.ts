@@ -166,6 +166,10 @@ export abstract class Row {
   abstract readonly table: Table
   /** The object whose death makes this row worthless, if any. */
   abstract readonly owner: StoreObject | undefined
+  /** A short row of Table.Pages that lies beside the key of its page. */
+  get isDelta(): boolean {
+    return false
+  }
   /** LMDB key, at most 511 bytes. */
   abstract rowKey(): Buffer
   /** The row's value. Not called when `removed`. */

@@ -36,10 +36,11 @@ export interface Rows {
   /**
    * Reads a row as of the last committed checkpoint. Only right for rows that are not dirty in memory: the caller keeps
    * dirty rows resident. The bytes are the caller's own. Undefined when there is none.
-   * @param mode 'pooled' is cheaper, for a caller that keeps no view of the bytes: one would retain a whole slab
+   * @param mode 'pooled' is cheaper, for a caller that keeps no view of the bytes: one would retain a whole slab;
+   * 'borrowed' bytes may change with the next read
    * @throws CorruptionError when its checksum does not hold; PageMiss when `misses` is armed
    */
-  read(table: Table, key: Buffer, mode?: 'pooled'): Buffer | undefined
+  read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed'): Buffer | undefined
   /** Asked at each read whether the command should come back when the row is in memory. */
   readonly misses: PageMisses
   /** Has rows read into memory off the main thread. Never rejects. */

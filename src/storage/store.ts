@@ -286,7 +286,7 @@ export class Store implements Rows {
     return this.#dirty.withdraw(row)
   }
 
-  read(table: Table, key: Buffer, mode?: 'pooled'): Buffer | undefined {
+  read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed'): Buffer | undefined {
     return this.#read(table, key, mode)
   }
 

@@ -1,10 +1,10 @@
 // What a command may see and do beside its own options. Interfaces only: exec/ implements them, server.ts joins the
 // two.
 
+import type { EffectArgument } from '../../base/bulk.js'
 import type { LargeArgument } from '../../resp/large-argument.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
-import type { EffectArgument } from '../../storage/wal/effects.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import type { LongReply } from '../shared/long-reply.js'
 import type { Server, Session } from './server.js'

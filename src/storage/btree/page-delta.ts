@@ -50,6 +50,10 @@ export class PageDelta extends Row implements Evictable {
     return this.#node.tree.owner
   }
 
+  override get isDelta(): boolean {
+    return true
+  }
+
   get cachedBytes(): number {
     return this.bytes.length + OBJECT_BYTES
   }

@@ -2,17 +2,27 @@
 
 import { CorruptionError } from '../../base/errors.js'
 import { Table } from '../row.js'
+import type { PageArena } from '../cache/page-arena.js'
 import type { Rows } from '../rows.js'
 import type { Page } from '../pages/page.js'
 import { decodeDelta, deltaKey, PageDelta } from './page-delta.js'
 import type { PageNode } from './page-node.js'
 import { countIn, decodePageRow } from '../pages/page-row.js'
 
-/** Reads the page of `node` into the cache. @throws what Rows.read() and decodePageOf() do */
-export function loadPage<K, P extends Page<K>>(node: PageNode<K, P>, rows: Rows, treeBytes?: number): P {
-  const value = rows.read(Table.Pages, node.rowKey())
+/**
+ * Reads the page of `node` into the cache.
+ * @param arena for a page whose items will not be looked at; its codec must be able to use it
+ * @throws what Rows.read() and decodePageOf() do
+ */
+export function loadPage<K, P extends Page<K>>(
+  node: PageNode<K, P>,
+  rows: Rows,
+  treeBytes?: number,
+  arena?: PageArena,
+): P {
   const delta = node.deltaBytes === 0 ? undefined : (node.delta ?? readDelta(node, rows))
-  const page = decodePageOf(node, value, node.count, node.bodyBytes, delta?.changes)
+  const value = rows.read(Table.Pages, node.rowKey(), arena && 'borrowed')
+  const page = decodePageOf(node, value, node.count, node.bodyBytes, delta?.changes, arena)
   node.resident = page
   node.filter = undefined
   node.cachedBytes = page.memoryBytes
@@ -37,6 +47,7 @@ export function decodePageOf<K, P extends Page<K>>(
   count: number,
   bodyBytes: number,
   changes?: Buffer,
+  arena?: PageArena,
 ): P {
   const { codec } = node.tree
   const storedCount = changes === undefined ? count : (countIn(value) ?? count)
@@ -44,8 +55,9 @@ export function decodePageOf<K, P extends Page<K>>(
   if (changes === undefined && body.length !== bodyBytes) {
     throw new CorruptionError(`${node.what} has ${body.length} bytes where ${bodyBytes} are expected`)
   }
+  let page: P | undefined
   try {
-    const page = codec.decode(body, storedCount)
+    page = codec.decode(body, storedCount, arena)
     if (changes === undefined) return page
     codec.applyChanges!(page, changes)
     if (page.count === count && page.bodyBytes === bodyBytes) return page
@@ -53,6 +65,7 @@ export function decodePageOf<K, P extends Page<K>>(
       `with its delta it has ${page.count} items in ${page.bodyBytes} bytes, which its descriptor denies`,
     )
   } catch (error) {
+    page?.release?.(true)
     if (error instanceof CorruptionError) throw new CorruptionError(`${node.what}: ${error.message}`, { cause: error })
     throw error
   }

@@ -3,6 +3,7 @@
 
 import { assert } from '../../base/assert.js'
 import { Table, type StoreObject } from '../row.js'
+import type { PageArena } from '../cache/page-arena.js'
 import type { RowRef } from '../cache/page-misses.js'
 import type { Rows } from '../rows.js'
 import { BlockList } from './block-list.js'
@@ -102,6 +103,14 @@ export abstract class PageTree<K, P extends Page<K>> {
     if (page === undefined) return this.#loadPage(node, items)
     node.usedTick = this.rows.cache.tick
     return page
+  }
+
+  /** As page(), for a page that is only trimmed: its memory is given back by hand, and costs the collector nothing. */
+  pageToTrim(node: PageNode<K, P>): P {
+    const { arena } = this.rows
+    return node.resident === undefined && arena.canSpare(node.bodyBytes)
+      ? this.#loadPage(node, 0, arena)
+      : this.page(node)
   }
 
   first(): PageNode<K, P> | undefined {
@@ -330,7 +339,7 @@ export abstract class PageTree<K, P extends Page<K>> {
     return body
   }
 
-  #loadPage(node: PageNode<K, P>, items: number): P {
+  #loadPage(node: PageNode<K, P>, items: number, arena?: PageArena): P {
     assert(!this.tree.owner.unloaded, 'an unloaded value is not read')
     const { block } = this.homeOf(node)
     // A resident page keeps its block resident: without this a later look-up would make a second node for the page.
@@ -338,10 +347,11 @@ export abstract class PageTree<K, P extends Page<K>> {
     const { misses } = this.rows
     if (misses.armed && (Math.abs(items) > node.count || needsDelta(node))) {
       const ahead = this.#pagesBeside(node, items)
-      if (needsDelta(node)) ahead.unshift({ table: Table.Pages, key: deltaKey(node) })
+      // Its delta is read first.
+      if (needsDelta(node)) ahead.unshift({ table: Table.Pages, key: node.rowKey() })
       misses.expect(ahead, () => this.#loadAhead(node))
     }
-    return loadPage(node, this.rows, this.bodyBytes)
+    return loadPage(node, this.rows, this.bodyBytes, arena)
   }
 
   /** Loads the page of a node that was in the tree a while ago. */

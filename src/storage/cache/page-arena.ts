@@ -64,6 +64,12 @@ export class PageArena {
     return slabs[slabs.length - 1]
   }
 
+  /** Whether a clean page of `bytes` may lie here without keeping more memory than the cache has. */
+  canSpare(bytes: number): boolean {
+    if (bytes > BLOCK_BYTES_MAX) return false
+    return this.bytes < this.#cache.roomBytes || this.#withRoom[Math.max(bitsOf(bytes), BLOCK_BITS_MIN)].length > 0
+  }
+
   /** The offset of a block of the slab that slabFor() gave just now. */
   take(slab: Slab): number {
     const at = slab.free.pop()

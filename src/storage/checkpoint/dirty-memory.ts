@@ -1,7 +1,6 @@
 // Estimates the memory that the changes since the last snapshot point need: on the main thread until they are clean,
 // and in the LMDB transaction that writes them.
 
-import { PageDelta } from '../btree/page-delta.js'
 import type { PackedStore } from '../packed/packed-store.js'
 import { Table, TABLE_COUNT } from '../row.js'
 import type { Row } from '../row.js'
@@ -107,7 +106,7 @@ export class DirtyMemory {
 
   #classifyPage(row: Row): void {
     const bytes = row.rowBytes()
-    const kind = row instanceof PageDelta ? this.#deltas : bytes >= this.#pageBytes ? this.#large : undefined
+    const kind = row.isDelta ? this.#deltas : bytes >= this.#pageBytes ? this.#large : undefined
     if (row.removed) this.#deletedPageBytes += bytes
     if (kind === undefined) return
     kind.count++

@@ -62,8 +62,8 @@ type TableOf = Database<Buffer, Buffer> & {
   getBinary(key: Buffer, options: { readonly transaction: ReadTransaction } | undefined): Buffer | undefined
 }
 
-/** 'pooled' is as in Rows.read(). A function verifies the part that it needs, of a row that is only borrowed. */
-export type ReadMode = ReadTransaction | 'pooled' | ((row: Buffer) => boolean)
+/** The words are as in Rows.read(). A function verifies the part that it needs, of a row that is only borrowed. */
+export type ReadMode = ReadTransaction | 'pooled' | 'borrowed' | ((row: Buffer) => boolean)
 
 /** Stands in for a table that a store of an earlier format lacks, where it cannot be created. */
 const ABSENT_TABLE = {
@@ -188,7 +188,8 @@ export class Environment {
     let value: Buffer | undefined
     try {
       if (mode === 'pooled') value = pooledCopy(this.tables[table].getBinaryFast(key))
-      else if (typeof mode === 'function') value = plainView(this.tables[table].getBinaryFast(key))
+      else if (mode === 'borrowed' || typeof mode === 'function')
+        value = plainView(this.tables[table].getBinaryFast(key))
       else value = this.tables[table].getBinary(key, mode && { transaction: mode })
     } catch (error) {
       throw this.#unreadable(table, key, error)

@@ -88,10 +88,10 @@ export interface PageCodec<K, P extends Page<K>> {
   separator(before: K | undefined, key: K): K
   empty(): P
   /**
-   * The page whose body is `body`, which becomes the page's own.
+   * The page whose body is `body`, which becomes the page's own; with an arena it is copied there.
    * @throws CorruptionError when the body contradicts itself
    */
-  decode(body: Buffer, count: number): P
+  decode(body: Buffer, count: number, arena?: PageArena): P
   /** Present when pages may have deltas; their summary must then be 0. @throws CorruptionError */
   readonly applyChanges?: (page: P, changes: Buffer) => void
   /** What stays in memory of a page that is evicted. */

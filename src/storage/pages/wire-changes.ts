@@ -19,7 +19,7 @@ interface Entries {
   reserve(arena: undefined, bytes: number): void
   lowerBound(id: StreamId): number
   appendEncoded(entries: Buffer, from: number, to: number, count: number): void
-  removeRange(from: number, to: number): void
+  removeBelow(id: StreamId): void
 }
 
 export function appendBytesMax(fieldBytes: number): number {
@@ -61,7 +61,7 @@ export function applyWireChanges(page: Entries, changes: Buffer): void {
     if (from > changes.length) throw new CorruptionError('a change is cut off')
     const id = getId(changes, at + 1)
     if (change === WIRE_CHANGE.TRIM) {
-      page.removeRange(0, page.lowerBound(id))
+      page.removeBelow(id)
       at = from
       continue
     }

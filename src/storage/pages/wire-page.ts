@@ -10,7 +10,7 @@
 import { assert } from '../../base/assert.js'
 import { copyBytes, copyIntoView } from '../../base/copy-bytes.js'
 import { CorruptionError } from '../../base/errors.js'
-import { putId, type StreamId } from '../../base/stream-id.js'
+import { compareIds, putId, type StreamId } from '../../base/stream-id.js'
 import type { PageArena, Slab } from '../cache/page-arena.js'
 import { lastingBytes } from './lasting-bytes.js'
 import { PAGE_KIND, type Page, type PageCodec } from './page.js'
@@ -211,6 +211,28 @@ export class WirePage implements Page<StreamId> {
     return new PageImage(kind, this.count, this.#bytes, this.start, this.used)
   }
 
+  /** Of a page whose bytes are only borrowed. */
+  moveInto(arena: PageArena): void {
+    this.#grow(0, arena)
+  }
+
+  /** What lies before entry `entries`, which must exist, and its ID. Leaves the page where it is. */
+  front(entries: number): { bytes: number; nextId: StreamId } {
+    if (this.#slab === undefined) return { bytes: this.offsetOf(entries) - this.start, nextId: this.keyAt(entries) }
+    const cursor = this.#cursorInArena(entries)
+    const bytes = cursor.at - this.start
+    cursor.next()
+    return { bytes, nextId: { msHi: cursor.msHi, msLo: cursor.msLo, seqHi: cursor.seqHi, seqLo: cursor.seqLo } }
+  }
+
+  removeBelow(id: StreamId): void {
+    if (this.#slab === undefined) return this.removeRange(0, this.lowerBound(id))
+    const cursor = this.#cursorInArena(0)
+    let entries = 0
+    while (entries < this.count && (cursor.next(), compareIds(cursor, id) < 0)) entries++
+    this.removeRange(0, entries)
+  }
+
   own(): void {
     if (this.#slab === undefined) return
     assert(this.#limit !== RELEASED, 'a page that is read was not released')
@@ -228,11 +250,15 @@ export class WirePage implements Page<StreamId> {
 
   /** A page that is trimmed unread is about to go, and worth neither a buffer nor an index. */
   #trimInArena(entries: number): void {
+    this.start = this.#cursorInArena(entries).at
+    this.count -= entries
+  }
+
+  #cursorInArena(passed: number): EntryCursor {
     assert(this.#limit !== RELEASED, 'a page that is trimmed was not released')
     const cursor = new EntryCursor(this.#bytes, this.start, this.used)
-    for (let i = 0; i < entries; i++) cursor.next()
-    this.start = cursor.at
-    this.count -= entries
+    for (let i = 0; i < passed; i++) cursor.next()
+    return cursor
   }
 
   /** Takes entries out of the middle. */
@@ -294,9 +320,11 @@ export const wireCodec: PageCodec<StreamId, WirePage> = {
   ...streamIdKey,
   empty: () => new WirePage(NO_BYTES, 0),
   /** The entries are checked when they are looked for one by one; whole pages are served as the checksum found them. */
-  decode(body, count) {
+  decode(body, count, arena) {
     if (count === 0 || body.length === 0) throw new CorruptionError('wire page without entries')
-    return new WirePage(body, count)
+    const page = new WirePage(body, count)
+    if (arena !== undefined) page.moveInto(arena)
+    return page
   },
   applyChanges: applyWireChanges,
 }

@@ -2,11 +2,9 @@
 // client would have sent ('*3\r\n$4\r\nXDEL\r\n…'); replaying a data directory means running those commands again.
 // All effects of one command, transaction or script are in one record, which is replayed whole or not at all.
 
-import type { BulkValue, EncodedArguments } from '../../base/bulk.js'
-import type { StreamId } from '../../base/stream-id.js'
+import type { EffectArgument } from '../../base/bulk.js'
 
-/** One argument of an effect, or several. Strings are latin1. */
-export type EffectArgument = BulkValue | StreamId | EncodedArguments | readonly BulkValue[]
+export type { EffectArgument }
 
 /** What must be known of those who bring the bytes of a command in records of their own before it. */
 export interface Staging {

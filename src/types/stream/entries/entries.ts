@@ -390,16 +390,16 @@ export class Entries {
 
   /** Removes the first `count` entries; reads one page at most. */
   dropFirst(count: number): void {
+    const cut = this.#tree.at(count)
+    if (cut !== undefined && cut.index > 0) this.#pages.pageToTrim(cut.node)
     dropFirstItems(this.#tree, count, (node, entries) => this.#trimByDelta(node, entries))
   }
 
   #trimByDelta(node: Node, entries: number): boolean {
     const tree = this.#pages
     if (!tree.canAmend(node, TRIM_BYTES, 0)) return false
-    const page = tree.page(node)
-    const bytes = page.offsetOf(entries) - page.offsetOf(0)
+    const { bytes, nextId: firstId } = tree.page(node).front(entries)
     if (!tree.canAmend(node, TRIM_BYTES, -bytes)) return false
-    const firstId = page.keyAt(entries)
     const delta = tree.willAmend(node, TRIM_BYTES)
     delta.length = putTrim(delta.bytes, delta.length, firstId)
     node.resident?.removeRange(0, entries)
