@@ -273,7 +273,7 @@ const durability = {
   'checkpoint-replay-records': option(
     integer(0, LONG_MAX),
     100_000,
-    'Journal records that trigger a checkpoint, if it is much cheaper than replaying them; 0 disables this.',
+    'Write commands that trigger a checkpoint, if it is much cheaper than replaying them; 0 disables this.',
   ),
   'scan-share-percent': option(
     integer(1, 100),

@@ -12,8 +12,10 @@ export interface Rows {
   readonly readOnly?: boolean
   /** A checkpoint is still encoding its snapshot: not even a stored hint may change without touch(). */
   readonly snapshotPending?: boolean
-  /** Row.dirtyEpoch of what was touched since the last snapshot point. Without it, no page gets a delta. */
+  /** Row.dirtyEpoch of what was touched since the last snapshot point. */
   readonly epoch?: number
+  /** Without it every change rewrites its page. Needs `epoch`. */
+  readonly takesDeltas?: boolean
   /** Call before a dirty row changes without touch(): a running checkpoint takes it as it is now. */
   capture?(row: Row): void
   /** For the estimate of a checkpoint's size; negative when a delta goes. */

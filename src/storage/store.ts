@@ -272,6 +272,11 @@ export class Store implements Rows {
     return this.#dirty.epoch
   }
 
+  /** Not on a disk that is nearly full: a removal must free space there, and deltas scatter the free pages. */
+  get takesDeltas(): boolean {
+    return this.disk.fault === undefined && !this.disk.reserve.frugal
+  }
+
   capture(row: Row): void {
     this.#dirty.capture(row)
   }

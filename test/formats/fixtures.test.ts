@@ -11,10 +11,13 @@ import { restoreTool } from '../../src/cli/admin/backup.js'
 import { checkTool } from '../../src/cli/admin/check.js'
 import { loadStreamTool } from '../../src/cli/admin/stream-load.js'
 import { FOLDER_VERSION } from '../../src/storage/data-folder.js'
+import { Environment } from '../../src/storage/lmdb/environment.js'
+import { Table } from '../../src/storage/row.js'
 import { TimerFixture } from '../delivery/timer-fixture.js'
 import { startInProcess } from '../support/in-process.js'
 import { tempDir } from '../support/temp-dir.js'
 import { unpack } from './archive.js'
+import { deltaValuesOf } from './delta-workload.js'
 import { policiesOf, POLICY_DELAY_MS, POLICY_KEYS } from './policy-workload.js'
 import { run, stateOf, streamOf } from './workload.js'
 
@@ -98,6 +101,17 @@ for (let version = 1; version <= FOLDER_VERSION; version++) {
       else t.same(await run(client, 'SELECT 256', 'LRANGE k 0 -1'), ['a'])
     })
   })
+
+  if (version >= 5) {
+    t.test(`version ${version}: pages open with their deltas`, async t => {
+      const dir = copyOf(t, 'deltas')
+      const store = new Environment(join(dir, 'store'), 'read')
+      t.ok([...store.keys(Table.Pages)].filter(key => key.length > 10).length >= 6)
+      await store.close()
+      t.equal(await checkTool([dir], QUIET), 0)
+      await session(t, dir, async client => t.same(await deltaValuesOf(client), expected.deltas))
+    })
+  }
 
   if (version < 3) continue
   t.test(

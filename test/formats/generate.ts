@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { startServer } from '../support/start-server.js'
 import { pack } from './archive.js'
+import { deltaValuesOf, writeDeltas } from './delta-workload.js'
 import { policiesOf, POLICY_KEYS, writePolicies } from './policy-workload.js'
 import { run, stateOf, streamOf, writeRound } from './workload.js'
 
@@ -65,6 +66,11 @@ await session('policies', async client => {
   execFileSync(main, ['dump-stream', join(root, 'policies'), stored, join(root, 'policy-file')])
   await writePolicies(client, journaled)
   for (const key of POLICY_KEYS) expected[key] = await policiesOf(client, key)
+})
+
+await session('deltas', async client => {
+  await writeDeltas(client)
+  expected.deltas = await deltaValuesOf(client)
 })
 
 writeFileSync(join(root, 'expected.json'), JSON.stringify({ ...expected, nowMs: Date.now() }))

@@ -37,6 +37,7 @@ export class MemoryRows implements Rows {
   readonly arena: PageArena
   readonly misses = new PageMisses()
   epoch = 1
+  takesDeltas = true
   #lastId = 0
   #dirty: Row[] = []
   /** Keys as latin1 text, which sorts as the bytes do. */

@@ -109,7 +109,7 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
    * The page must then need neither a split nor a merge.
    */
   canAmend(node: PageNode<K, P>, bytes: number, growth: number): boolean {
-    if (node.dirtyEpoch === this.rows.epoch || this.rows.epoch === undefined) return false
+    if (node.dirtyEpoch === this.rows.epoch || this.rows.takesDeltas !== true) return false
     const max = this.codec.bodyBytesMax
     const isInBounds = node.bodyBytes + growth <= max && node.bodyBytes + Math.min(growth, 0) >= max * MERGE_BELOW
     return isInBounds && node.deltaBytes + bytes <= DELTA_BYTES_MAX && this.codec.applyChanges !== undefined

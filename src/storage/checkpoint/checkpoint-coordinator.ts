@@ -172,12 +172,22 @@ export class CheckpointCoordinator {
     if (!checkpoints.lastOk) {
       this.backlog.checkMemory(this.memory.pinnedRatio(opened.bytes), opened.bytes)
       throttle.update(false)
+    } else if (this.#fillsReserve) {
+      checkpoints.want()
+      throttle.update(true)
     } else if (checkpoints.running) throttle.update(throttle.isAhead(ratio))
     else {
       if (ratio >= (this.overflow >= DUE_OVERFLOW ? DUE_OVERFLOW : DUE_RATIO)) checkpoints.want()
       // A huge argument fills the room by itself while it is staged, and should not stop other clients.
       throttle.update(ratio >= 1 && (staging.holders === 0 || this.overflow >= 1))
     }
+  }
+
+  /** On a full disk the next checkpoint must stay small, or it finds no room to free any. */
+  get #fillsReserve(): boolean {
+    const { sink, disk } = this.#parts
+    if (disk.fault === undefined || sink.staging.holders > 0 || !this.#isDirty) return false
+    return this.#diskCost(sink.journal.bytes) >= disk.checkpointBytes
   }
 
   /** The changes since the last snapshot point, as a share of the memory they may take. */

@@ -30,12 +30,11 @@ const scripted = defineCommand({
   since: '1.0.0',
   summary: 'Calls GET, as a script would.',
   parse: () => undefined,
-  run(ctx) {
+  run() {
     const { executor, table } = harness
     executor.runner.context.enterGroup()
     executor.runner.callInside(table.row('get')!, executor.runner.context.session, requestOf(['GET', 'k']))
     executor.runner.context.leaveGroup()
-    ctx.noEffect()
   },
 })
 

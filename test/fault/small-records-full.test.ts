@@ -1,0 +1,63 @@
+// Packed records and deltas on a real file system that is full: consumers go on, and removals free space.
+
+import { randomBytes } from 'node:crypto'
+import t from 'tap'
+import type { Test } from 'tap'
+import { RespClient } from '../support/resp-client.js'
+import { smallDisk } from '../support/small-disk.js'
+import { startServer } from '../support/start-server.js'
+
+const BATCH = 100
+/** A prime, so that multiples of it visit every index, far from each other. */
+const STRIDE = 7919
+const payload = () => randomBytes(150).toString('hex')
+const indexes = (from: number, count = BATCH) => Array.from({ length: count }, (_, i) => from + i)
+const errorsIn = (replies: string[]) => replies.filter(reply => reply.startsWith('-'))
+
+/** Sends the commands of 0, 1, 2 … until writes are refused for good; returns how many were sent. */
+async function filled(t: Test, commandsOf: (i: number) => string[]) {
+  const disk = await smallDisk(t, 12)
+  if (disk === undefined) return undefined
+  const server = await startServer({ dir: disk.inside, through: disk.through })
+  t.teardown(() => server.kill9())
+  const client = await RespClient.connect(server.port)
+  t.teardown(() => client.close())
+  let count = 0
+  for (let refusals = 0; refusals < 3; count += BATCH) {
+    if (errorsIn(await client.lines(indexes(count).flatMap(commandsOf))).length === 0) continue
+    refusals++
+    await client.text('SAVE')
+  }
+  return { client, count }
+}
+
+t.test('inboxes drain in scattered order, and then take messages again', async t => {
+  const full = await filled(t, i => [`XGROUP CREATE i${i} g 0 MKSTREAM`, `XADD i${i} NOMKSTREAM 1-1 b ${payload()}`])
+  if (full === undefined) return t.skip('no small file system')
+  const { client, count } = full
+  const lengths = await client.lines(indexes(0, count).map(i => `XLEN i${i}`))
+  const waiting = indexes(0, count)
+    .map(i => (i * STRIDE) % count)
+    .filter(i => lengths[i] === ':1\r\n')
+  t.ok(waiting.length > 5000, `${waiting.length} messages`)
+  let acknowledged = 0
+  for (let at = 0; at < waiting.length; at += BATCH) {
+    const commands = waiting
+      .slice(at, at + BATCH)
+      .flatMap(i => [`XREADGROUP GROUP g c STREAMS i${i} >`, `XACKDEL i${i} g IDS 1 1-1`])
+    acknowledged += (await client.lines(commands)).filter(reply => reply === '*1\r\n:1\r\n').length
+  }
+  t.equal(acknowledged, waiting.length)
+  t.same(await client.lines(['SAVE', 'SAVE', 'XADD i0 2-1 b v']), ['+OK\r\n', '+OK\r\n', '$3\r\n2-1\r\n'])
+})
+
+t.test('scattered removals from a large hash make room', async t => {
+  const full = await filled(t, i => [`HSET h ${i}-field ${payload()}`])
+  if (full === undefined) return t.skip('no small file system')
+  const { client, count } = full
+  for (let at = 0; at < count - BATCH; at += BATCH) {
+    const errors = errorsIn(await client.lines(indexes(at).map(i => `HDEL h ${(i * STRIDE) % count}-field`)))
+    if (errors.length > 0) return t.fail(errors[0])
+  }
+  t.same(await client.lines(['SAVE', 'SAVE', 'HSET h new v']), ['+OK\r\n', '+OK\r\n', ':1\r\n'])
+})
