@@ -1,5 +1,5 @@
 // Redis' configuration file: lines into directives, quotes and escapes, include; and lines rewritten in place.
-// Used by: config, command-line. Words are latin1 strings, one character per byte.
+// Words are latin1 strings, one character per byte.
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
@@ -103,11 +103,27 @@ export function quoteWord(word: string): string {
   return `${out}"`
 }
 
+/** Lines end in LF, CRLF or CR. In a line that ends in LF, a CR between quotes belongs to the word. */
+export function linesOf(text: string): string[] {
+  const parses = (line: string): boolean => splitWords(line) !== undefined
+  return text.split(/\r*\n/).flatMap(line => {
+    const pieces = line.split('\r')
+    const isQuoted = pieces.length > 1 && !isIdle(pieces[0]) && !parses(pieces[0]) && parses(line)
+    return isQuoted ? [line] : pieces
+  })
+}
+
+/** Why the text cannot be read as lines of bytes, if that is so. */
+export function encodingFault(text: string): string | undefined {
+  return /^(\xff\xfe|\xfe\xff|\0?[^\0]\0[^\0]\0)/.test(text) ? 'the file is in UTF-16; save it as UTF-8' : undefined
+}
+
 /** Directives of a file's text. `source` names it in messages. @throws UsageError */
 export function readDirectives(text: string, source: string, depth = 0): Directive[] {
   const directives: Directive[] = []
-  const lines = withoutBom(text).split('\n')
-  lines.forEach((line, i) => {
+  const fault = encodingFault(text)
+  if (fault !== undefined) throw new UsageError(`${source}: ${fault}`)
+  linesOf(withoutBom(text)).forEach((line, i) => {
     if (isIdle(line)) return
     const where = `line ${i + 1} of ${source}`
     const words = splitWords(line)
@@ -178,7 +194,7 @@ export function rewriteText(
   canonical: (name: string) => string,
   same: (name: string, lines: readonly (readonly string[])[]) => boolean,
 ): string {
-  const lines = text.split('\n')
+  const lines = linesOf(text)
   if (lines[lines.length - 1] === '') lines.pop()
   const found = new Map<string, { at: number; words: string[] }[]>()
   lines.forEach((line, at) => {
@@ -208,7 +224,8 @@ export function rewriteText(
     if (!lines.includes(SIGNATURE)) out.push('', SIGNATURE)
     for (const line of added) out.push(line)
   }
-  return out.filter(line => line !== undefined).join('\n') + '\n'
+  const lineEnd = text.includes('\r\n') ? '\r\n' : '\n'
+  return out.filter(line => line !== undefined).join(lineEnd) + lineEnd
 }
 
 /** Replaces a file as a whole: a crash leaves the old one or the new one. */

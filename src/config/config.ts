@@ -9,6 +9,7 @@ import { ReplyError, UsageError } from '../base/errors.js'
 import { readCommandLine } from './command-line.js'
 import type { CommandLine } from './command-line.js'
 import {
+  linesOf,
   quoteWord,
   readConfigFile,
   readDirectives,
@@ -359,7 +360,7 @@ function pieces(text: string, words: number): string[] {
 }
 
 function rewriteNames(text: string, canonical: (name: string) => string): Set<string> {
-  return new Set(text.split('\n').map(line => canonical(line.trim().split(/\s/, 1)[0].toLowerCase())))
+  return new Set(linesOf(text).map(line => canonical(line.trim().split(/\s/, 1)[0].toLowerCase())))
 }
 
 function refusal(given: string, error: unknown): ReplyError {

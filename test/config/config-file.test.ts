@@ -76,3 +76,29 @@ t.test('a file is replaced as a whole', async t => {
   replaceFile(path, 'new\xff')
   t.equal(readFileSync(path, 'latin1'), 'new\xff')
 })
+
+t.test('lines may end in LF, CRLF or CR', async t => {
+  const read = (text: string) => readDirectives(text, 'f').map(({ name, words, where }) => `${where}: ${name} ${words}`)
+  for (const [a, b] of [
+    ['\r', '\r'],
+    ['\r\n', '\r\n'],
+    ['\r', '\n'],
+    ['\n', '\r'],
+    ['\r\r\n', '\r\r\n'],
+  ]) {
+    const text = `# it's a comment${a}appendfsync always${b}port 1${a}`
+    t.same(read(text), ['line 2 of f: appendfsync always', 'line 3 of f: port 1'], JSON.stringify(text))
+    const rewritten = rewriteText(text, new Map([['port', ['port 2']]]), String, () => false)
+    t.same(read(rewritten), ['line 2 of f: appendfsync always', 'line 3 of f: port 2'])
+  }
+  t.same(read('requirepass "a\rb"\n'), ['line 1 of f: requirepass a\rb'])
+})
+
+t.test('a file in UTF-16 is named as such', async t => {
+  for (const text of ['\ufeff# comment\r', '# comment\r']) {
+    const little = Buffer.from(text, 'utf16le')
+    for (const bytes of [little, Buffer.from(little).swap16()]) {
+      t.throws(() => readDirectives(bytes.latin1Slice(), 'f'), { message: /^f: the file is in UTF-16/ })
+    }
+  }
+})

@@ -10,7 +10,7 @@ import { resolve } from 'node:path'
 import { hasSpaceOrNul, trimAscii, withoutBom } from '../../base/ascii.js'
 import { UsageError } from '../../base/errors.js'
 import type { Config } from '../../config/config.js'
-import { quoteWord, replaceFile, sourceOf, systemReason } from '../../config/config-file.js'
+import { encodingFault, linesOf, quoteWord, replaceFile, sourceOf, systemReason } from '../../config/config-file.js'
 import { AclCatalog } from './acl-catalog.js'
 import { AclLog } from './acl-log.js'
 import { AclFault, aclFaults } from './acl-selector.js'
@@ -160,7 +160,9 @@ export class AclUsers {
   #read(text: string, path: string): Map<string, AclUser> {
     const users = new Map<string, AclUser>()
     const faults: string[] = []
-    text.split('\n').forEach((line, i) => {
+    const unreadable = encodingFault(text)
+    if (unreadable !== undefined) throw new AclFileFault(`${path}: ${unreadable}. ${NOTHING_DONE}`)
+    linesOf(text).forEach((line, i) => {
       const words = trimAscii(line).split(' ')
       if (words[0] === '' || words[0].startsWith('#')) return
       const where = `${path}:${i + 1}`

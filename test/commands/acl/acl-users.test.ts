@@ -100,3 +100,13 @@ t.test('an aclfile is loaded as a whole or not at all, and written back', async 
   t.not(users.get('b'), a)
   t.equal(users.default, byDefault, 'clients hold on to the default user')
 })
+
+t.test('an aclfile may have CR line ends, but not be in UTF-16', async t => {
+  const path = join(tempDir(t), 'users.acl')
+  const text = '# users\ruser default off\ruser a on\r'
+  writeFileSync(path, text)
+  const users = usersOf('--aclfile', path)
+  t.match(lines(users), [/^user a on/, /^user default off/])
+  writeFileSync(path, text, 'utf16le')
+  t.throws(() => users.load(), { message: /users\.acl: the file is in UTF-16/ })
+})
