@@ -369,16 +369,19 @@ void PushRedisApi(lua_State* L) {
 
 void PushLibraryEnvironment(lua_State* L) {
   lua_newtable(L);
-  lua_newtable(L);
-  lua_pushcfunction(L, Register);
-  lua_setfield(L, -2, "register_function");
-  lua_pushcfunction(L, Log);
-  lua_setfield(L, -2, "log");
-  SetConstants(L, kLevels);
-  SetVersion(L);
-  RefuseUnknown(L);
-  Protect(L);
-  lua_setfield(L, -2, "redis");
+  for (const ApiName& api : kApiNames) {
+    lua_newtable(L);
+    lua_pushcfunction(L, Register);
+    lua_setfield(L, -2, "register_function");
+    lua_pushcfunction(L, Log);
+    lua_setfield(L, -2, "log");
+    SetConstants(L, kLevels);
+    SetVersion(L);
+    if (api.is_valkey) SetValkeyVersion(L);
+    RefuseUnknown(L);
+    Protect(L);
+    lua_setfield(L, -2, api.global);
+  }
   RefuseUnknown(L);
   Protect(L);
 }

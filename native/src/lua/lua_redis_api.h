@@ -5,6 +5,23 @@
 
 namespace millrace {
 
+// The globals under which scripts find the API. Valkey calls it `server`.
+struct ApiName {
+  const char* global;
+  bool is_valkey;
+};
+inline constexpr ApiName kApiNames[] = {{"redis", false}, {"server", true}};
+
+// Adds Valkey's own constants to the table on the top. `redis` lacks them, because scripts detect Valkey by them.
+inline void SetValkeyVersion(lua_State* L) {
+  lua_pushliteral(L, "millrace");
+  lua_setfield(L, -2, "SERVER_NAME");
+  lua_pushliteral(L, "9.1.0");
+  lua_setfield(L, -2, "VALKEY_VERSION");
+  lua_pushinteger(L, 0x090100);
+  lua_setfield(L, -2, "VALKEY_VERSION_NUM");
+}
+
 // Pushes the table of functions for running scripts.
 void PushRedisApi(lua_State* L);
 

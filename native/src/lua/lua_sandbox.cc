@@ -440,9 +440,12 @@ void OpenSandbox(lua_State* L) {
   SetFunction(L, "clock", Clock);
   Protect(L);
   lua_setfield(L, globals, LUA_OSLIBNAME);
-  PushRedisApi(L);
-  Protect(L);
-  lua_setfield(L, globals, "redis");
+  for (const ApiName& api : kApiNames) {
+    PushRedisApi(L);
+    if (api.is_valkey) SetValkeyVersion(L);
+    Protect(L);
+    lua_setfield(L, globals, api.global);
+  }
   PushCjson(L);
   Protect(L);
   lua_setfield(L, globals, "cjson");
