@@ -39,6 +39,7 @@
         "src/rdb/stream_node.cc",
         "src/runtime/heap_trim.cc",
         "src/runtime/heap_trim_door.cc",
+        "src/runtime/libm_binding.cc",
         "src/runtime/stopwatch.cc",
         "src/runtime/thread_cores.cc",
         "src/runtime/turn_meter.cc",

@@ -29,6 +29,7 @@
 #include "net/socket_now.h"
 #include "net/socket_send.h"
 #include "rdb/rdb_binding.h"
+#include "runtime/libm_binding.h"
 #include "runtime/thread_cores.h"
 #include "runtime/turn_meter_door.h"
 #include "storage/wire_entries.h"
@@ -515,7 +516,8 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "standBack", StandBack) &&
                         Export(env, exports, "lockFile", LockFile) && millrace::ExportLua(env, exports) &&
                         millrace::ExportHeapTrim(env, exports) && millrace::ExportReactor(env, exports) &&
-                        millrace::ExportRdb(env, exports) && millrace::ExportTurnMeter(env, exports);
+                        millrace::ExportRdb(env, exports) && millrace::ExportTurnMeter(env, exports) &&
+                        millrace::ExportLibm(env, exports);
   return complete ? exports : nullptr;
 }
 

@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { UsageError } from '../base/errors.js'
 import type { BusErrorAddon } from './bus-error.js'
 import type { JournalVerifyAddon } from './journal-verify.js'
+import type { LibmAddon } from './libm.js'
 import type { LuaAddon } from './lua.js'
 import type { MappedFileAddon } from './mapped-file.js'
 import type { PageItemsAddon } from './page-items.js'
@@ -19,6 +20,7 @@ export interface Addon
   extends
     BusErrorAddon,
     JournalVerifyAddon,
+    LibmAddon,
     LuaAddon,
     MappedFileAddon,
     PageItemsAddon,

@@ -4,6 +4,7 @@
 import { constants } from 'node:buffer'
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { readDouble } from '../../base/numbers.js'
+import { partialSort } from '../../base/partial-sort.js'
 import { WorkingMemory, SCORED_BYTES, STRING_BYTES } from '../../base/working-memory.js'
 import { replyBeforeChange } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
@@ -160,13 +161,24 @@ function budgetedLookup(
   }
 }
 
-function sorted(ctx: CommandContext, elements: readonly string[], options: SortOptions, by?: string): string[] {
+/** Only [from, to) of the result is sure to be in order. */
+function sorted(
+  ctx: CommandContext,
+  elements: readonly string[],
+  options: SortOptions,
+  [from, to]: readonly [number, number],
+): string[] {
+  const { by } = options
   const lookUp = budgetedLookup(ctx, SCORED_BYTES)
   const weightOf = (element: string) => (by === undefined ? element : lookUp(by, element))
   const sign = options.descending ? -1 : 1
   if (options.alpha) {
     const weighed = elements.map(element => ({ element, weight: weightOf(element) }))
-    return weighed.sort((a, b) => sign * compareAlpha(a, b)).map(({ element }) => element)
+    const compare: typeof compareAlpha = (a, b) => sign * compareAlpha(a, b)
+    // Different elements may have the same weight, and Redis orders those otherwise under a LIMIT.
+    if (by !== undefined && to - from < weighed.length) partialSort(weighed, compare, from, to)
+    else weighed.sort(compare)
+    return weighed.map(({ element }) => element)
   }
   const weighed = elements.map(element => {
     const weight = weightOf(element)
@@ -188,8 +200,7 @@ function chosenElements(ctx: CommandContext, options: SortOptions): string[] {
   const orderSet = options.unsorted && entry.type === 'set' && needsOrder
   if (options.unsorted && !orderSet) return elementsOf(entry, from, to, options.descending)
   const all = elementsOf(entry, 0, count, false)
-  const order = orderSet ? sorted(ctx, all, { ...options, alpha: true }) : sorted(ctx, all, options, options.by)
-  return order.slice(from, to)
+  return sorted(ctx, all, orderSet ? { ...options, alpha: true, by: undefined } : options, [from, to]).slice(from, to)
 }
 
 /** Journaled as what came out: another run could meet other weights. */

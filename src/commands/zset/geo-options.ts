@@ -1,14 +1,16 @@
 // The arguments of GEOSEARCH, GEORADIUS and their variants.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import type { Shape } from '../../base/geo-area.js'
 import { positionOf } from '../../base/geohash.js'
 import type { Position } from '../../base/geohash.js'
+import type { Shape } from '../../types/geo/area.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
 import { parsePosition } from './geo-add.js'
 
 const METERS_PER_UNIT = Object.entries({ M: 1, KM: 1000, FT: 0.3048, MI: 1609.34 })
+
+const INVALID_VERTICES = 'ERR invalid number of vertices'
 
 export interface SearchForm {
   /** What follows the key: a position or member and then a radius, or the keywords of GEOSEARCH. */
@@ -20,6 +22,8 @@ export interface SearchOptions {
   /** Center and shape may be missing only if the key is. */
   center?: Position | undefined
   shape?: Shape
+  /** Of a polygon, which takes the place of center and shape. */
+  vertices?: readonly Position[]
   fromMember?: boolean
   /** Meters per unit of distance. */
   unit: number
@@ -58,6 +62,15 @@ function parseCenter(args: Args, options: SearchOptions, fromMember: boolean, zs
   options.center = positionOf(score)
 }
 
+function parseVertices(args: Args): Position[] {
+  const count = args.integer(INVALID_VERTICES)
+  if (count !== (count | 0)) throw new ReplyError(INVALID_VERTICES)
+  if (count < 3 || 2 * count > args.remaining) {
+    throw new ReplyError('ERR GEOSEARCH BYPOLYGON must have at least 3 vertices')
+  }
+  return Array.from({ length: count }, () => parsePosition(args))
+}
+
 function takeReplyOption(args: Args, options: SearchOptions): boolean {
   if (args.take('WITHDIST')) options.withDistance = true
   else if (args.take('WITHHASH')) options.withHash = true
@@ -74,7 +87,10 @@ function takeReplyOption(args: Args, options: SearchOptions): boolean {
 
 function takeAreaOption(args: Args, options: SearchOptions, zset: ZsetValue | undefined): boolean {
   const take = (word: string, values: number): boolean => args.remaining > values && args.take(word)
-  if (options.fromMember !== false && take('FROMMEMBER', 1)) parseCenter(args, options, true, zset)
+  const hasPart = options.fromMember !== undefined || options.shape !== undefined
+  if (!hasPart && take('BYPOLYGON', 2)) options.vertices = parseVertices(args)
+  else if (options.vertices !== undefined) return false
+  else if (options.fromMember !== false && take('FROMMEMBER', 1)) parseCenter(args, options, true, zset)
   else if (options.fromMember !== true && take('FROMLONLAT', 2)) parseCenter(args, options, false, zset)
   else if (options.shape?.isBox !== true && take('BYRADIUS', 2)) parseShape(args, options, false)
   else if (options.shape?.isBox !== false && take('BYBOX', 3)) parseShape(args, options, true)
@@ -120,7 +136,7 @@ export function parseSearch(args: Args, { origin, stores }: SearchForm, zset: Zs
     const what = keywords ? 'GEOSEARCHSTORE' : 'STORE option in GEORADIUS'
     throw new ReplyError(`ERR ${what} is not compatible with WITHDIST, WITHHASH and WITHCOORD options`)
   }
-  if (keywords && (options.fromMember === undefined || options.shape === undefined)) {
+  if (keywords && options.vertices === undefined && (options.fromMember === undefined || options.shape === undefined)) {
     const choices = options.fromMember === undefined ? 'FROMMEMBER or FROMLONLAT' : 'BYRADIUS and BYBOX'
     throw new ReplyError(`ERR exactly one of ${choices} can be specified for ${args.request.text(0)}`)
   }

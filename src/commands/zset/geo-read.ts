@@ -1,9 +1,9 @@
 // GEOPOS, GEOHASH and GEODIST: the positions of given members.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { distanceBetween } from '../../base/geo-area.js'
 import { geohashText, positionOf } from '../../base/geohash.js'
 import type { Reply } from '../../resp/reply.js'
+import { distanceBetween } from '../../types/geo/area.js'
 import type { Args } from '../table/args.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'

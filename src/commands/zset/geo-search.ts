@@ -1,12 +1,14 @@
 // GEOSEARCH, GEOSEARCHSTORE and the GEORADIUS family. A stored result is journaled as DEL and ZADD, because
 // trigonometric functions may round differently where it is replayed.
 
-import { coveringRanges, distanceWithin } from '../../base/geo-area.js'
 import { positionOf } from '../../base/geohash.js'
 import { formatDouble } from '../../base/numbers.js'
+import { partialSort } from '../../base/partial-sort.js'
 import { SCORED_BYTES, WorkingMemory } from '../../base/working-memory.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
+import { areaAround, polygonArea } from '../../types/geo/area.js'
+import { coveringRanges } from '../../types/geo/covering-ranges.js'
 import type { ScoredMember, ZsetValue } from '../../types/zset/zset-value.js'
 import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -23,28 +25,31 @@ const BATCH = 1024
 const EFFECT_BYTES_PER_MEMBER = 64
 
 interface Match extends ScoredMember {
-  readonly distance: number
+  readonly meters: number
 }
 
 function search(zset: ZsetValue | undefined, options: SearchOptions, memory: WorkingMemory): Match[] {
-  const { center, shape, count, order, unit, anyMatches } = options
-  if (zset === undefined || center === undefined || shape === undefined) return []
+  const { center, shape, vertices, count, order, anyMatches } = options
+  const area = vertices === undefined ? center && shape && areaAround(center, shape) : polygonArea(vertices)
+  if (zset === undefined || area === undefined) return []
   const matches: Match[] = []
   const enough = anyMatches ? count : Infinity
   const visit = (member: string, score: number): void => {
-    const meters = matches.length < enough ? distanceWithin(center, shape, positionOf(score)) : undefined
+    const meters = matches.length < enough ? area.distanceTo(positionOf(score)) : undefined
     if (meters === undefined) return
     memory.charge(2 * SCORED_BYTES + member.length)
-    matches.push({ member, score, distance: meters / unit })
+    matches.push({ member, score, meters })
   }
   const step = anyMatches ? BATCH : Infinity
-  for (const [min, max] of coveringRanges(center, shape)) {
+  for (const [min, max] of coveringRanges(area)) {
     const end = zset.countBelowScore(max, false)
     for (let rank = zset.countBelowScore(min, false); rank < end && matches.length < enough; rank += step) {
       zset.each(visit, rank, Math.min(rank + step, end))
     }
   }
-  if (order !== 0) matches.sort((a, b) => order * (a.distance - b.distance))
+  const compare = (a: Match, b: Match): number => order * (a.meters - b.meters)
+  if (count < matches.length) partialSort(matches, compare, 0, count)
+  else if (order !== 0) matches.sort(compare)
   matches.length = Math.min(matches.length, count)
   return matches
 }
@@ -53,10 +58,10 @@ function replyMatches(reply: Reply, matches: readonly Match[], options: SearchOp
   const { withDistance, withHash, withPosition } = options
   const extras = Number(withDistance) + Number(withHash) + Number(withPosition)
   reply.array(matches.length)
-  for (const { member, score, distance } of matches) {
+  for (const { member, score, meters } of matches) {
     if (extras > 0) reply.array(1 + extras)
     reply.latin1(member)
-    if (withDistance) reply.latin1(distance.toFixed(4))
+    if (withDistance) reply.latin1((meters / options.unit).toFixed(4))
     if (withHash) reply.integer(BigInt(Math.trunc(score)))
     if (withPosition) replyPosition(reply, score)
   }
@@ -110,7 +115,7 @@ function searchCommand(name: string, arity: number, form: SearchForm, summary: s
       const matches = search(zset, options, new WorkingMemory(ctx.replaying))
       if (options.destination === undefined) return replyMatches(ctx.reply, matches, options)
       const members = options.storesDistance
-        ? matches.map(({ member, distance }) => ({ member, score: distance }))
+        ? matches.map(({ member, meters }) => ({ member, score: meters / options.unit }))
         : matches
       storeMatches(ctx, options.destination, members, keywords ? 'geosearchstore' : 'georadiusstore')
     },
@@ -118,7 +123,7 @@ function searchCommand(name: string, arity: number, form: SearchForm, summary: s
 }
 
 export const geoSearches: readonly CommandSpec<never>[] = [
-  searchCommand('geosearch', -7, { origin: 'keywords', stores: false }, 'The members inside a circle or box.'),
+  searchCommand('geosearch', -7, { origin: 'keywords', stores: false }, 'The members inside a circle, box or polygon.'),
   searchCommand('geosearchstore', -8, { origin: 'keywords', stores: true }, 'Stores the result of a GEOSEARCH.'),
   searchCommand('georadius', -6, { origin: 'position', stores: true }, 'Returns or stores members near a position.'),
   searchCommand('georadius_ro', -6, { origin: 'position', stores: false }, 'The members near a position.'),
