@@ -21,6 +21,7 @@ export const streamErrors = {
   trimWithoutStrategy: 'ERR syntax error, XTRIM must be called with a trimming strategy',
 
   setIdBelowGivenTombstone: 'ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id',
+  setIdBelowTombstone: 'ERR The ID specified in XSETID is smaller than current max_deleted_entry_id',
   setIdBelowTop: 'ERR The ID specified in XSETID is smaller than the target stream top item',
   entriesAddedNegative: 'ERR entries_added must be positive',
   entriesAddedBelowLength: 'ERR The entries_added specified in XSETID is smaller than the target stream length',

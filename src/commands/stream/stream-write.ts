@@ -356,7 +356,10 @@ export const xsetid = defineCommand<SetIdOptions>({
   run(ctx, { key, id, entriesAdded, maxDeletedId }) {
     const stream = streamToWrite(ctx, key)
     if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
-    // Unlike Redis 8, an ID below the greatest deleted one is accepted: the mailbox library of 0.1.0 depends on it.
+    // The mailbox library of 0.1.0 lowers both IDs in one call. Old journals and Redis 7.0 lower only the last ID.
+    if (!ctx.replaying && compareIds(id, maxDeletedId ?? stream.maxDeletedId) < 0) {
+      throw new ReplyError(streamErrors.setIdBelowTombstone)
+    }
     if (stream.length > 0) {
       const above = nextId(id)
       if (above !== undefined && stream.countRange(above, ID_MAX) > 0) throw new ReplyError(streamErrors.setIdBelowTop)
