@@ -9,6 +9,11 @@ export function putCrc64(bytes: Buffer, end: number, at: number): void {
   bytes.set(crc64(bytes, end), at)
 }
 
+/** Redis writes zeros where it computes no checksum. */
+export function isAbsentCrc64(sum: Buffer): boolean {
+  return sum.every(byte => byte === 0)
+}
+
 /** Whether bytes[at, at + 8) are the sum of bytes[0, end). */
 export function hasCrc64(bytes: Buffer, end: number, at: number): boolean {
   return crc64(bytes, end).equals(bytes.subarray(at, at + CRC64_BYTES))

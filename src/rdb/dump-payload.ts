@@ -8,7 +8,7 @@
 import { ReplyError } from '../base/errors.js'
 import type { Rows } from '../storage/rows.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
-import { CRC64_BYTES, hasCrc64, putCrc64 } from './crc64.js'
+import { CRC64_BYTES, hasCrc64, isAbsentCrc64, putCrc64 } from './crc64.js'
 import { hashCodec } from './hash-rdb.js'
 import { listCodec } from './list-rdb.js'
 import { PayloadError } from './payload-error.js'
@@ -74,13 +74,17 @@ export function unsealed(payload: Buffer): Buffer {
   return payload.subarray(0, payload.length - FOOTER_BYTES)
 }
 
-/** Whether the footer is of a version that is read here, and its checksum right. */
+/** Whether the footer is of a version that is read here, and its checksum right or absent. */
 export function isIntact(payload: Buffer): boolean {
   if (payload.length < FOOTER_BYTES) return false
   const version = versionOf(payload)
   if (version > REDIS_VERSION_MAX && version !== RDB_VERSION.VALKEY) return false
   const end = payload.length - CRC64_BYTES
-  return hasCrc64(payload, end, end)
+  return lacksChecksum(payload) || hasCrc64(payload, end, end)
+}
+
+export function lacksChecksum(payload: Buffer): boolean {
+  return isAbsentCrc64(payload.subarray(-CRC64_BYTES))
 }
 
 /**

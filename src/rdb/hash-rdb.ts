@@ -6,7 +6,7 @@
 
 import { HashValue } from '../types/hash/hash-value.js'
 import { ziplistToListpack, zipmapToListpack } from './legacy-encodings.js'
-import { ListpackReader, ListpackWriter } from './listpack.js'
+import { isBoundaryLength, ListpackReader, ListpackWriter } from './listpack.js'
 import { ownContent } from './own-content.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
 import { RDB_VERSION } from './rdb-dialect.js'
@@ -55,7 +55,7 @@ export const hashCodec: ValueCodec = {
       if (writer.dialect.fieldExpiry) return writeExpiring(writer, hash)
       writer.onLoss?.('the expiry of hash fields')
     }
-    if (hash.encoding !== 'hashtable') return writeListpack(writer, hash)
+    if (hash.encoding !== 'hashtable' && !hasBoundaryElement(hash)) return writeListpack(writer, hash)
     writer.type(HASH)
     writer.length(hash.count)
     hash.each((field, content) => {
@@ -86,6 +86,12 @@ export const hashCodec: ValueCodec = {
     }
     return hash
   },
+}
+
+function hasBoundaryElement(hash: HashValue): boolean {
+  let found = false
+  hash.each((field, content) => void (found ||= isBoundaryLength(field.length) || isBoundaryLength(content.length)))
+  return found
 }
 
 function writeListpack(writer: RdbWriter, hash: HashValue): void {

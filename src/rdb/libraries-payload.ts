@@ -1,8 +1,9 @@
 // All function libraries as FUNCTION DUMP gives them and FUNCTION RESTORE takes them, in Redis' RDB format: for each an
-// opcode and its code, then the footer of a dump. Used by: commands/function.
+// opcode and its code, then the footer of a dump.
 
 import { isIntact, sealed, unsealed } from './dump-payload.js'
 import { PayloadError } from './payload-error.js'
+import { withoutServerAlias, withServerAlias } from './portable-library.js'
 import { RdbReader } from './rdb-reader.js'
 import { RdbWriter } from './rdb-writer.js'
 
@@ -14,7 +15,7 @@ export function encodeLibraries(codes: readonly Buffer[]): Buffer {
   const writer = new RdbWriter(CODE_BYTES_MAX)
   for (const code of codes) {
     writer.u8(FUNCTION_OPCODE)
-    writer.string(code)
+    writer.string(withServerAlias(code))
   }
   return sealed(writer)
 }
@@ -27,7 +28,7 @@ export function decodeLibraries(payload: Buffer): Buffer[] | undefined {
     const reader = new RdbReader(unsealed(payload), LIMITS)
     while (reader.remaining > 0) {
       if (reader.u8() !== FUNCTION_OPCODE) return undefined
-      codes.push(Buffer.from(reader.string()))
+      codes.push(withoutServerAlias(Buffer.from(reader.string())))
     }
   } catch (error) {
     if (error instanceof PayloadError) return undefined

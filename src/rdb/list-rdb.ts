@@ -3,10 +3,9 @@
 
 import { ListValue } from '../types/list/list-value.js'
 import { ziplistToListpack } from './legacy-encodings.js'
-import { ListpackReader, ListpackWriter } from './listpack.js'
+import { isBoundaryLength, ListpackReader, ListpackWriter } from './listpack.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
-import type { RdbWriter } from './rdb-writer.js'
 import type { ValueCodec } from './value-codec.js'
 
 const LIST = 1
@@ -32,7 +31,10 @@ export const listCodec: ValueCodec = {
     let nodes = 0
     walkNodes(list, listpack, () => nodes++)
     writer.length(nodes)
-    walkNodes(list, listpack, () => writeNode(writer, listpack))
+    walkNodes(list, listpack, (container, bytes) => {
+      writer.length(container)
+      writer.string(bytes)
+    })
   },
 
   *read(reader, code, rows) {
@@ -55,26 +57,22 @@ export const listCodec: ValueCodec = {
   },
 }
 
-/** Packs the elements node by node into `listpack` and calls `full` for each. Done twice: their number comes first. */
-function walkNodes(list: ListValue, listpack: ListpackWriter, full: () => void): void {
-  listpack.clear()
+/** Calls `visit` for each node, whose bytes are valid only meanwhile. Done twice: their number comes first. */
+function walkNodes(list: ListValue, listpack: ListpackWriter, visit: (container: number, bytes: Buffer) => void): void {
+  const flush = (): void => {
+    if (!listpack.isEmpty) visit(PACKED, listpack.done())
+    listpack.clear()
+  }
   list.visit(0, list.count, false, (page, from, to) => {
     for (let i = from; i < to; i++) {
       const element = page.at(i)
-      if (!listpack.isEmpty && listpack.size + element.length > NODE_BYTES_MAX) {
-        full()
-        listpack.clear()
-      }
-      listpack.bytes(element, 0, element.length)
+      if (listpack.size + element.length > NODE_BYTES_MAX) flush()
+      if (isBoundaryLength(element.length)) visit(PLAIN, element)
+      else listpack.bytes(element, 0, element.length)
     }
     return false
   })
-  if (!listpack.isEmpty) full()
-}
-
-function writeNode(writer: RdbWriter, listpack: ListpackWriter): void {
-  writer.length(PACKED)
-  writer.string(listpack.done())
+  flush()
 }
 
 function readNode(reader: RdbReader, code: number, push: (element: Buffer) => void): void {

@@ -161,6 +161,7 @@ export class ListpackReader {
   }
 }
 
+const LONG_STRING_HEADER_BYTES = 5
 const back = Buffer.alloc(BACK_BYTES_MAX)
 
 /**
@@ -169,6 +170,11 @@ const back = Buffer.alloc(BACK_BYTES_MAX)
  */
 function isBoundarySize(size: number): boolean {
   return size === 16383 || size === 2097151 || size === 268435455
+}
+
+/** Whether a string of this length makes an element of such a size. */
+export function isBoundaryLength(length: number): boolean {
+  return isBoundarySize(LONG_STRING_HEADER_BYTES + length)
 }
 
 /** The length of an element behind it, seven bits a byte, the low ones last, all but the first byte marked. */

@@ -7,8 +7,12 @@ export interface Dialect {
   readonly fieldExpiry: boolean
   readonly idempotence: boolean
   readonly releasedEntries: boolean
+  /** Scripts can call the API `server`. */
+  readonly serverApi: boolean
   /** See isBoundarySize in listpack.ts. Undefined when the reader is unknown. */
   readonly shortBackLengths?: boolean | undefined
+  /** A stream with a short back length gets the format of 8.8, so that an older reader refuses it and misreads none. */
+  readonly marksBackLengths?: boolean | undefined
 }
 
 /** The first version with each feature. Valkey numbers its own from 80. */
@@ -22,6 +26,7 @@ export function redisDialect(version: number): Dialect {
     fieldExpiry: version >= RDB_VERSION.FIELD_EXPIRY,
     idempotence: version >= RDB_VERSION.IDEMPOTENCE,
     releasedEntries: version >= RDB_VERSION.RELEASED,
+    serverApi: false,
     shortBackLengths: version >= RDB_VERSION.RELEASED,
   }
 }
@@ -36,6 +41,7 @@ export const DIALECTS = {
     ...redisDialect(RDB_VERSION.ACTIVE_TIMES),
     version: RDB_VERSION.VALKEY,
     fieldExpiry: true,
+    serverApi: true,
     shortBackLengths: true,
   },
 } as const satisfies Record<string, Dialect>

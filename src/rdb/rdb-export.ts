@@ -13,6 +13,7 @@ import type { KeyValue } from '../types/key-value.js'
 import type { StreamValue } from '../types/stream/stream-value.js'
 import { CRC64_BYTES } from './crc64.js'
 import { writeValue } from './dump-payload.js'
+import { withServerAlias } from './portable-library.js'
 import { RDB_VERSION } from './rdb-dialect.js'
 import type { Dialect } from './rdb-dialect.js'
 import { quotedName } from './rdb-loader.js'
@@ -51,7 +52,7 @@ export function exportRdb(
   libraries.load()
   for (const code of libraries.codes.values()) {
     writer.u8(OPCODE.FUNCTION)
-    writer.string(code)
+    writer.string(options.dialect.serverApi ? code : withServerAlias(code))
   }
   let keys = 0
   let database = -1
@@ -85,7 +86,7 @@ function versionFor(keys: Iterable<StoredKey>, dialect: Dialect): number {
       if (value.type === 'stream') version = Math.max(version, streamVersion(value as StreamValue, dialect))
       else if ((value as HashValue).soonestExpiryMs > 0) version = Math.max(version, RDB_VERSION.FIELD_EXPIRY)
     })
-    if (version === dialect.version) break
+    if (version >= dialect.version) break
   }
   return version
 }

@@ -1,12 +1,14 @@
 // Loads an RDB file of Redis or Valkey into a keyspace, in steps between which a checkpoint may run.
 
+import { SLOT_COUNT } from '../base/hash-slot.js'
 import { printable } from '../base/printable.js'
 import type { Database } from '../keyspace/keyspace.js'
 import type { Rows } from '../storage/rows.js'
-import { CRC64_BYTES } from './crc64.js'
+import { CRC64_BYTES, isAbsentCrc64 } from './crc64.js'
 import { codecFor, typeCode } from './dump-payload.js'
 import type { FileReader } from './file-reader.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
+import { withoutServerAlias } from './portable-library.js'
 import { RDB_VERSION, REDIS_VERSION_MAX } from './rdb-dialect.js'
 import { OPCODE } from './rdb-opcodes.js'
 import type { PackingLimits, Steps, ValueCodec } from './value-codec.js'
@@ -28,6 +30,8 @@ export interface LoadTarget {
   readonly skipModules: boolean
   database(index: number): Database
   loadFunction(code: Buffer): void
+  /** Valkey was receiving these hash slots: the first and last of each range. */
+  slotImport(name: string, bounds: number[]): void
   /** Something was left out; `what` is a plural noun. */
   skipped(what: string): void
 }
@@ -91,8 +95,7 @@ export class RdbLoader {
     if (version < CHECKSUM_VERSION) return
     const actual = reader.checksum()
     const stored = reader.raw(CRC64_BYTES)
-    // `rdbchecksum no` writes zeros.
-    if (stored.some(byte => byte !== 0) && !stored.equals(actual)) throw new PayloadError('the checksum does not match')
+    if (!isAbsentCrc64(stored) && !stored.equals(actual)) throw new PayloadError('the checksum does not match')
   }
 
   #readHeader(): number {
@@ -107,6 +110,7 @@ export class RdbLoader {
 
   #readRecord(code: number): void {
     const reader = this.#reader
+    if (this.#isValkey && code === OPCODE.SLOT_IMPORT) return this.#readSlotImport()
     switch (code) {
       case OPCODE.DATABASE:
         this.#db = this.#target.database(reader.length())
@@ -118,7 +122,7 @@ export class RdbLoader {
       case OPCODE.AUX:
         return this.#readAux(reader.text(), reader.text())
       case OPCODE.FUNCTION:
-        return this.#target.loadFunction(Buffer.from(reader.string()))
+        return this.#target.loadFunction(withoutServerAlias(Buffer.from(reader.string())))
       case OPCODE.FREQUENCY:
         return void reader.u8()
       case OPCODE.IDLE:
@@ -180,9 +184,17 @@ export class RdbLoader {
     throw new PayloadError(`${what} are not supported; "millrace import --skip-modules" leaves them out`)
   }
 
+  #readSlotImport(): void {
+    const reader = this.#reader
+    const name = reader.text()
+    const ranges = reader.length()
+    if (ranges > SLOT_COUNT) throw new PayloadError('invalid range of hash slots')
+    const bounds = Array.from({ length: 2 * ranges }, () => reader.length())
+    this.#target.slotImport(name, bounds)
+  }
+
   #skipMetadata(): void {
     const reader = this.#reader
-    if (this.#isValkey) throw new PayloadError('the file was saved during a slot migration; save it again afterwards')
     this.#hasMetadata = true
     for (let classes = reader.length(); classes > 0; classes--) {
       reader.raw(4)

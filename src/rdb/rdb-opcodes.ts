@@ -1,8 +1,9 @@
 // The records of an RDB file. After the nine-byte header, each opens with one of these or with the type of a value.
 
 export const OPCODE = {
-  /** In Valkey: a slot import in progress. */
   KEY_METADATA: 0xf3,
+  /** Only in Valkey's files. */
+  SLOT_IMPORT: 0xf3,
   SLOT_INFO: 0xf4,
   FUNCTION: 0xf5,
   MODULE_AUX: 0xf7,

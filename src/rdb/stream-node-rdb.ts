@@ -1,5 +1,5 @@
-// The nodes of a stream in Redis' dumps: listpacks of entries, each told as its difference from the first one. Used by:
-// stream-rdb. A node becomes a macro node of ours and the other way round; deleted entries, which Redis' nodes still
+// The nodes of a stream in Redis' dumps: listpacks of entries, each told as its difference from the first one.
+// A node becomes a macro node of ours and the other way round; deleted entries, which Redis' nodes still
 // hold, are counted when they come in and left out when a node goes out.
 //
 // Listpack: live entries, deleted entries, number of master fields, master fields, 0; then for each entry
@@ -7,12 +7,13 @@
 //   [number of fields, field, value, …] or [value, …], and the number of elements of the entry before this one.
 
 import { allocate } from '../base/allocation.js'
-import { parseId } from '../base/stream-id.js'
+import { ID_MAX, ID_MIN, parseId } from '../base/stream-id.js'
 import type { StreamId } from '../base/stream-id.js'
 import { NODE_INDEX, NODE_RESULT, unpackStreamNode } from '../native/rdb.js'
 import type { MacroNode } from '../types/stream/trim/node-rules.js'
 import type { Stream } from '../types/stream/stream.js'
 import type { StreamValue } from '../types/stream/stream-value.js'
+import { isBoundaryLength } from './listpack.js'
 import type { ListpackWriter } from './listpack.js'
 import { PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
@@ -95,6 +96,22 @@ export function writeNode(listpack: ListpackWriter, stream: StreamValue, node: M
     }
   }
   return listpack.done()
+}
+
+/** Whether a field or value has an encoding that depends on the reader. */
+export function hasBoundaryElement(stream: StreamValue): boolean {
+  for (const slice of stream.range(ID_MIN, ID_MAX, Infinity)) {
+    const cursor = new WireCursor(slice.bytes, slice.from)
+    for (let i = 0; i < slice.entries; i++) {
+      cursor.header()
+      cursor.bulk()
+      for (let elements = cursor.header(); elements > 0; elements--) {
+        cursor.bulk()
+        if (isBoundaryLength(cursor.to - cursor.from)) return true
+      }
+    }
+  }
+  return false
 }
 
 function writeMaster(listpack: ListpackWriter, master: Buffer): void {

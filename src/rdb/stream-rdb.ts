@@ -27,7 +27,7 @@ import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
 import { unsigned, visitGroups, writeGroups } from './stream-group-rdb.js'
 import { readIdempotence, writeIdempotence } from './stream-idempotence-rdb.js'
-import { readNode, writeNode } from './stream-node-rdb.js'
+import { hasBoundaryElement, readNode, writeNode } from './stream-node-rdb.js'
 import { readOwned, readPending, signed, timeOf } from './stream-pel-rdb.js'
 import type { Steps, ValueCodec } from './value-codec.js'
 
@@ -55,6 +55,8 @@ const CONSUMER_BYTES = 400
 /** A loss of settings only, which no RDB version avoids. */
 export const POLICIES = 'stream and group policies'
 
+export const NEEDS_REDIS_8_8 = 'an element in the encoding of Redis 8.8'
+
 export const streamCodec: ValueCodec = {
   type: 'stream',
   codes: [LISTPACKS, LISTPACKS_2, LISTPACKS_3, LISTPACKS_4, LISTPACKS_5],
@@ -64,6 +66,7 @@ export const streamCodec: ValueCodec = {
     const version = streamVersion(stream, writer.dialect, writer.key === undefined)
     writer.type(CODE_BY_VERSION[version])
     writer.needsVersion(version)
+    if (version > writer.dialect.version) writer.onLoss?.(NEEDS_REDIS_8_8)
     writeNodes(writer, stream)
     writer.length(stream.length)
     writer.id(stream.lastId)
@@ -100,7 +103,7 @@ export function streamVersion(stream: StreamValue, dialect: Dialect, isDump = fa
     released += group.releasedCount - (isDump ? (group.delivery?.index.heldCount ?? 0) : 0)
   }
   if (dialect.releasedEntries) visitGroups(stream, count)
-  if (released > 0) return RDB_VERSION.RELEASED
+  if (released > 0 || (dialect.marksBackLengths === true && hasBoundaryElement(stream))) return RDB_VERSION.RELEASED
   if (dialect.idempotence && stream.usesIdempotence) return RDB_VERSION.IDEMPOTENCE
   return dialect.activeTimes ? RDB_VERSION.ACTIVE_TIMES : RDB_VERSION.BASE
 }
@@ -134,8 +137,7 @@ function* readStream(reader: RdbReader, code: number, stream: Stream): Steps {
   let entriesAdded: Count = length
   if (code !== LISTPACKS) {
     reader.id() // of the first entry, which follows from the nodes
-    maxDeletedId = reader.id()
-    if (compareIds(maxDeletedId, lastId) > 0) throw new PayloadError('stream with a deleted entry behind its last ID')
+    maxDeletedId = reader.id() // may exceed the last ID after an XSETID of Redis 7.0
     entriesAdded = signed(reader.wide())
   }
   stream.setId(lastId, entriesAdded, maxDeletedId)

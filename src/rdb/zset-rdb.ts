@@ -5,7 +5,7 @@
 import { formatDouble, readDouble } from '../base/numbers.js'
 import { ZsetValue } from '../types/zset/zset-value.js'
 import { ziplistToListpack } from './legacy-encodings.js'
-import { ListpackReader, ListpackWriter } from './listpack.js'
+import { isBoundaryLength, ListpackReader, ListpackWriter } from './listpack.js'
 import { EmptyValueError, PayloadError } from './payload-error.js'
 import type { RdbReader } from './rdb-reader.js'
 import type { RdbWriter } from './rdb-writer.js'
@@ -35,7 +35,8 @@ export const zsetCodec: ValueCodec = {
     // Redis packs a small set while loading it, and loses minus zero unless it is packed already.
     const isSmall = writer.key !== undefined && zset.count <= PACKED_MEMBERS_MAX
     const hasMinusZero = isSmall && zset.some((_, score) => Object.is(score, -0))
-    if (zset.encoding === 'listpack' || hasMinusZero) return writeListpack(writer, zset)
+    const wantsListpack = zset.encoding === 'listpack' || hasMinusZero
+    if (wantsListpack && !zset.some(member => isBoundaryLength(member.length))) return writeListpack(writer, zset)
     const score = Buffer.alloc(SCORE_BYTES)
     writer.type(ZSET_2)
     writer.length(zset.count)

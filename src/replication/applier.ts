@@ -19,6 +19,9 @@ import { StagedCopy } from './staged-copy.js'
 /** The stream cannot be continued from here; only a full sync helps. */
 export class DivergedError extends Error {}
 
+/** A Redis primary has sent a command or an RDB file that cannot be applied here, and may well do so again. */
+export class RejectedError extends DivergedError {}
+
 const EFFECTS_PER_CHECK = 32
 const SLICE_US = 2000
 const WAIT_MS = 2
@@ -158,7 +161,7 @@ export class Applier {
       dataset.applyState.carried.settings = this.#context.settings
       dataset.nodeLimits.makeDue()
     })
-    if (failure !== undefined) throw new DivergedError(failure.message)
+    if (failure !== undefined) throw failure instanceof DivergedError ? failure : new DivergedError(failure.message)
     return more
   }
 

@@ -5,13 +5,20 @@ import type { BulkValue } from '../base/bulk.js'
 import { putHeader } from '../base/decimal.js'
 import type { Database } from '../keyspace/keyspace.js'
 import type { Dialect } from '../rdb/rdb-dialect.js'
+import { quotedName } from '../rdb/rdb-loader.js'
 import type { Request } from '../resp/request.js'
 import type { StreamValue } from '../types/stream/stream-api.js'
 
 const STAR = 42
 const HEADER_BYTES_MAX = 16
+const NAME_BYTES_MAX = 1024
 
 export type Command = BulkValue[]
+
+export interface DatabaseCommand {
+  readonly database: number
+  readonly bytes: Buffer
+}
 
 export interface Effect {
   readonly request: Request
@@ -66,6 +73,13 @@ export function argumentsOf(request: Request, from = 0, to = request.argc): Buff
   const args: Buffer[] = []
   for (let i = from; i < to; i++) args.push(request.bytes(i))
   return args
+}
+
+/** For messages: its name and first argument, which is usually the key. */
+export function describeCommand(request: Request): string {
+  const namesSubcommand = /^(XGROUP|BITOP|MSETEX)$/.test(keywordAt(request, 0))
+  const words = argumentsOf(request, 0, Math.min(request.argc, namesSubcommand ? 3 : 2))
+  return words.map(word => quotedName(word.subarray(0, NAME_BYTES_MAX).latin1Slice())).join(' ')
 }
 
 export function encodeCommand(command: Command): Buffer {

@@ -2,14 +2,17 @@
 // primary buffers in memory and drops a slow replica, so its stream is read as it comes and queued on disk.
 
 import { join } from 'node:path'
+import { printable } from '../base/printable.js'
 import { journaledLimits } from '../commands/stream/node-limits.js'
 import type { RedisPosition } from '../commands/table/replication.js'
 import { LargeRequest } from '../resp/large-request.js'
 import { RequestParser } from '../resp/request-parser.js'
 import type { Request } from '../resp/request.js'
+import { RejectedError } from './applier.js'
 import type { Applier } from './applier.js'
 import { settingsEffect, upstreamEffect } from './apply-state.js'
 import { BufferedTransaction } from './buffered-transaction.js'
+import { describeCommand } from './command-parts.js'
 import { CHUNK_BYTES } from './frames.js'
 import type { LinkSocket } from './link-socket.js'
 import type { ReplicationParts } from './parts.js'
@@ -128,7 +131,8 @@ export class CommandReceiver implements Receiver {
     const { parser, applier } = reading
     let request: Request | undefined
     for (let i = 0; i < COMMANDS_PER_RECORD && (request = parser.next()) !== undefined; i++) {
-      this.#take(reading, request instanceof LargeRequest ? request.whole() : request)
+      const whole = request instanceof LargeRequest ? request.whole() : request
+      this.#take(reading, this.#parts.executor.table.renames?.translateLogged(whole) ?? whole)
       if (reading.transaction === undefined) this.offset = reading.fedOffset - parser.bufferedBytes
     }
     if (parser.fault !== undefined) throw new Error(`${parser.fault} after offset ${this.offset}`)
@@ -164,8 +168,18 @@ export class CommandReceiver implements Receiver {
       this.database = Number(request.text(1))
     } else {
       if (!reading.recordOpen) this.#openRecord(reading)
-      const db = this.#parts.executor.keyspace.database(this.database)
-      for (const effect of effectsOf(request, db)) reading.applier.effect(this.database, effect)
+      this.#write(reading.applier, request)
+    }
+  }
+
+  #write(applier: Applier, request: Request): void {
+    try {
+      for (const { database, effect } of effectsOf(request, this.#parts.executor.keyspace, this.database)) {
+        applier.effect(database, effect)
+      }
+    } catch (error) {
+      const reason = printable((error as Error).message)
+      throw new RejectedError(`cannot apply ${describeCommand(request)} in database ${this.database}: ${reason}`)
     }
   }
 

@@ -6,13 +6,13 @@ import { commandTable } from '../commands/all-commands.js'
 import { idAt } from '../commands/stream/stream-arguments.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandTable } from '../commands/table/table.js'
-import type { Database } from '../keyspace/keyspace.js'
+import type { Database, Keyspace } from '../keyspace/keyspace.js'
 import { SETTABLE_EXPIRY_MS_MAX } from '../rdb/hash-rdb.js'
-import { quotedName } from '../rdb/rdb-loader.js'
 import type { Request } from '../resp/request.js'
 import { positionAfter } from '../types/stream/groups/read-progress.js'
 import { argumentsOf, encodeCommand, keywordAt, streamOf, streamOptions } from './command-parts.js'
-import type { Command } from './command-parts.js'
+import type { Command, DatabaseCommand } from './command-parts.js'
+import { fromSlotRecord } from './slot-records.js'
 
 /** XCLAIM key group consumer 0 id TIME t RETRYCOUNT n FORCE JUSTID LASTID id */
 const CLAIM = { ID: 5, LASTID: 12, ARGUMENTS: 14 } as const
@@ -23,6 +23,7 @@ const TRANSLATIONS = new Map<string, (request: Request, db: Database) => Command
   ['xtrim', addOrTrim],
   ['xclaim', claim],
   ['xidmprecord', idempotentId],
+  ['xsetid', setId],
   ['hpexpireat', request => capFieldExpiry(request, 2)],
   ['hsetex', setFields],
   // It only updates the count cached in the value.
@@ -38,19 +39,22 @@ let table: CommandTable | undefined
  * PUBLISH are the caller's.
  * @throws ReplyError for anything but a known change to the data
  */
-export function fromRedis(request: Request, db: Database): Buffer[] | undefined {
-  if (request.is(0, 'RESTORE-ASKING')) return [encodeCommand(['RESTORE', ...argumentsOf(request, 1)])]
+export function fromRedis(request: Request, keyspace: Keyspace, database: number): DatabaseCommand[] | undefined {
+  return (
+    fromSlotRecord(request, keyspace) ??
+    translated(request, keyspace.database(database))?.map(command => ({ database, bytes: encodeCommand(command) }))
+  )
+}
+
+function translated(request: Request, db: Database): Command[] | undefined {
+  if (request.is(0, 'RESTORE-ASKING')) return [['RESTORE', ...argumentsOf(request, 1)]]
   const row = (table ??= commandTable()).lookup(request)
-  const translate = row && TRANSLATIONS.get(row.name)
-  const isWrite =
-    row !== undefined && (row.flags & (Flag.Write | Flag.Internal)) === Flag.Write && row.name !== 'migrate'
-  if (row === undefined || !(isWrite || translate)) {
-    throw new ReplyError(
-      `ERR ${quotedName(request.bytes(0).subarray(0, 64).latin1Slice())} is not a supported write command`,
-    )
-  }
+  if (row === undefined) throw new ReplyError('unknown command; if it was renamed, use the same rename-command here')
+  const translate = TRANSLATIONS.get(row.name)
+  const isWrite = (row.flags & (Flag.Write | Flag.Internal)) === Flag.Write && row.name !== 'migrate'
+  if (!isWrite && translate === undefined) throw new ReplyError('it is not a supported write command')
   if (!row.takes(request.argc)) throw new ReplyError(replyErrors.wrongArity(row.name))
-  return translate?.(request, db)?.map(encodeCommand)
+  return translate?.(request, db)
 }
 
 function addOrTrim(request: Request): Command[] | undefined {
@@ -86,6 +90,14 @@ function claim(request: Request, db: Database): Command[] | undefined {
 function idempotentId(request: Request, db: Database): Command[] | undefined {
   const id = idAt(request, 4)
   return id !== undefined && streamOf(request, db)?.has(id) === false ? [] : undefined
+}
+
+/** A rewritten AOF may give a deleted ID above the last one, which no server accepts. */
+function setId(request: Request): Command[] | undefined {
+  const at = request.argc - 1
+  if (!request.is(at - 1, 'MAXDELETEDID')) return undefined
+  const [id, deleted] = [idAt(request, 2), idAt(request, at)]
+  return id && deleted && compareIds(deleted, id) > 0 ? [[...argumentsOf(request, 0, at), formatId(id)]] : undefined
 }
 
 function setFields(request: Request): Command[] | undefined {

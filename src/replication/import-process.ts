@@ -5,6 +5,7 @@ import type { ConfigValues } from '../config/config.js'
 import { CHILD_SHARE } from '../memory/memory-budget.js'
 import { childOutput } from '../runtime/child-process.js'
 import type { ChildOptions } from '../runtime/child-process.js'
+import { RejectedError } from './applier.js'
 import type { ReplicationParts } from './parts.js'
 
 export interface ImportJob {
@@ -13,7 +14,12 @@ export interface ImportJob {
   readonly settings: Partial<ConfigValues>
 }
 
-/** Expired keys are kept: the primary deletes them. After a failure the caller must remove `dir`. */
+export type ImportResult = { readonly streamDatabase: number } | { readonly rejection: string }
+
+/**
+ * Expired keys are kept: the primary deletes them. After a failure the caller must remove `dir`.
+ * @throws RejectedError when the file's contents are the cause
+ */
 export async function importRdb(
   file: string,
   dir: string,
@@ -26,10 +32,12 @@ export async function importRdb(
     runtimeTuning: values.runtimeTuning,
   }
   const program = new URL('../server/import/import-main.js', import.meta.url)
-  let result = ''
+  const chunks: Buffer[] = []
   await options.budget.withReserved(settings.memoryBudget, async () => {
     const job: ImportJob = { file, dir, settings }
-    for await (const chunk of childOutput(program, job, options)) result += chunk.toString()
+    for await (const chunk of childOutput(program, job, options)) chunks.push(chunk)
   })
-  return { streamDatabase: Number(result) }
+  const result = JSON.parse(Buffer.concat(chunks).toString()) as ImportResult
+  if ('rejection' in result) throw new RejectedError(result.rejection)
+  return result
 }

@@ -176,7 +176,8 @@ export class ReplicationManager implements Replication, DatasetObserver {
   replicaOf(primary: Address | undefined): boolean {
     if (this.#failover.active) throw new ReplyError('ERR REPLICAOF not allowed while failing over.')
     const current = this.#link?.address
-    if (primary?.host.toLowerCase() === current?.host.toLowerCase() && primary?.port === current?.port) return false
+    const isSame = primary?.host.toLowerCase() === current?.host.toLowerCase() && primary?.port === current?.port
+    if (isSame && this.#link?.isHalted !== true) return false
     this.#changeRole(primary)
     return true
   }

@@ -4,7 +4,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import type { Address, RedisPosition } from '../commands/table/replication.js'
 import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
 import { ClientSession } from '../exec/clients/session.js'
-import { Applier, DivergedError } from './applier.js'
+import { Applier, DivergedError, RejectedError } from './applier.js'
 import { CommandReceiver } from './command-receiver.js'
 import { handshake, openSocket, reportBadCopy } from './handshake.js'
 import { JournalReceiver } from './journal-receiver.js'
@@ -34,6 +34,9 @@ const RETRY_MS_MAX = 1000
 const FULL_SYNC_RETRY_MS_MAX = 30_000
 /** A link that lasted so long is retried at once. */
 const STABLE_SECONDS = 10
+/** A second rejection within this time shows that full syncs do not help. */
+const REJECTION_SECONDS = 3600
+const HALTED = 'Replication is halted until REPLICAOF is sent again'
 
 export class PrimaryLink {
   readonly address: Address
@@ -48,6 +51,8 @@ export class PrimaryLink {
   lastError = ''
   /** The primary has found that the data needs a full sync, which has not succeeded yet. */
   isDiverged = false
+  /** It has given up, and makes no further attempt. */
+  isHalted = false
 
   readonly #parts: PrimaryLinkParts
   readonly #stopping = new AbortController()
@@ -57,6 +62,7 @@ export class PrimaryLink {
   #writtenOffset = 0
   #syncedOffset = -1
   #wantsFullSync = false
+  #rejectedUs: number | undefined
 
   constructor(parts: PrimaryLinkParts, address: Address, handover?: Handover) {
     this.#parts = parts
@@ -64,7 +70,7 @@ export class PrimaryLink {
     this.#handover = handover
   }
 
-  /** Resolves after stop(), when nothing of the link is running. */
+  /** Resolves after stop() or a halt, when nothing of the link is running. */
   async run(): Promise<void> {
     const { clock } = this.#parts
     const { signal } = this.#stopping
@@ -75,7 +81,12 @@ export class PrimaryLink {
       const isCostly = this.state === 'sync' || error instanceof DivergedError
       if (this.state === 'connected' && (!isCostly || secondsSince(clock, startUs) >= STABLE_SECONDS)) retryMs = 0
       retryMs = Math.min(Math.max(2 * retryMs, RETRY_MS_MIN), isCostly ? FULL_SYNC_RETRY_MS_MAX : RETRY_MS_MAX)
+      if (error instanceof RejectedError) {
+        this.isHalted = this.#rejectedUs !== undefined && secondsSince(clock, this.#rejectedUs) < REJECTION_SECONDS
+        this.#rejectedUs = clock.monotonicUs()
+      }
       this.#disconnected(error)
+      if (this.isHalted) return
       if (error instanceof BadCopyError && !signal.aborted) {
         // The next copy is likely to be as bad, so the primary gets as long a rest as this one took.
         retryMs = Math.max(retryMs, RETRY_MS_MAX, (clock.monotonicUs() - startUs) / 1000)
@@ -220,8 +231,10 @@ export class PrimaryLink {
     this.socket = this.#session = this.#applier = undefined
     if (error instanceof DivergedError) this.receiver?.forget()
     if (this.#stopping.signal.aborted) return
-    if (reason !== this.lastError) log.warning(`Replication from ${this.#name} failed and will be retried: ${reason}`)
-    this.lastError = reason
+    const message = this.isHalted ? `${reason.replace(/\.$/, '')}. ${HALTED}` : reason
+    const outcome = this.isHalted ? 'failed' : 'failed and will be retried'
+    if (message !== this.lastError) log.warning(`Replication from ${this.#name} ${outcome}: ${message}`)
+    this.lastError = message
     this.#settleHandover(reason)
   }
 

@@ -8,12 +8,14 @@ export interface Handshake {
   readonly version?: string | undefined
 }
 
+/** Up to 8.4, Redis would discard a transaction that has one of the newer commands. */
+const ANY_REDIS_8: Dialect = { ...DIALECTS['7.4'], shortBackLengths: true, marksBackLengths: true }
+
 export function dialectOf({ capabilities, version }: Handshake, configured: DialectName | 'auto'): Dialect {
   if (version?.startsWith('9.0.')) return { ...DIALECTS['valkey-9'], shortBackLengths: false }
   if (version !== undefined) return DIALECTS[parseInt(version, 10) >= 9 ? 'valkey-9' : '7.2']
   if (configured !== 'auto') return DIALECTS[configured]
-  // New in Redis 8.0. Forms of 8.6 and 8.8 are sent only for data that uses their features.
-  if (capabilities.has('rdb-channel-repl')) return DIALECTS['8.8']
+  if (capabilities.has('rdb-channel-repl')) return ANY_REDIS_8
   // Without psync2 it is a tool, such as redis-cli --rdb.
   return capabilities.has('psync2') ? DIALECTS['7.0'] : LOSSLESS
 }
@@ -26,7 +28,9 @@ export function commonDialect(a: Dialect, b: Dialect): Dialect {
     fieldExpiry: a.fieldExpiry && b.fieldExpiry,
     idempotence: a.idempotence && b.idempotence,
     releasedEntries: a.releasedEntries && b.releasedEntries,
+    serverApi: a.serverApi && b.serverApi,
     shortBackLengths: a.shortBackLengths && b.shortBackLengths,
+    marksBackLengths: a.marksBackLengths ?? b.marksBackLengths,
   }
 }
 

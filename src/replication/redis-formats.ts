@@ -1,7 +1,7 @@
 // Everything that replication does in Redis' formats: RDB files and commands, in both directions.
 
 import type { Handshake } from '../commands/table/replication.js'
-import type { Database } from '../keyspace/keyspace.js'
+import type { Keyspace } from '../keyspace/keyspace.js'
 import { DIALECTS } from '../rdb/rdb-dialect.js'
 import type { Dialect } from '../rdb/rdb-dialect.js'
 import { viewCommand } from '../recovery/replay.js'
@@ -25,13 +25,17 @@ export async function importFile(
 }
 
 /** The effects for a command of a Redis primary. @throws ReplyError when it is not supported */
-export function effectsOf(request: Request, db: Database): Iterable<Request> {
+export function effectsOf(
+  request: Request,
+  keyspace: Keyspace,
+  selected: number,
+): Iterable<{ database: number; effect: Request }> {
   return (
-    fromRedis(request, db)?.map(bytes => {
+    fromRedis(request, keyspace, selected)?.map(({ database, bytes }) => {
       const effect = new Request()
       viewCommand(effect, bytes)
-      return effect
-    }) ?? [request]
+      return { database, effect }
+    }) ?? [{ database: selected, effect: request }]
   )
 }
 

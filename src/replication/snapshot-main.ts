@@ -1,6 +1,7 @@
 // The child process that encodes a checkpoint for a Redis replica or a SYNC client.
 
 import { exportRdb } from '../rdb/rdb-export.js'
+import { NEEDS_REDIS_8_8 } from '../rdb/stream-rdb.js'
 import { placesIn } from '../storage/data-folder.js'
 import { Environment } from '../storage/lmdb/environment.js'
 import { decodePosition, POSITION_KEY } from '../storage/lmdb/store-position.js'
@@ -19,7 +20,8 @@ await childMain<SnapshotJob>(async ({ dir, sequence, dialect, functionsOnly }, {
     const lost = new Map<string, string>()
     exportRdb(environment, { dialect, functionsOnly, write, onLoss: (what, where) => lost.set(what, where) })
     for (const [what, where] of lost) {
-      warn(`The replica's RDB version cannot hold ${what}, such as in ${where}. See docs/migration.md.`)
+      if (what === NEEDS_REDIS_8_8) warn(`The ${where} has ${what}. For an older replica, set repl-redis-version.`)
+      else warn(`The replica's RDB version cannot hold ${what}, such as in ${where}. See docs/migration.md.`)
     }
   } finally {
     await environment.close()

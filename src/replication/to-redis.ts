@@ -1,19 +1,21 @@
 // Translates journal effects into commands for a Redis or Valkey replica. Nothing may be sent that the replica does not
 // know: it would discard the whole transaction around it.
 
+import { compareIds, formatId, ID_MAX, isZeroId } from '../base/stream-id.js'
 import { wholeMs } from '../commands/shared/expire-time.js'
 import { IMPORT_COMMAND } from '../commands/stream/stream-import.js'
 import { outcomeAsCommands } from '../commands/stream/stream-outcomes.js'
 import { isPolicyEffect } from '../commands/stream/stream-policy.js'
 import { UPSTREAM_COMMAND } from '../commands/table/replication.js'
 import type { Database } from '../keyspace/keyspace.js'
-import { dumpOf, versionOf } from '../rdb/dump-payload.js'
+import { dumpOf, lacksChecksum, versionOf } from '../rdb/dump-payload.js'
 import { decodeLibraries, encodeLibraries } from '../rdb/libraries-payload.js'
+import { withServerAlias } from '../rdb/portable-library.js'
 import type { Dialect } from '../rdb/rdb-dialect.js'
 import { requestOf } from '../resp/request.js'
 import type { Request } from '../resp/request.js'
 import { HashValue } from '../types/hash/hash-value.js'
-import { argumentsOf, encodeCommand, keywordAt } from './command-parts.js'
+import { argumentsOf, encodeCommand, keywordAt, streamOf } from './command-parts.js'
 import type { Command, Effect } from './command-parts.js'
 import { conditionalSet, deleteFields, expireFields, persistFields, setFields, setStrings } from './relayed-to-redis.js'
 import { addOrTrim, deletion, delivery, release } from './stream-to-redis.js'
@@ -36,6 +38,7 @@ const TRANSLATIONS = new Map<string, Translation>([
   ['XDELEX', deletion],
   ['XACKDEL', deletion],
   ['XNACK', release],
+  ['XSETID', setId],
   ['XCFGSET', onlyWith('idempotence')],
   ['XIDMPRECORD', onlyWith('idempotence')],
   ['SET', conditionalSet],
@@ -48,8 +51,9 @@ const TRANSLATIONS = new Map<string, Translation>([
   ['BITOP', effect => (/^(AND|OR|XOR|NOT)$/.test(keywordAt(effect.request, 1)) ? undefined : byValue(effect, 2))],
   ['ZUNIONSTORE', aggregate],
   ['ZINTERSTORE', aggregate],
+  ['GEOSEARCHSTORE', effect => byValue(effect, 1)],
   ['RESTORE', restore],
-  ['FUNCTION', restoreFunctions],
+  ['FUNCTION', loadFunctions],
 ])
 
 /** Call right after the change: some translations read its result from `db`. May return a view of the request. */
@@ -71,7 +75,18 @@ function aggregate(effect: Effect): Command[] | undefined {
 }
 
 function restore(effect: Effect): Command[] | undefined {
-  return versionOf(effect.request.bytes(3)) <= effect.dialect.version ? undefined : byValue(effect, 1)
+  const payload = effect.request.bytes(3)
+  return versionOf(payload) <= effect.dialect.version && !lacksChecksum(payload) ? undefined : byValue(effect, 1)
+}
+
+/** Most servers refuse a last ID below their greatest deleted one, so that is lowered first. */
+function setId(effect: Effect): Command[] | undefined {
+  const { request, db } = effect
+  const { lastId, maxDeletedId } = streamOf(request, db)!
+  if (isZeroId(maxDeletedId)) return undefined
+  if (compareIds(maxDeletedId, lastId) > 0) return byValue(effect, 1)
+  const lower = ['XSETID', request.bytes(1), formatId(ID_MAX), 'MAXDELETEDID', formatId(maxDeletedId)]
+  return request.argc === 3 ? undefined : [lower, argumentsOf(request)]
 }
 
 /** Sends the resulting value of a key in place of the command. */
@@ -92,7 +107,11 @@ function byValue({ request, db, dialect }: Effect, keyAt: number): Command[] {
   return commands
 }
 
-function restoreFunctions({ request }: Effect): Command[] | undefined {
+function loadFunctions({ request, dialect }: Effect): Command[] | undefined {
+  const last = request.argc - 1
+  if (request.is(1, 'LOAD') && !dialect.serverApi) {
+    return [[...argumentsOf(request, 0, last), withServerAlias(request.bytes(last))]]
+  }
   const codes = request.is(1, 'RESTORE') ? decodeLibraries(request.bytes(2)) : undefined
   return codes && [['FUNCTION', 'RESTORE', encodeLibraries(codes), ...argumentsOf(request, 3)]]
 }

@@ -107,3 +107,44 @@ t.test('module commands in an AOF are skipped on request', async t => {
   const dir = directoryWith({ 'a.aof': aofFile('JSON.SET a . 1', 'SET b old', 'RENAME a b', 'SET c 1') })
   t.match((await runTool(importTool, dir, '--dir', dir, '--skip-modules')).out, /imported 1 keys.*module commands: 2/s)
 })
+
+t.test('renamed commands import under their original names', async t => {
+  const dir = directoryWith({ 'a.aof': aofFile('SET a 1', 'wipe', 'put b 1', 'put c 1', 'DEL c') })
+  await t.rejects(runTool(importTool, dir, '--dir', dir), /command "wipe": unknown command.*rename-command/)
+  await t.rejects(runTool(importTool, dir, '--dir', dir, '--rename-command', 'SET'), /wrong number of arguments/)
+  const renames = ['FLUSHDB', 'wipe', 'DEL', '', '--rename-command', 'SET', 'put']
+  await runTool(importTool, dir, '--dir', dir, '--rename-command', ...renames)
+  t.same(await replies(dir, ['KEYS *']), { 'KEYS *': 'b' })
+})
+
+t.test('records of slot migrations', async t => {
+  // The slots of a, b, c and d are 15495, 3300, 7365 and 11298.
+  const begin = (name: string, slot: number) =>
+    `CLUSTER SYNCSLOTS ESTABLISH SOURCE n NAME ${name} SLOTSRANGE ${slot} ${slot}`
+  const finish = (name: string) => `CLUSTER SYNCSLOTS FINISH STATE SUCCESS NAME ${name} MESSAGE `
+  const many = Array.from({ length: 1500 }, (_, i) => `{a}${i} 1`).join(' ')
+  const importing = `\xf3${text('job')}\x01\x4c\xe4\x4c\xe4\0${text('b')}\x011\0${text('c')}\x011`
+  const base = rdbFile(`\xfa${text('aof-base')}\xc0\x01${importing}`, 'VALKEY080')
+  const cases: [Buffer, string][] = [
+    [aofFile(`MSET ${many} b 1 c 1 d 1`, 'TRIMSLOTS RANGES 2 0 3300 11299 16383', 'SET a 1'), '1 nil 1 1 3'],
+    [aofFile('MSET a 1 b 1', 'SELECT 1', 'CLUSTER FLUSHSLOT 3300 ASYNC'), '1 nil nil nil 1'],
+    [aofFile(begin('x', 3300), begin('y', 7365), 'MSET a 1 b 1 c 1', finish('x')), '1 1 nil nil 2'],
+    [rdbFile(importing, 'VALKEY080'), 'nil nil 1 nil 1'],
+    [Buffer.concat([base, aofFile(finish('job'))]), 'nil 1 1 nil 2'],
+  ]
+  for (const [file, expected] of cases) {
+    const dir = directoryWith({ 'a.aof': file })
+    await runTool(importTool, dir, '--dir', dir)
+    t.equal(Object.values(await replies(dir, ['MGET a b c d', 'DBSIZE'])).join(' '), expected)
+  }
+  for (const record of ['TRIMSLOTS RANGES 1 5', 'TRIMSLOTS RANGES 1 0 16384', 'CLUSTER FLUSHSLOT']) {
+    const dir = directoryWith({ 'a.aof': aofFile(record) })
+    await t.rejects(runTool(importTool, dir, '--dir', dir), /invalid range of hash slots/)
+  }
+})
+
+t.test('a rewritten AOF may give a deleted ID above the last', async t => {
+  const dir = directoryWith({ 'a.aof': aofFile('XADD s 1 a b', 'XSETID s 5-0 ENTRIESADDED 2 MAXDELETEDID 9-0') })
+  await runTool(importTool, dir, '--dir', dir)
+  t.same(await replies(dir, ['XADD s 5-* a b']), { 'XADD s 5-* a b': '5-1' })
+})

@@ -89,12 +89,12 @@ for (const [n, product] of PRODUCTS.entries()) {
       const members = [millrace(t), redis(t, product, rng)]
       const [source, target] = inbound ? members.reverse() : members
       const excluded = inbound ? [...NOT_PROPAGATED] : [TIMERS]
-      // The last digits of a distance may differ: docs/compatibility.md.
-      excluded.push(/STOREDIST/)
       if (product === REDIS7) excluded.push(FIELD_EXPIRY, ...CRASHES_REDIS7)
       const lacksRelease = !inbound && product !== REDIS8
       if (lacksRelease) excluded.push(/XCFGSET \S+ GROUP/)
-      let primary = await source.start()
+      // Without the directive, Redis 8 is not sent XNACK.
+      const version = !inbound && product === REDIS8 ? ['--repl-redis-version', product.target] : []
+      let primary = await source.start(version)
       await primary.client.lines(SAMPLE.filter(line => !excluded.some(pattern => pattern.test(line))))
       const proxy = await Proxy.start(t, primary.port)
       const follow = ['--replicaof', '127.0.0.1', String(proxy.port)]
@@ -114,7 +114,7 @@ for (const [n, product] of PRODUCTS.entries()) {
         if (fault === 'primary') {
           if (inbound) await primary.client.text('SAVE')
           proxy.cut()
-          primary = await primary.stop().then(() => source.start())
+          primary = await primary.stop().then(() => source.start(version))
           proxy.cut(primary.port)
         }
         await randomCommands(primary, rng, excluded)
@@ -142,5 +142,7 @@ t.test('a full sync that cannot be loaded leaves the old data', { skip: REDIS8.s
   await replica.client.lines(['SET old 1', `REPLICAOF 127.0.0.1 ${primary.port}`])
   await until('it has failed', () => target.failures().length > 0)
   t.match(target.failures()[0], 'key "array" of database 0: arrays are not supported')
+  await until('it has halted', async () => /halted/.test((await info(replica.client)).master_link_last_error))
+  t.equal((await info(primary.client)).sync_full, '2')
   t.equal(await replica.client.text('KEYS', '*'), '*1\r\n$3\r\nold\r\n')
 })

@@ -67,6 +67,10 @@ export async function runTool(tool: ToolRun, ...argv: string[]): Promise<{ statu
   return { status, out }
 }
 
+export function payloadOf(bulkReply: Buffer): Buffer {
+  return bulkReply.subarray(bulkReply.indexOf('\n') + 1, -2)
+}
+
 /** What `millrace verify` reports, without its notes. */
 export async function differences(a: { port: number }, b: { port: number }, ...flags: string[]): Promise<string[]> {
   const { out } = await runTool(

@@ -5,8 +5,9 @@
 import type { ChainableCommander, Redis } from 'ioredis'
 import RedisParser from 'redis-parser'
 import { CorruptionError, UsageError } from '../../base/errors.js'
+import { hashSlot } from '../../base/hash-slot.js'
 import { randomBelow } from '../../base/random.js'
-import { compareIds, parseId } from '../../base/stream-id.js'
+import { compareIds, formatId, ID_MAX, parseId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { ToolRun } from '../../base/tool.js'
 import { addConnectionOptions, connectTool, serverTarget, splitUrl } from '../../sdk/client/tool-connection.js'
@@ -19,6 +20,7 @@ import { parsed, toolCommand } from './tool-arguments.js'
 
 const COMMANDS_PER_BATCH = 1000
 const IDS_PER_CLAIM = 1000
+const COUNT_MAX = String(2n ** 63n - 1n)
 
 interface Options extends ConnectionFlags {
   readonly key?: string
@@ -57,13 +59,7 @@ export const loadStreamTool: ToolRun = async (argv, output) => {
   const key = options.key === undefined ? Buffer.from(heading.key, 'latin1') : Buffer.from(options.key)
   const client = await connectTool({ ...target, db: target.db ?? heading.database }, 'The stream was not loaded')
   try {
-    const load = new Load(
-      client,
-      file,
-      heading,
-      Buffer.from(`${key.latin1Slice()}:loading:${randomBelow(2 ** 40)}`, 'latin1'),
-    )
-    const words = await load.run(key, options.replace === true, options.policies)
+    const words = await new StreamLoad(client, file, heading, key).run(options.replace === true, options.policies)
     output.out(`${quoted(key.latin1Slice())}: ${words}\n`)
   } catch (error) {
     if (error instanceof UsageError || error instanceof CorruptionError) throw error
@@ -112,16 +108,28 @@ function readHeading(body: ByteReader): Heading {
   }
 }
 
-class Load {
+/** In the key's hash slot, since a cluster renames only within one. */
+function temporaryName(key: string): string {
+  const slot = hashSlot(key)
+  for (;;) {
+    const name = `${key}:loading:${randomBelow(2 ** 40)}`
+    if (hashSlot(name) === slot) return name
+  }
+}
+
+export class StreamLoad {
   readonly #client: Redis
   readonly #file: string
   readonly #heading: Heading
+  readonly #target: Buffer
   readonly #key: Buffer
   #batch: ChainableCommander
   #queued = 0
   /** IDs that are pending and no entries: added as such for a while, ascending. */
   #deleted: string[] = []
   #nextDeleted = 0
+  /** How many of them precede the first entry. */
+  #leadingDeleted: number | undefined
   #group = ''
   #consumers: string[] = []
   /** Of each group that knows its entries-read: what XGROUP SETID wants behind the key. */
@@ -133,12 +141,14 @@ class Load {
     this.#client = client
     this.#file = file
     this.#heading = heading
-    this.#key = key
+    this.#target = key
+    this.#key = latin1(temporaryName(key.latin1Slice()))
     this.#batch = client.pipeline()
   }
 
   /** Returns what was loaded, in words. */
-  async run(target: Buffer, replace: boolean, policies: boolean): Promise<string> {
+  async run(replace: boolean, policies: boolean): Promise<string> {
+    const target = this.#target
     if (!replace && (await this.#client.exists(target)) > 0) {
       throw new UsageError(`The server has the key ${quoted(target.latin1Slice())} already; --replace takes its place.`)
     }
@@ -175,12 +185,23 @@ class Load {
       else if (kind !== SECTION.stream) this.#hasPolicies = true
       if (this.#queued >= COMMANDS_PER_BATCH) await this.#flush()
     }
-    const { lastId, entriesAdded, maxDeletedId } = this.#heading
-    for (const id of this.#deleted) this.#send('XDEL', this.#key, id)
-    this.#send('XSETID', this.#key, lastId, 'ENTRIESADDED', entriesAdded, 'MAXDELETEDID', maxDeletedId)
+    this.#setCounters()
     // Now that the stream knows how many were added: what a group says to have read is bounded by it.
     for (const progress of this.#progress) this.#send('XGROUP', 'SETID', this.#key, ...progress)
     await this.#flush()
+  }
+
+  #setCounters(): void {
+    const { lastId, entriesAdded, maxDeletedId, length } = this.#heading
+    const inner = this.#deleted.slice(this.#leadingDeleted ?? this.#deleted.length)
+    // Unlike XDEL, a trim can leave the greatest deleted ID at 0-0, to which no command can set it back.
+    this.#send('XTRIM', this.#key, 'MAXLEN', length + inner.length)
+    for (const id of inner) this.#send('XDEL', this.#key, id)
+    // No server accepts a last ID below the greatest deleted one, be it the given or the present one.
+    let deletedId = compareIds(idOf(latin1(maxDeletedId)), idOf(latin1(lastId))) > 0 ? lastId : maxDeletedId
+    if (deletedId === '0-0' && inner.length > 0) deletedId = '0-1'
+    this.#send('XSETID', this.#key, formatId(ID_MAX), 'MAXDELETEDID', deletedId)
+    this.#send('XSETID', this.#key, lastId, 'ENTRIESADDED', settable(entriesAdded))
   }
 
   /** Leaves the groups' options in a transaction for the rename to join, so no dead letter has the temporary name. */
@@ -209,6 +230,7 @@ class Load {
     body.varint()
     for (const [id, fields] of entriesIn(body.sized())) {
       this.#deletedBefore(idOf(id))
+      this.#leadingDeleted ??= this.#nextDeleted
       this.#sendList('XADD', [this.#key, id, ...fields])
     }
   }
@@ -227,7 +249,7 @@ class Load {
     this.#group = name
     this.#consumers = []
     this.#send('XGROUP', 'CREATE', this.#key, latin1(name), lastDelivered)
-    if (entriesRead !== '') this.#progress.push([latin1(name), lastDelivered, 'ENTRIESREAD', entriesRead])
+    if (entriesRead !== '') this.#progress.push([latin1(name), lastDelivered, 'ENTRIESREAD', settable(entriesRead)])
   }
 
   #createConsumer(body: ByteReader): void {
@@ -282,6 +304,11 @@ class Load {
     for (const [error] of replies) if (error !== null) throw error
     return replies.at(-1)?.[1]
   }
+}
+
+/** Commands refuse a counter that has wrapped around. */
+function settable(count: string): string {
+  return count.startsWith('-') ? COUNT_MAX : count
 }
 
 function latin1(text: string): Buffer {

@@ -45,6 +45,16 @@ export class CommandRenames {
     return this.#originals.has(original) && ![...this.#originals.values()].includes(original)
   }
 
+  /**
+   * For what Redis logs and replicates: a client's command has its new name, but one that Redis makes up itself, such
+   * as the DEL of an expired key, has the original.
+   * @throws ReplyError when there is no memory for a copy
+   */
+  translateLogged(request: Request): Request {
+    const original = this.#index.find(request.buffer, request.starts[0], request.lengths[0])
+    return original === undefined || original === REMOVED ? request : withName(request, original.toUpperCase())
+  }
+
   /** `request` itself, or a copy under the original name; undefined when there is no memory for the copy. */
   translate(request: Request): Request | undefined {
     const original = this.#index.find(request.buffer, request.starts[0], request.lengths[0])

@@ -11,10 +11,12 @@ import type { Database } from '../../keyspace/keyspace.js'
 import { AofReader } from '../../rdb/aof-reader.js'
 import { FileReader, readExactly } from '../../rdb/file-reader.js'
 import { PayloadError } from '../../rdb/payload-error.js'
-import { isRdbHeader, quotedName, RDB_HEADER_BYTES, RdbLoader } from '../../rdb/rdb-loader.js'
+import { isRdbHeader, RDB_HEADER_BYTES, RdbLoader } from '../../rdb/rdb-loader.js'
 import type { LoadTarget } from '../../rdb/rdb-loader.js'
 import { Replay } from '../../recovery/replay.js'
+import { describeCommand } from '../../replication/command-parts.js'
 import { fromRedis } from '../../replication/from-redis.js'
+import { slotDeletions, slotImportOf, slotsBetween } from '../../replication/slot-records.js'
 import { requestOf } from '../../resp/request.js'
 import type { Request } from '../../resp/request.js'
 
@@ -34,7 +36,12 @@ export interface LoadOptions {
   /** Drops an incomplete command or transaction at the end of an AOF. */
   readonly allowTruncated?: boolean
   readonly keepExpired?: boolean
+  /** The files of other shards are loaded as well, so this one may only add keys, and may repeat their libraries. */
+  readonly isShard?: boolean
 }
+
+/** A file's contents cannot be imported. */
+export class SourceError extends UsageError {}
 
 export interface SourceFile {
   readonly path: string
@@ -57,6 +64,8 @@ export class FileLoader {
   readonly #executor: Executor
   readonly #replay: Replay
   readonly #nowMs: number
+  /** The slots that Valkey has begun to receive, by the name of the migration. */
+  readonly #slotImports = new Map<string, ReadonlySet<number>>()
   #skipsModules = false
   #location = (): string => 'offset 0'
 
@@ -72,16 +81,26 @@ export class FileLoader {
     })
   }
 
-  /** @throws UsageError naming the offset, and the key or command */
+  /** @throws SourceError naming the offset, and the key or command */
   *load(file: SourceFile, options: LoadOptions): Generator<LoadStep, void, undefined> {
     try {
       if (file.size === 0 && !file.path.endsWith('.aof')) throw new PayloadError('the file is empty')
       const from = isRdbHeader(bytesAt(file, 0)) ? yield* this.#loadRdb(file, options) : 0
+      if (options.isShard === true && from < file.size) throw new PayloadError('several files must all be RDB files')
       this.#skipsModules = options.skipModules === true
       yield* this.#loadCommands(file, from, options.allowTruncated === true ? this.#completeEnd(file, from) : file.size)
     } catch (error) {
       if (!(error instanceof PayloadError || error instanceof ReplyError)) throw error
-      throw new UsageError(`Cannot import ${file.path} at ${this.#location()}: ${error.message}.`)
+      throw new SourceError(`Cannot import ${file.path} at ${this.#location()}: ${error.message}.`)
+    }
+  }
+
+  /** After the last file. The keys are partial copies, which Valkey too deletes when it starts. */
+  dropUnfinishedImports(): void {
+    const { keyspace } = this.#executor
+    for (const slots of this.#slotImports.values()) {
+      for (const { database, bytes } of slotDeletions(keyspace, slots)) this.#run(database, bytes)
+      this.#skip('hash slots whose migration to this node had not finished', slots.size)
     }
   }
 
@@ -97,10 +116,11 @@ export class FileLoader {
     return file.size
   }
 
-  #target({ keepExpired = false, skipModules = false }: LoadOptions): LoadTarget {
+  #target({ keepExpired = false, skipModules = false, isShard = false }: LoadOptions): LoadTarget {
     const { context } = this.#executor.runner
+    const { keyspace } = this.#executor
     return {
-      rows: this.#executor.keyspace.rows,
+      rows: keyspace.rows,
       packing: {
         integersMax: integersMax(context),
         listpack: listpackLimits(context),
@@ -110,20 +130,29 @@ export class FileLoader {
       nowMs: keepExpired ? 0 : this.#nowMs,
       skipModules,
       database: index => this.#database(index),
-      loadFunction: code => this.#run(0, requestOf(['FUNCTION', 'LOAD', code]).buffer),
+      loadFunction: code => {
+        if (isShard && [...keyspace.libraries.codes.values()].some(loaded => loaded.equals(code))) return
+        this.#run(0, requestOf(['FUNCTION', 'LOAD', code]).buffer)
+      },
+      slotImport: (name, bounds) => {
+        if (isShard) throw new PayloadError('the file was saved during a slot migration; save it again afterwards')
+        this.#slotImports.set(name, slotsBetween(bounds))
+      },
       skipped: what => this.#skip(what, 1),
     }
   }
 
   *#loadCommands(file: SourceFile, from: number, to: number): Generator<LoadStep, void, undefined> {
     const reader = new AofReader(file.fd, from, to)
-    const { request } = reader
+    const { renames } = this.#executor.table
+    let { request } = reader
     let running = false
-    this.#location = () => `offset ${reader.offset}${running ? `, command ${describe(request)}` : ''}`
+    this.#location = () => `offset ${reader.offset}${running ? `, command ${describeCommand(request)}` : ''}`
     let db = this.#database(0)
     let inTransaction = false
     let stepFrom = from
     for (let commands = 1; reader.next(); commands++) {
+      request = renames?.translateLogged(reader.request) ?? reader.request
       running = true
       if (request.is(0, 'SELECT')) db = this.#database(request.argc === 2 ? Number(request.text(1)) : NaN)
       else if (request.is(0, inTransaction ? 'EXEC' : 'MULTI')) inTransaction = !inTransaction
@@ -175,7 +204,9 @@ export class FileLoader {
     const bytes = request.buffer.subarray(request.from, request.to)
     const isScript = SCRIPTS.some(name => request.is(0, name))
     if (!isScript && !(request.is(0, 'SCRIPT') && request.argc === 3 && request.is(1, 'LOAD'))) {
-      for (const command of fromRedis(request, db) ?? [bytes]) this.#run(db.index, command)
+      this.#noteSlotImport(request)
+      const commands = fromRedis(request, this.#executor.keyspace, db.index) ?? [{ database: db.index, bytes }]
+      for (const command of commands) this.#run(command.database, command.bytes)
       return
     }
     try {
@@ -185,6 +216,12 @@ export class FileLoader {
       if (!(error instanceof PayloadError) || !/ script: [\da-f]{40}/.test(error.message)) throw error
       this.#skip('errors raised by scripts', 1)
     }
+  }
+
+  #noteSlotImport(request: Request): void {
+    const step = slotImportOf(request)
+    if (step?.bounds !== undefined) this.#slotImports.set(step.name, slotsBetween(step.bounds))
+    else if (step !== undefined) this.#slotImports.delete(step.name)
   }
 
   #run(database: number, bytes: Buffer): void {
@@ -210,9 +247,4 @@ function bytesAt({ fd, size }: SourceFile, offset: number): Buffer {
   const bytes = Buffer.alloc(Math.min(RDB_HEADER_BYTES, size - offset))
   readExactly(fd, bytes, offset)
   return bytes
-}
-
-function describe(request: Request): string {
-  const words = request.argc > 1 ? [0, 1] : [0]
-  return words.map(i => quotedName(request.bytes(i).subarray(0, 1024).latin1Slice())).join(' ')
 }

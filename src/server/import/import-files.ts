@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { createLog } from '../../base/log.js'
 import { Config } from '../../config/config.js'
 import type { ConfigValues } from '../../config/config.js'
+import type { Directive } from '../../config/config-file.js'
 import { placesIn } from '../../storage/data-folder.js'
 import { DATA_FILE } from '../../storage/lmdb/store-files.js'
 import { MillraceServer } from '../server.js'
@@ -14,7 +15,14 @@ import { FileLoader } from './file-loader.js'
 import type { LoadOptions, SourceFile } from './file-loader.js'
 import { ImportPacer } from './import-pacer.js'
 
-export interface ImportOptions extends LoadOptions {
+export interface ImportOptions extends Omit<LoadOptions, 'keepExpired' | 'isShard'> {
+  /**
+   * 'server', the default: the files of one server, in order. 'primary': a full sync, which the primary's stream
+   * continues. 'shards': one RDB file from each shard of a cluster.
+   */
+  readonly origin?: 'server' | 'primary' | 'shards'
+  /** The `rename-command` directives under which an AOF was written. */
+  readonly renames?: readonly Directive[]
   readonly settings?: Partial<ConfigValues>
   readonly signal?: AbortSignal
   onProgress?(bytesRead: number): void
@@ -34,8 +42,10 @@ export interface ImportReport {
 export function openOffline(
   dir: string,
   settings: Partial<ConfigValues> = {},
+  renames: readonly Directive[] = [],
 ): ReturnType<typeof MillraceServer.openOffline> {
   const config = new Config({ ...settings, dir, diskReserveBytes: 0 })
+  for (const directive of renames) config.renames.push(directive)
   return MillraceServer.openOffline({
     config,
     log: createLog('warning', { write: () => undefined }),
@@ -64,23 +74,27 @@ export async function importFiles(
 }
 
 async function load(files: readonly SourceFile[], dir: string, options: ImportOptions): Promise<ImportReport> {
-  const { server, executor, store } = await openOffline(dir, options.settings)
+  const { server, executor, store } = await openOffline(dir, options.settings, options.renames)
   let storeFile: FileHandle | undefined
   try {
     storeFile = await open(join(placesIn(dir).store, DATA_FILE), 'r+')
     const loader = new FileLoader(executor, server.clock.nowMs())
     const pacer = new ImportPacer(store, server.memory.budget, storeFile)
-    const keepExpired = options.keepExpired === true || files.length > 1
+    const { origin = 'server' } = options
+    const isShard = origin === 'shards'
+    const keepExpired = origin === 'primary' || (!isShard && files.length > 1)
     let bytesBefore = 0
     for (const file of files) {
       const allowTruncated = options.allowTruncated === true && file === files.at(-1)
-      for (const { offset, bytes, appendedBytes } of loader.load(file, { ...options, keepExpired, allowTruncated })) {
+      const steps = loader.load(file, { ...options, keepExpired, isShard, allowTruncated })
+      for (const { offset, bytes, appendedBytes } of steps) {
         await pacer.pause(bytes, appendedBytes)
         options.signal?.throwIfAborted()
         options.onProgress?.(bytesBefore + offset)
       }
       bytesBefore += file.size
     }
+    if (origin === 'server') loader.dropUnfinishedImports()
     await pacer.finish()
     const used = Array.from(server.keyspace.allDatabases()).filter(db => db.size > 0)
     return {
