@@ -82,7 +82,7 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
   [
     'verify',
     {
-      takes: '<url> <url> [--strict] [--json]',
+      takes: '<url> <url> [--cluster] [--strict] [--json]',
       summary: 'Compares the data of two servers, consumer groups and pending entries included.',
       load: async () => (await import('./admin/verify.js')).verifyTool,
     },
@@ -106,7 +106,7 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
   [
     'cluster',
     {
-      takes: 'create|status|add|remove|rebalance|failover|dev [--etcd <url>] [host:port...]',
+      takes: 'create|status|add|remove|rebalance|failover|import|dev [--etcd <url>] [host:port...]',
       summary: 'Forms, inspects and changes a cluster, or runs one on this machine.',
       load: async () => (await import('./cluster/cluster-tool.js')).clusterTool,
     },

@@ -115,7 +115,13 @@ function changesIn(journal: string, position: number, name: string): number {
 }
 
 /** Returns what was written, in words. */
-function dumpStream(environment: Environment, db: number, name: string, path: string, output: ToolOutput): string {
+export function dumpStream(
+  environment: Environment,
+  db: number,
+  name: string,
+  path: string,
+  output: ToolOutput,
+): string {
   const rows = new ReadRows(environment)
   const key = new StoredKeys(rows).find(db, name)
   if (key === undefined) throw new UsageError(`Database ${db} has no key ${quoted(name)}.`)

@@ -1,9 +1,10 @@
-// The two servers that `millrace verify` compares. Arguments and replies are latin1 strings.
+// The two servers or clusters that `millrace verify` compares. Arguments and replies are latin1 strings.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Redis } from 'ioredis'
 import { UsageError } from '../../base/errors.js'
 import { quoted } from '../../integrity/finding-text.js'
+import type { Endpoint } from './endpoint.js'
 
 export type Reply = string | number | null | Reply[]
 type Words = readonly (string | number)[]
@@ -22,23 +23,29 @@ export const PAGE = 256
 const SHOWN_CHARS_MAX = 60
 
 export class ServerPair {
-  readonly #clients: readonly Redis[]
+  readonly #sides: readonly Endpoint[]
   readonly #labels: readonly string[]
   readonly #unknown = new Set<string>()
 
-  constructor(clients: readonly Redis[], labels: readonly string[]) {
-    this.#clients = clients
+  constructor(sides: readonly Endpoint[], labels = sides.map(({ label }) => label)) {
+    this.#sides = sides
     this.#labels = labels
   }
 
-  /** @throws UsageError */
-  async call<T extends Reply>(side: number, [name, ...words]: Words): Promise<T> {
+  /** @param node by default the one with the command's key @throws UsageError */
+  async call<T extends Reply>(side: number, [name, ...words]: Words, node?: Redis): Promise<T> {
     const args = words.map(word => (typeof word === 'string' ? Buffer.from(word, 'latin1') : word))
+    node ??= this.#sides[side].nodeOf(String(words[name === 'XINFO' ? 1 : 0]))
     try {
-      return decode(await this.#clients[side].callBuffer(String(name), args)) as T
+      return decode(await node.callBuffer(String(name), args)) as T
     } catch (error) {
       throw new UsageError(`${name} failed on ${this.#labels[side]}: ${(error as Error).message}`)
     }
+  }
+
+  /** For a command without keys: the reply of each node. */
+  everywhere<T extends Reply>(side: number, words: Words): Promise<T[]> {
+    return Promise.all(this.#sides[side].nodes.map(node => this.call<T>(side, words, node)))
   }
 
   both<T extends Reply>(words: Words): Promise<[T, T]> {
@@ -51,17 +58,21 @@ export class ServerPair {
       const command = `${side} ${words[0]}`
       if (this.#unknown.has(command)) return undefined
       return this.call<T>(side, words).catch((error: Error) => {
-        if (!error.message.includes('ERR unknown command')) throw error
+        if (!isUnknownCommand(error)) throw error
         return void this.#unknown.add(command)
       })
     }
     return Promise.all([attempt(0), attempt(1)])
   }
 
-  async *scan(side: number, words: Words, count = PAGE): AsyncGenerator<string[], void, undefined> {
+  async *keys(side: number, count: number): AsyncGenerator<string[], void, undefined> {
+    for (const node of this.#sides[side].nodes) yield* this.scan(side, ['SCAN'], count, node)
+  }
+
+  async *scan(side: number, words: Words, count = PAGE, node?: Redis): AsyncGenerator<string[], void, undefined> {
     let cursor = '0'
     do {
-      const [next, items] = await this.call<[string, string[]]>(side, [...words, cursor, 'COUNT', count])
+      const [next, items] = await this.call<[string, string[]]>(side, [...words, cursor, 'COUNT', count], node)
       if (items.length > 0) yield items
       cursor = next
     } while (cursor !== '0')
@@ -85,6 +96,10 @@ export class ServerPair {
       ? undefined
       : { what: `${what && `${what} is `}missing on ${this.#labels[Number(inFirst)]}` }
   }
+}
+
+export function isUnknownCommand({ message }: Error): boolean {
+  return message.includes('ERR unknown command')
 }
 
 /** A reply of alternating names and values. */

@@ -1,16 +1,17 @@
-// `millrace verify`: compares the data of two running servers, using read commands only.
+// `millrace verify`: compares the data of two running servers or clusters, using read commands only.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Redis } from 'ioredis'
 import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
-import { addTlsOptions, connectTool, serverTarget } from '../../sdk/client/tool-connection.js'
+import { addTlsOptions, serverTarget } from '../../sdk/client/tool-connection.js'
 import type { ConnectionFlags } from '../../sdk/client/tool-connection.js'
 import { quoted } from '../../integrity/finding-text.js'
+import { withoutServerAlias } from '../../rdb/portable-library.js'
+import { Endpoint } from './endpoint.js'
 import { Progress } from './progress.js'
 import { parsed, toolCommand } from './tool-arguments.js'
-import { fieldsOf, ServerPair } from './verify-pair.js'
+import { fieldsOf, isUnknownCommand, ServerPair } from './verify-pair.js'
 import type { Finding, Reply } from './verify-pair.js'
 import { compareKey } from './verify-values.js'
 
@@ -18,17 +19,23 @@ const KEYS_AT_ONCE = 64
 const LISTED_MAX = 100
 const RETRY_MS = 200
 
-interface Options extends ConnectionFlags {
+export interface VerifyOptions {
   readonly strict?: boolean
   readonly ignoreDeliveryCounts?: boolean
   readonly retries: string
   readonly json?: boolean
+  readonly secondMayHaveMore?: boolean
+}
+
+interface Options extends VerifyOptions, ConnectionFlags {
+  readonly cluster?: boolean
 }
 
 export const verifyTool: ToolRun = async (argv, output) => {
   const command = toolCommand('verify', 'Compares the data of two servers; exits with 2 if it differs.', output)
     .argument('<url>', 'redis[s]://[[user]:password@]host[:port][/db]; all databases unless one is named')
     .argument('<other-url>')
+    .option('--cluster', 'a node of a cluster stands for all its shards')
     .option('--strict', "also fail on stream state that Redis' replication does not keep")
     .option('--ignore-delivery-counts', 'Redis does not replicate those of history reads')
     .option('--retries <n>', 'how often to recheck a key that differs', '3')
@@ -37,69 +44,86 @@ export const verifyTool: ToolRun = async (argv, output) => {
   const options = command.opts<Options>()
   if (!/^\d+$/.test(options.retries)) throw new UsageError('verify: --retries must be a whole number.')
   const targets = command.args.map(url => serverTarget(/^rediss:/i.test(url) ? { ...options, url } : { url }))
-  const clients: Redis[] = []
+  const sides: Endpoint[] = []
   try {
-    for (const target of targets) clients.push(await connectTool(target))
-    const verification = new Verification(
-      new ServerPair(
-        clients,
-        targets.map(({ label }) => label),
-      ),
-      options,
-      output,
-    )
-    await verification.run(targets[0].db ?? targets[1].db, targets[1].db ?? targets[0].db)
-    const { keys, counts, listed } = verification
-    const notes = counts.notes > 0 ? `, ${counts.notes} notes` : ''
-    if (options.json === true)
-      output.out(`${JSON.stringify({ equal: counts.differences === 0, keys, ...counts, listed })}\n`)
-    else output.out(`Compared ${keys} keys: ${counts.differences || 'no'} differences${notes}\n`)
-    return counts.differences === 0 ? 0 : 2
+    for (const target of targets) sides.push(await Endpoint.connect(target, options.cluster === true))
+    const verification = new Verification(new ServerPair(sides), options, output)
+    return await verification.run(targets[0].db ?? targets[1].db, targets[1].db ?? targets[0].db)
   } finally {
-    for (const client of clients) client.disconnect()
+    for (const side of sides) side.close()
   }
 }
 
-class Verification {
+export class Verification {
   keys = 0
   readonly counts = { differences: 0, notes: 0 }
   readonly listed: string[] = []
 
   constructor(
     readonly pair: ServerPair,
-    readonly options: Options,
+    readonly options: VerifyOptions,
     readonly output: ToolOutput,
   ) {}
 
-  async run(first: number | undefined, second: number | undefined): Promise<void> {
-    const { pair } = this
-    const sizes = (await pair.both<string>(['INFO', 'keyspace'])).map(
-      info => new Map(Array.from(info.matchAll(/^db(\d+):keys=(\d+)/gm), ([, db, keys]) => [Number(db), Number(keys)])),
-    )
-    if (first !== undefined) return this.#compareDatabase(first, second ?? first, sizes[0].get(first))
-    for (const db of new Set([...sizes[0].keys(), ...sizes[1].keys()]))
-      await this.#compareDatabase(db, db, sizes[0].get(db))
-    const [a, b] = (await pair.ifKnown<Reply[]>(['FUNCTION', 'LIST', 'WITHCODE'])).map(
-      list => new Map(list?.map(fieldsOf).map(library => [library.library_name, library.library_code])),
-    )
-    for (const name of new Set([...a.keys(), ...b.keys()])) {
+  /** Compares two databases, or without them everything. Prints the report and resolves with the exit status. */
+  async run(first?: number, second = first): Promise<number> {
+    const sizes = await Promise.all([this.#sizes(0), this.#sizes(1)])
+    if (first !== undefined) await this.#compareDatabase(first, second ?? first, sizes[0].get(first))
+    else {
+      for (const db of new Set([...sizes[0].keys(), ...sizes[1].keys()]))
+        await this.#compareDatabase(db, db, sizes[0].get(db))
+      await this.#compareLibraries()
+    }
+    const { keys, counts, listed, output } = this
+    const notes = counts.notes > 0 ? `, ${counts.notes} notes` : ''
+    if (this.options.json === true)
+      output.out(`${JSON.stringify({ equal: counts.differences === 0, keys, ...counts, listed })}\n`)
+    else output.out(`Compared ${keys} keys: ${counts.differences || 'no'} differences${notes}\n`)
+    return counts.differences === 0 ? 0 : 2
+  }
+
+  /** Keys by database. */
+  async #sizes(side: number): Promise<Map<number, number>> {
+    const sizes = new Map<number, number>()
+    const infos = await this.pair.everywhere<string>(side, ['INFO', 'keyspace'])
+    for (const [, db, keys] of infos.join('\n').matchAll(/^db(\d+):keys=(\d+)/gm)) {
+      sizes.set(Number(db), (sizes.get(Number(db)) ?? 0) + Number(keys))
+    }
+    return sizes
+  }
+
+  /** Code by name. */
+  async #libraries(side: number): Promise<Map<string, string>> {
+    const lists = await this.pair.everywhere<Reply[]>(side, ['FUNCTION', 'LIST', 'WITHCODE']).catch((error: Error) => {
+      if (isUnknownCommand(error)) return []
+      throw error
+    })
+    const original = (code: string): string => withoutServerAlias(Buffer.from(code, 'latin1')).latin1Slice()
+    const libraries = lists.flatMap(list => list.map(fieldsOf))
+    return new Map(libraries.map(library => [String(library.library_name), original(String(library.library_code))]))
+  }
+
+  async #compareLibraries(): Promise<void> {
+    const [a, b] = await Promise.all([this.#libraries(0), this.#libraries(1)])
+    for (const name of new Set([...a.keys(), ...(this.options.secondMayHaveMore === true ? [] : b.keys())])) {
       if (a.get(name) === b.get(name)) continue
       this.#report(
-        `function library ${quoted(String(name))}`,
-        pair.missing('', a.has(name), b.has(name)) ?? { what: 'the code differs' },
+        `function library ${quoted(name)}`,
+        this.pair.missing('', a.has(name), b.has(name)) ?? { what: 'the code differs' },
       )
     }
   }
 
   async #compareDatabase(first: number, second: number, size = 0): Promise<void> {
     const { pair } = this
-    await Promise.all([pair.call(0, ['SELECT', first]), pair.call(1, ['SELECT', second])])
+    await Promise.all([pair.everywhere(0, ['SELECT', first]), pair.everywhere(1, ['SELECT', second])])
     const progress = new Progress(this.output, systemClock, `database ${first}: compared % keys`, size)
-    for await (const keys of pair.scan(0, ['SCAN'], KEYS_AT_ONCE)) {
+    for await (const keys of pair.keys(0, KEYS_AT_ONCE)) {
       await Promise.all(keys.map(key => this.#compare(first, key)))
       progress.step(keys.length)
     }
-    for await (const keys of pair.scan(1, ['SCAN'], KEYS_AT_ONCE)) {
+    if (this.options.secondMayHaveMore === true) return
+    for await (const keys of pair.keys(1, KEYS_AT_ONCE)) {
       await Promise.all(keys.map(async key => (await pair.call(0, ['EXISTS', key])) === 0 && this.#compare(first, key)))
     }
   }

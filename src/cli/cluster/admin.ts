@@ -17,7 +17,7 @@ import { ClusterStore } from '../../cluster/store.js'
 import type { Change } from '../../cluster/store.js'
 import type { Topology } from '../../cluster/topology.js'
 import { addTlsOptions, connectTool, serverTarget, wholeNumber } from '../../sdk/client/tool-connection.js'
-import type { ConnectionFlags } from '../../sdk/client/tool-connection.js'
+import type { ConnectionFlags, ServerTarget } from '../../sdk/client/tool-connection.js'
 
 export interface Subcommand {
   readonly name: string
@@ -132,6 +132,10 @@ export class ClusterAdmin {
     return formatAddress(host, this.flags.tls === true ? tlsPort || port : port || tlsPort)
   }
 
+  targetOf(address: string): ServerTarget {
+    return serverTarget({ ...this.flags, ...parseAddress(address) })
+  }
+
   /** By id or announced address, even if it is down; or by any other address at which it answers. */
   async findNode(name: string): Promise<NodeRecord> {
     const topology = await this.store.refresh()
@@ -199,7 +203,7 @@ export class ClusterAdmin {
 
   async call<T = unknown>(address: string, [name, ...args]: readonly string[]): Promise<T> {
     if (!this.#clients.has(address)) {
-      this.#clients.set(address, connectTool(serverTarget({ ...this.flags, ...parseAddress(address) })))
+      this.#clients.set(address, connectTool(this.targetOf(address)))
     }
     try {
       const client = await this.#clients.get(address)!

@@ -10,6 +10,7 @@ import type { AdminFlags, Subcommand } from './admin.js'
 import { createCommand } from './create.js'
 import { DEV_SUMMARY, devTool } from './dev.js'
 import { failoverCommand } from './failover.js'
+import { importCommand } from './import.js'
 import { rebalanceCommand } from './rebalance.js'
 import { recoverCommand } from './recover.js'
 import { removeCommand } from './remove.js'
@@ -23,6 +24,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
   rebalanceCommand,
   failoverCommand,
   recoverCommand,
+  importCommand,
 ]
 
 export const clusterTool: ToolRun = async ([name, ...argv], output) => {

@@ -66,7 +66,8 @@ function* exportKey(rows: Rows, key: StoredKey, settings: WriteSettings): Genera
   if (key.expireAtMs !== 0) yield ['PEXPIREAT', key.name, wholeMs(key.expireAtMs)]
 }
 
-function exportValue(key: string, value: KeyValue, settings: WriteSettings): Iterable<Effect | undefined> {
+/** Not for a stream that is stored in pages. */
+export function exportValue(key: string, value: KeyValue, settings: WriteSettings): Iterable<Effect | undefined> {
   if (value instanceof PackedStream) return exportPackedStream(key, value)
   if (value instanceof HashValue) return exportHash(key, value)
   if (value instanceof SetValue) return batched(['SADD', key], members(value))

@@ -1,0 +1,123 @@
+// `millrace cluster import`: loads Redis' files into a temporary directory, copies each key to its shard, and compares.
+// The cluster is not changed unless all files could be read.
+
+import { randomBytes } from 'node:crypto'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { UsageError } from '../../base/errors.js'
+import { createLog } from '../../base/log.js'
+import type { ToolOutput } from '../../base/tool.js'
+import { startServer } from '../../index.js'
+import { withRuntimeTuning } from '../../runtime/tuning.js'
+import { serverTarget } from '../../sdk/client/tool-connection.js'
+import { sourceFiles } from '../../server/import/import-source.js'
+import { Endpoint } from '../admin/endpoint.js'
+import { addImportOptions, ImportRun, interruptible } from '../admin/import-run.js'
+import type { ImportFlags } from '../admin/import-run.js'
+import { Verification } from '../admin/verify.js'
+import { ServerPair } from '../admin/verify-pair.js'
+import type { ClusterAdmin, Subcommand } from './admin.js'
+import { copyKeys } from './key-copy.js'
+
+const LOOPBACK = '127.0.0.1'
+
+interface Options extends ImportFlags {
+  readonly replace?: boolean
+  readonly tempDir?: string
+}
+
+export const importCommand: Subcommand = {
+  name: 'import',
+  summary: 'Spreads the files of Redis, Valkey or their clusters over the shards, and verifies the result.',
+  configure: command =>
+    addImportOptions(
+      command
+        .argument('<source...>', "one RDB file for each of Redis' shards, or a single RDB file, AOF or appendonlydir")
+        .option('--replace', 'the cluster may have data; keys and libraries of the same name are replaced')
+        .option('--temp-dir <directory>', "where to keep a copy of all data meanwhile (default: the system's)"),
+    ),
+  async run(admin, command) {
+    const { replace = false, tempDir = tmpdir(), ...flags } = command.opts<Options>()
+    const { output } = admin
+    const origin = command.args.length > 1 ? 'shards' : 'server'
+    const run = new ImportRun(command.args.flatMap(sourceFiles), flags, output, origin)
+    const connect = (): Promise<Endpoint> => connectCluster(admin)
+    if (!replace) await using(connect(), refuseData)
+    const scratch = scratchIn(tempDir)
+    try {
+      const dir = join(scratch, 'data')
+      mkdirSync(dir)
+      return await interruptible(async signal => {
+        await load(run, dir, output, signal)
+        await using(connect(), cluster => copyKeys(dir, cluster, output, signal)).catch((error: Error) => {
+          if (!(error instanceof UsageError)) throw error
+          throw new UsageError(`${error.message.replace(/\.$/, '')}. Run the command again with --replace`)
+        })
+        output.out('Copied all keys; verifying\n')
+        return using(connect(), cluster => {
+          signal.addEventListener('abort', () => cluster.close())
+          return verify(dir, run.values.memoryBudget, cluster, replace, output)
+        })
+      })
+    } finally {
+      rmSync(scratch, { recursive: true, force: true })
+    }
+  },
+}
+
+async function connectCluster(admin: ClusterAdmin): Promise<Endpoint> {
+  const topology = await admin.topology()
+  const { primary } = topology.shardOfSlot(0)!
+  return Endpoint.connect(admin.targetOf(admin.addressOf(topology.nodes.get(primary)!)), true)
+}
+
+async function using<T>(connecting: Promise<Endpoint>, use: (endpoint: Endpoint) => Promise<T>): Promise<T> {
+  const endpoint = await connecting
+  return use(endpoint).finally(() => endpoint.close())
+}
+
+async function refuseData({ nodes }: Endpoint): Promise<void> {
+  const infos = await Promise.all(nodes.map(node => node.info('keyspace', 'memory'))).catch((error: Error) => {
+    throw new UsageError(error.message)
+  })
+  if (!infos.some(info => /^(db\d+:keys=|number_of_libraries:)[1-9]/m.test(info))) return
+  throw new UsageError('the cluster is not empty; --replace adds to its data, and replaces keys of the same name')
+}
+
+function scratchIn(parent: string): string {
+  try {
+    return mkdtempSync(join(parent, 'millrace-import-'))
+  } catch (error) {
+    throw new UsageError(`--temp-dir: ${(error as Error).message}`)
+  }
+}
+
+async function load(run: ImportRun, dir: string, output: ToolOutput, signal: AbortSignal): Promise<void> {
+  const { keys, libraries, databases, skipped } = await withRuntimeTuning(true, () => run.into(dir, signal))
+  if (databases > 1) throw new UsageError(`database ${databases - 1} has keys, but a cluster has only database 0`)
+  output.out(`Read ${keys} keys and ${libraries} function libraries from ${run.bytes} bytes\n`)
+  for (const [what, count] of Object.entries(skipped)) output.out(`Skipped ${what}: ${count}\n`)
+}
+
+/** Serves `dir` to this process alone. Resolves with the exit status. */
+async function verify(
+  dir: string,
+  memoryBudget: number,
+  cluster: Endpoint,
+  secondMayHaveMore: boolean,
+  output: ToolOutput,
+): Promise<number> {
+  const pass = randomBytes(32).toString('hex')
+  const log = createLog('warning', { write: () => undefined })
+  const server = await startServer({ dir, bind: [LOOPBACK], port: 0, requirePass: pass, memoryBudget, log })
+  try {
+    const target = serverTarget({ host: LOOPBACK, port: String(server.port), pass })
+    return await using(Endpoint.connect(target, false), files => {
+      const pair = new ServerPair([files, cluster], ['the source', 'the cluster'])
+      return new Verification(pair, { retries: '3', secondMayHaveMore }, output).run()
+    })
+  } finally {
+    await server.close({ save: false })
+  }
+}

@@ -1,0 +1,61 @@
+// `millrace cluster import` and `millrace verify --cluster`, against real nodes and etcd.
+
+import { readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { aofFile, rdbFile, text } from '../migration/handmade.js'
+import { differences, REDIS7, SAMPLE, startRedis } from '../migration/peers.js'
+import { tempDir } from '../support/temp-dir.js'
+import { needsEtcd, startCluster } from './harness.js'
+
+/** Each key is too large for one RESTORE. */
+const LARGE = `local value = string.rep('x', 2 ^ 20)
+  for i = 1, 17 do redis.call('XADD', 'large}stream', i, 'a', value) redis.call('HSET', 'large-hash', i, value) end`
+
+t.test('import', { skip: needsEtcd.skip || REDIS7.skip }, async t => {
+  const [cluster, redis] = await Promise.all([
+    startCluster(t, { shards: 2, replicas: 0, args: ['--cluster-node-timeout', '600000'] }),
+    startRedis(t, REDIS7),
+  ])
+  const [dir, scratch] = [tempDir(t), tempDir(t)]
+  const run = (...args: string[]) => cluster.cli('import', '--temp-dir', scratch, ...args)
+  const file = (name: string, bytes: Buffer): string => (writeFileSync(join(dir, name), bytes), join(dir, name))
+  const library = (name: string, n: number): string =>
+    `\xf5${text(`#!lua name=${name}\nredis.register_function('f',function()end)--${n}`)}`
+  const first = file('first.rdb', rdbFile(`${library('l', 1)}\0${text('a')}${text('1')}`))
+  const second = file('second.rdb', rdbFile(`${library('l', 1)}\0${text('b')}${text('2')}`))
+
+  await t.test('bad input changes nothing', async t => {
+    const cases: [string, Buffer, RegExp][] = [
+      ['twin.rdb', rdbFile(`\0${text('a')}${text('2')}`), /twin.rdb.*key "a".*duplicate key/],
+      ['code.rdb', rdbFile(library('l', 2)), /code.rdb.*Library 'l' already exists/],
+      ['db.rdb', rdbFile(`\xfe\x03\0${text('c')}${text('1')}`), /database 3 has keys/],
+      ['cut.rdb', rdbFile(`\0${text('c')}${text('1')}`).subarray(0, 12), /cut.rdb.*truncated/],
+      ['log.aof', aofFile('FLUSHALL'), /log.aof.*must all be RDB files/],
+    ]
+    for (const [name, bytes, err] of cases) t.match(await run(first, file(name, bytes)), { status: 1, err }, name)
+  })
+
+  await t.test('one file for each shard', async t => {
+    const out = /^Read 2 keys and 1 function libraries.*Compared 2 keys: no differences\n$/s
+    t.match(await run(first, second), { status: 0, out })
+    t.match(await run(first, second), { status: 1, err: /not empty; --replace/ })
+  })
+
+  await t.test('a single dump with every type is added', async t => {
+    await redis.client.lines(SAMPLE.filter(line => !/^(SELECT|SET other)/.test(line)))
+    await redis.client.text('EVAL', LARGE, 0)
+    const group = ['XGROUP CREATE large}stream g 0', 'XREADGROUP GROUP g c COUNT 1 STREAMS large}stream >']
+    await redis.client.lines([...group, 'PEXPIREAT large-hash 9999999999999', 'SET a new', 'SAVE'])
+    const result = await run(join(redis.dir, 'dump.rdb'), '--replace')
+    t.match(result, { status: 0, out: /no differences/ })
+    t.equal(result.err.match(/copying the large key/g)?.length, 2)
+    t.match(await differences(redis, cluster.nodes[1], '--cluster', '--retries', '0'), {
+      length: 2,
+      0: /key "b" of database 0: missing/,
+      1: /library "l": missing/,
+    })
+  })
+
+  t.same(readdirSync(scratch), [])
+})
