@@ -79,6 +79,7 @@ export function exportRdb(
 
 function versionFor(keys: Iterable<StoredKey>, dialect: Dialect): number {
   if (dialect.version === RDB_VERSION.VALKEY || !dialect.fieldExpiry) return dialect.version
+  const newest = dialect.marksBackLengths === true ? RDB_VERSION.RELEASED : dialect.version
   let version = RDB_VERSION.BASE
   for (const key of keys) {
     if (key.type !== 'stream' && key.fieldsExpireAtMs === 0) continue
@@ -86,7 +87,7 @@ function versionFor(keys: Iterable<StoredKey>, dialect: Dialect): number {
       if (value.type === 'stream') version = Math.max(version, streamVersion(value as StreamValue, dialect))
       else if ((value as HashValue).soonestExpiryMs > 0) version = Math.max(version, RDB_VERSION.FIELD_EXPIRY)
     })
-    if (version >= dialect.version) break
+    if (version === newest) break
   }
   return version
 }

@@ -48,19 +48,16 @@ const VALUES: [RegExp, ...string[]][] = [
   [/ (seconds|milliseconds|ttl)$/, '3000000000', '0'],
   [/^xclaim ms$/, '50000'],
   [/^xadd id$/, '7-1', '7-*'],
-  [/^xsetid (last-id|entries-added)$/, '9'],
+  [/^xsetid (last-id|entries.added)$/, '9'],
   [/ (group|groupname)$/, 'g', 'new'],
   [/ (consumer|consumername)$/, 'c', 'new'],
   [/ (numkeys|numfields|numids|num-fields|weight|offset|index|start|db|destination-db|index1|maxsize)$/, '1'],
   [/ (num-vertices)$/, '3'],
   [/ (radius|width|height)$/, '90', '90000'],
   [/ (longitude|latitude)$/, '1', '1.2'],
-  [/^zremrangebylex min$/, '-'],
-  [/^zremrangebylex max$/, '[b'],
-  [/^zrangestore min$/, '0', '-'],
-  [/^zrangestore max$/, '1', '[b'],
+  [/ min$/, '<min>'],
+  [/ max$/, '<max>'],
   [/^bitop operation$/, 'AND', 'OR', 'XOR', 'NOT'],
-  [/^zremrangebyscore min$/, '0'],
   [/ encoding$/, 'u8', 'i5'],
   [/^setbit value$/, '0', '1'],
   [/ library-name$/, 'walk'],
@@ -131,6 +128,9 @@ export async function walkWriteCommands(port: number, keep: () => boolean): Prom
         if (NOT_PROPAGATED.some(pattern => pattern.test(`${name} ${call.join(' ')}`))) continue
         if (!keywords(call).some(word => open.has(word)) && !keep()) continue
         const words = call.map((word): Word => {
+          const isLexical = name.endsWith('lex') || call.includes('BYLEX')
+          if (word === '<min>') return isLexical ? '-' : '0'
+          if (word === '<max>') return isLexical ? '[b' : '1'
           if (word.endsWith('digest>')) return digest
           if (word.startsWith('<serialized')) return (name === 'function|restore' ? libraries : value) as Buffer
           if (word !== '<key>' && word !== '<missing>') return word

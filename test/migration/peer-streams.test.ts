@@ -1,9 +1,12 @@
 // Unusual traffic between Millrace and a real primary or replica.
 
 import t from 'tap'
+import { exportRdb } from '../../src/rdb/rdb-export.js'
 import { dialectOf } from '../../src/replication/redis-dialect.js'
 import { toRedis } from '../../src/replication/to-redis.js'
 import { requestOf } from '../../src/resp/request.js'
+import { placesIn } from '../../src/storage/data-folder.js'
+import { Environment } from '../../src/storage/lmdb/environment.js'
 import { info, startNode, until, words } from '../replication/harness.js'
 import { startInProcess } from '../support/in-process.js'
 import { RespClient } from '../support/resp-client.js'
@@ -95,6 +98,21 @@ t.test('a Redis 8 that does not state its version gets no command of 8.6', async
   }
   t.same(sent('auto'), ['XADD s 1-0 a 1'])
   t.same(sent('8.8'), ['XADD s 1-0 a 1', 'XIDMPRECORD s p i 1-0'])
+})
+
+t.test('its snapshot has the version of 8.8 only if an older one would misread it', async t => {
+  const node = await startNode(t)
+  const dialect = dialectOf({ capabilities: new Set(['psync2', 'rdb-channel-repl']) }, 'auto')
+  const versionAfter = async (...commands: string[]): Promise<number> => {
+    await node.say(...commands, 'SAVE')
+    const store = new Environment(placesIn(node.dir).store, 'read')
+    const { version } = exportRdb(store, { dialect, write: () => undefined, onLoss: () => undefined })
+    await store.close()
+    return version
+  }
+  const long = 'x'.repeat(16_378)
+  t.equal(await versionAfter('HSETEX h EX 9999 FIELDS 1 a 1', `RPUSH l ${long}`, `XADD s IDMP p i * a y${long}`), 12)
+  t.equal(await versionAfter('SELECT 1', `XADD s * a ${long}`), 14)
 })
 
 t.test("scripts find the API under Valkey's name too", async t => {
