@@ -94,6 +94,7 @@ class KeyCopy {
 
   async #copyStream(node: Redis, name: string, subject: string): Promise<void> {
     const file = this.streamFile
+    await this.#drain()
     dumpStream(this.environment, 0, name, file, this.output)
     await new StreamLoad(node, file, verified(file), Buffer.from(name, 'latin1')).run(true, true).catch(error => {
       throw refusal(subject, error as Error)
@@ -105,6 +106,8 @@ class KeyCopy {
   async #send(node: Redis, [command, ...words]: Effect, subject: string): Promise<void> {
     const args = words.map(word => (Buffer.isBuffer(word) ? word : Buffer.from(String(word), 'latin1')))
     for (const { length } of args) this.#bytes += length
+    // One system call for each batch.
+    if (node.stream.writableCorked === 0) node.stream.cork()
     const reply = node.call(String(command), args)
     this.#replies.push(reply.catch((error: Error) => (this.#failure ??= refusal(subject, error))))
     this.#rows.cache.advance()
@@ -112,6 +115,7 @@ class KeyCopy {
   }
 
   async #drain(): Promise<void> {
+    for (const { stream } of this.cluster.nodes) stream.uncork()
     await Promise.all(this.#replies)
     this.#replies = []
     this.#bytes = 0
