@@ -16,7 +16,8 @@ command line. Later settings override earlier ones.
 millrace /etc/millrace.conf --port 7300 --appendfsync always --client-output-buffer-limit normal 0 0 0
 \`\`\`
 
-- A file has one directive per line. Lines starting with \`#\` are comments. Values may be quoted; double quotes
+- A file has one directive per line; lines end in LF, CRLF or CR.
+  Lines starting with \`#\` are comments. Values may be quoted; double quotes
   support escapes such as \`\\n\` and \`\\xff\`.
 - \`include path\` reads another file. The last path component may be a glob pattern.
 - \`user\` lines define ACL users. \`user\`, \`save\` and \`client-output-buffer-limit\` may be repeated.
