@@ -41,7 +41,7 @@ function randomLines(rng: Seeded, key: string, isNewest: boolean): string[] {
   const add = (): string => `XADD ${key} ${rng.chance(0.7) ? `${++added}-*` : id()} ${text()} ${text()}`
   const read = (): string => `XREADGROUP GROUP g ${consumer()} COUNT ${rng.between(1, 4)} STREAMS ${key} >`
   const kinds = [
-    ...[add, add, add, add, read, read],
+    ...Array.from({ length: 6 }, (_, i) => (i < 4 ? add : read)),
     () => `XDEL ${key} ${id()} ${added}-0`,
     () => `XTRIM ${key} ${rng.pick([`MAXLEN ${rng.below(3)}`, `MINID ${id()}`, 'MAXLEN ~ 1'])}`,
     () => `XSETID ${key} ${id()} ${rng.pick(['', `ENTRIESADDED ${count()}`, `MAXDELETEDID ${id()}`])}`,

@@ -55,12 +55,12 @@ t.test('BYPOLYGON answers as Valkey 9.1 did', async t => {
     [`${polygon} DESC WITHDIST`]: 'c 200322.1882 a 157346.4758 b 157346.4571',
     [`${polygon} COUNT 1`]: 'b',
     'BYPOLYGON 4 -180 -85 180 -85 180 85 -180 85': 'a b c notch out',
-    'BYPOLYGON 2 0 0 1 1': 'ERR GEOSEARCH BYPOLYGON must have at least 3 vertices',
-    'BYPOLYGON 4 0 0 1 1 2 0': 'ERR GEOSEARCH BYPOLYGON must have at least 3 vertices',
-    'BYPOLYGON 99999999999 0 0 1 1': 'ERR invalid number of vertices',
-    'BYPOLYGON 3 0 0 1 1 200 0': 'ERR invalid longitude,latitude pair 200.000000,0.000000',
-    [`${polygon} FROMMEMBER a`]: 'ERR syntax error',
-    [`BYRADIUS 1 m ${polygon}`]: 'ERR syntax error',
+    'BYPOLYGON 2 0 0 1 1': '-ERR GEOSEARCH BYPOLYGON must have at least 3 vertices',
+    'BYPOLYGON 4 0 0 1 1 2 0': '-ERR GEOSEARCH BYPOLYGON must have at least 3 vertices',
+    'BYPOLYGON 99999999999 0 0 1 1': '-ERR invalid number of vertices',
+    'BYPOLYGON 3 0 0 1 1 200 0': '-ERR invalid longitude,latitude pair 200.000000,0.000000',
+    [`${polygon} FROMMEMBER a`]: '-ERR syntax error',
+    [`BYRADIUS 1 m ${polygon}`]: '-ERR syntax error',
   }
   const replies = await client.lines(Object.keys(expected).map(options => `GEOSEARCH g ${options}`))
   t.same(replies.map(words), Object.values(expected))
