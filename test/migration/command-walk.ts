@@ -108,10 +108,10 @@ function formsOf(command: string, { name, type, token, flags, arguments: inner =
 
 /**
  * Runs the calls, each on keys of its own.
- * @param keep thins out the calls that add no new keyword
+ * @param withPairs otherwise, a call with several options runs only if one of them has not succeeded yet
  * @returns the commands and keywords that never succeeded
  */
-export async function walkWriteCommands(port: number, keep: () => boolean): Promise<string[]> {
+export async function walkWriteCommands(port: number, withPairs: boolean): Promise<string[]> {
   const client = new Redis({ host: '127.0.0.1', port, protocol: 2 })
   const send = ([name, ...args]: Word[]): Promise<unknown> => client.call(String(name), args).catch(error => error)
   try {
@@ -126,7 +126,7 @@ export async function walkWriteCommands(port: number, keep: () => boolean): Prom
       const open = new Set(calls.flatMap(keywords))
       for (const call of calls) {
         if (NOT_PROPAGATED.some(pattern => pattern.test(`${name} ${call.join(' ')}`))) continue
-        if (!keywords(call).some(word => open.has(word)) && !keep()) continue
+        if (!keywords(call).some(word => open.has(word)) && !withPairs && keywords(call).length > 2) continue
         const words = call.map((word): Word => {
           const isLexical = name.endsWith('lex') || call.includes('BYLEX')
           if (word === '<min>') return isLexical ? '-' : '0'

@@ -7,7 +7,7 @@ import { importTool } from '../../src/cli/admin/import.js'
 import { words } from '../replication/harness.js'
 import { tempDir } from '../support/temp-dir.js'
 import { aofFile, MODULE_EXTRAS, MODULE_KEY, OLD_ENCODINGS, rdbFile, text } from './handmade.js'
-import { runTool, startMillrace } from './peers.js'
+import { imported, runTool, startMillrace } from './peers.js'
 
 function directoryWith(files: Record<string, Buffer | string>): string {
   const dir = tempDir(t)
@@ -16,7 +16,9 @@ function directoryWith(files: Record<string, Buffer | string>): string {
 }
 
 async function replies(dir: string, commands: string[]): Promise<Record<string, string>> {
-  const all = await (await startMillrace(t, dir)).client.lines(commands)
+  const server = await startMillrace(t, dir)
+  const all = await server.client.lines(commands)
+  await server.stop()
   return Object.fromEntries(commands.map((command, i) => [command, words(all[i])]))
 }
 
@@ -133,13 +135,12 @@ t.test('records of slot migrations', async t => {
     [Buffer.concat([base, aofFile(finish('job'))]), 'nil 1 1 nil 2'],
   ]
   for (const [file, expected] of cases) {
-    const dir = directoryWith({ 'a.aof': file })
-    await runTool(importTool, dir, '--dir', dir)
-    t.equal(Object.values(await replies(dir, ['MGET a b c d', 'DBSIZE'])).join(' '), expected)
+    const { client, stop } = await imported(t, directoryWith({ 'a.aof': file }))
+    t.equal(words((await client.lines(['MGET a b c d', 'DBSIZE'])).join('')), expected)
+    await stop()
   }
   for (const record of ['TRIMSLOTS RANGES 1 5', 'TRIMSLOTS RANGES 1 0 16384', 'CLUSTER FLUSHSLOT']) {
-    const dir = directoryWith({ 'a.aof': aofFile(record) })
-    await t.rejects(runTool(importTool, dir, '--dir', dir), /invalid range of hash slots/)
+    await t.rejects(imported(t, directoryWith({ 'a.aof': aofFile(record) })), /invalid range of hash slots/)
   }
 })
 

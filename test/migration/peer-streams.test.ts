@@ -70,18 +70,19 @@ t.test('a command that fails again after a full sync halts the link', { skip: RE
 
 for (const product of PRODUCTS) {
   t.test(`${product.name} is sent forms that it accepts`, { skip: product.skip }, async t => {
-    const [primary, replica] = await Promise.all([startNode(t), startRedis(t, product)])
+    const [primary, replica] = await Promise.all([startProcess(t), startRedis(t, product)])
+    const say = async (...lines: string[]): Promise<string> => words((await primary.client.lines(lines)).join(''))
     const library = (name: string): string =>
       `#!lua name=${name}\nserver.register_function('${name}', function() return server.call('PING') end)`
     await primary.client.text('FUNCTION', 'LOAD', library('early'))
-    await primary.say(`XADD boundary 1 a ${'x'.repeat(16_378)}`, 'RPUSH list a')
+    await say(`XADD boundary 1 a ${'x'.repeat(16_378)}`, 'RPUSH list a')
     await follow(replica, primary)
     await primary.client.text('FUNCTION', 'LOAD', library('late'))
     const unsummed = payloadOf(await primary.client.command('DUMP', 'list'))
     unsummed.fill(0, unsummed.length - 8)
     t.equal(await primary.client.text('RESTORE', 'copy', 0, unsummed), '+OK\r\n')
-    t.equal(await primary.say('XADD s 1 a 1', 'XADD s 9 a 1', 'XDEL s 9', 'XSETID s 5 MAXDELETEDID 4'), '1-0 9-0 1 OK')
-    await primary.say('XADD s 6 a 1', 'XADD once IDMP p i * a 1')
+    t.equal(await say('XADD s 1 a 1', 'XADD s 9 a 1', 'XDEL s 9', 'XSETID s 5 MAXDELETEDID 4'), '1-0 9-0 1 OK')
+    await say('XADD s 6 a 1', 'XADD once IDMP p i * a 1')
     await settle(primary, replica)
     t.same(await differences(primary, replica), [])
     t.equal((await info(primary.client)).sync_full, '1')

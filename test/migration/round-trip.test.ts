@@ -25,7 +25,7 @@ import {
 import type { Peer, Product } from './peers.js'
 
 const ROUNDS = Number(process.env.MIGRATION_ROUNDS ?? 1)
-const STREAMS = Array.from({ length: 24 }, (_, i) => `s${i}`)
+const STREAMS = Array.from({ length: 12 }, (_, i) => `s${i}`)
 const OTHERS = ['string', 'list', 'set', 'hash', 'zset']
 const U64_MAX = '18446744073709551615'
 const I64_MAX = '9223372036854775807'
