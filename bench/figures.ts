@@ -37,7 +37,7 @@ export function median(values: readonly number[]): number {
 }
 
 /** Nearest-rank percentiles; NaN without values. */
-export function percentiles(valuesMs: readonly number[]): Record<'p50Ms' | 'p99Ms' | 'p999Ms' | 'maxMs', number> {
+export function percentiles(valuesMs: ArrayLike<number>): Record<'p50Ms' | 'p99Ms' | 'p999Ms' | 'maxMs', number> {
   const sorted = Float64Array.from(valuesMs).sort()
   const at = (share: number): number => sorted[Math.ceil(sorted.length * share) - 1] ?? NaN
   return { p50Ms: at(0.5), p99Ms: at(0.99), p999Ms: at(0.999), maxMs: at(1) }

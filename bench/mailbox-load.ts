@@ -1,5 +1,4 @@
-// The load of a mailbox service: records with one fresh recipient each, as the commands a materializer sends. Used by:
-// mailbox-rows, mailbox-ladder.
+// The load of a mailbox service: records with one fresh recipient each, as the commands a materializer sends.
 
 import { encodeBody, encodeMember } from '../src/sdk/mailbox/event-body.js'
 import { DAY_S } from '../src/sdk/mailbox/event-group.js'
@@ -11,7 +10,7 @@ import { encode, WireClient } from './wire-client.js'
 export const SHARDS = 8
 /** Mailboxes, each read by one client. */
 export const USERS = 1_000
-const PAYLOAD = Buffer.alloc(128, 'x')
+export const PAYLOAD = Buffer.alloc(128, 'x')
 const EPOCH = 1
 const RETENTION_S = 7 * DAY_S
 const SCRIPT = 'materialize_fresh_single_recipient'
@@ -24,6 +23,12 @@ export interface MailboxCall {
   readonly materialize: Buffer
   /** What the recipient's client sends to get the message. */
   readonly read: Buffer
+}
+
+/** The recipient of message `n`, whose shard is `n % SHARDS`. */
+export function userOf(n: number): string {
+  // A multiplier without a common factor, so that neighbours are far apart and every user has its share.
+  return `user:${((n * 7919) % (USERS / SHARDS)) * SHARDS + (n % SHARDS)}`
 }
 
 export class MailboxLoad {
@@ -58,8 +63,7 @@ export class MailboxLoad {
     const n = this.#made++
     const shard = n % SHARDS
     const offset = ++this.#offsets[shard]
-    // A multiplier without a common factor, so that neighbours are far apart and every user has its share.
-    const user = `user:${((n * 7919) % (USERS / SHARDS)) * SHARDS + shard}`
+    const user = userOf(n)
     const seq = mailboxSeq(EPOCH, offset)
     const event = { ordinal: 0, createdAtMs: this.nowMs, messageId: `m${n}`, payload: PAYLOAD }
     const keys = this.#keys

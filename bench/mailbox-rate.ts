@@ -7,10 +7,10 @@ import type { Layout } from './mailbox-load.js'
 import { atRate, OpenLoopClient } from './open-loop.js'
 import type { Peer } from './peer.js'
 
-const TICK_MS = 5
-const GRACE_MS = 1000
-const WARM_UP_RATE = 2000
-const WARM_UP_SECONDS = 3
+export const TICK_MS = 5
+export const GRACE_MS = 1000
+export const WARM_UP_RATE = 2000
+export const WARM_UP_SECONDS = 3
 const REPLIES = ['$8\r\nappended', '*1\r\n']
 
 /** `done` is the share delivered within GRACE_MS of the end. Unanswered messages have infinite latency. */

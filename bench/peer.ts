@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { millraceCommand, referenceProgram } from './programs.js'
 
-export type PeerName = 'redis' | 'valkey' | 'kvrocks' | 'millrace' | 'floor' | `${string}:${number}`
+export type PeerName = 'redis' | 'valkey' | 'kvrocks' | 'rabbitmq' | 'millrace' | 'floor' | `${string}:${number}`
 export type Fsync = 'always' | 'everysec' | 'no'
 
 const FLOOR_SOURCE = fileURLToPath(new URL('floor.cc', import.meta.url))
@@ -68,12 +68,12 @@ export class Peer {
       return performance.now() - began
     }
     this.port = await freePort()
-    this.#child = spawn(...this.#commandLine(), { stdio: ['ignore', 'pipe', 'pipe'] })
+    this.#child = spawn(...this.commandLine(), { stdio: ['ignore', 'pipe', 'pipe'], env: this.environment() })
     await once(this.#child, 'spawn')
     for (const output of [this.#child.stdout!, this.#child.stderr!]) {
       output.on('data', chunk => (this.#log = (this.#log + chunk).slice(-LOG_TAIL_CHARS)))
     }
-    while (!(await answer(this.host, this.port, 'PING'))?.startsWith('+PONG')) {
+    while (!(await this.isReady())) {
       const status = this.#child.exitCode ?? this.#child.signalCode
       if (status !== null) throw new Error(`${this.name} exited with ${status} at startup`)
       await sleep(START_LOOK_MS)
@@ -97,7 +97,15 @@ export class Peer {
     }
   }
 
-  #commandLine(): [program: string, args: string[]] {
+  protected async isReady(): Promise<boolean> {
+    return (await answer(this.host, this.port, 'PING'))?.startsWith('+PONG') === true
+  }
+
+  protected environment(): NodeJS.ProcessEnv {
+    return process.env
+  }
+
+  protected commandLine(): [program: string, args: string[]] {
     const port = String(this.port)
     if (this.name === 'floor') {
       const program = join(this.dir, 'floor')
@@ -274,7 +282,7 @@ function unlessGone<T>(look: () => T, otherwise: T): T {
   }
 }
 
-async function freePort(): Promise<number> {
+export async function freePort(): Promise<number> {
   const server = net.createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   const { port } = server.address() as net.AddressInfo

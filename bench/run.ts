@@ -55,12 +55,13 @@ function withCommonOptions(command: Command): Command {
 }
 
 const program = withCommonOptions(new Command('npm run bench --'))
-  .description('Without a command: five workloads, latency against load, restarts, libraries and selected commands.')
+  .description('Without a command: whole workloads, latency against load, restarts, libraries and selected commands.')
   .enablePositionalOptions()
   .option('--valkey <program>', 'the Valkey server (default: valkey-server on the PATH)', executable)
   .option('--kvrocks <program>', 'the Kvrocks server (default: kvrocks on the PATH)', executable)
+  .option('--rabbitmq <program>', 'the RabbitMQ server (default: rabbitmq-server on the PATH)', executable)
   .addOption(new Option('--peers <name...>', 'compare only with these').choices([...Object.keys(PEERS), 'none']))
-  .option('--node <program>', 'also run the five workloads on this Node.js', executable)
+  .option('--node <program>', 'also run the workloads on this Node.js', executable)
   .option('--only <name...>', 'run only these sections or cases; --list shows them')
   .option('--minutes <n>', 'reduce sizes as needed to take about this long', positive, 10)
   .addOption(

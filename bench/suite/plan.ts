@@ -21,8 +21,33 @@ export interface PlanOptions {
   readonly scale?: number
 }
 
-const WORKLOAD_SECONDS: Record<WorkloadName, number> = { queue: 20, drain: 33, inboxes: 38, jobs: 42, capped: 18 }
-const KVROCKS_SECONDS: Partial<Record<string, number>> = { drain: 55, inboxes: 120, jobs: 110 }
+const WORKLOAD_SECONDS: Record<WorkloadName, number> = {
+  queue: 20,
+  durable: 20,
+  drain: 33,
+  inboxes: 38,
+  rooms: 45,
+  jobs: 42,
+  lifecycle: 40,
+  bullmq: 45,
+  capped: 18,
+  scattered: 45,
+}
+const KVROCKS_SECONDS: Partial<Record<string, number>> = {
+  drain: 55,
+  inboxes: 120,
+  jobs: 110,
+  rooms: 120,
+  lifecycle: 120,
+  scattered: 120,
+}
+const MAILBOX_SECONDS = {
+  buckets: 28,
+  stream: 28,
+  'materializer-buckets': 130,
+  'materializer-stream': 130,
+  'end-to-end': 130,
+}
 const QUEUE_SECONDS: Record<QueueMode, number> = { batched: 26, each: 36, work: 60, single: 70 }
 const LIBRARY_SECONDS = {
   'mailbox-materialize': 45,
@@ -51,7 +76,8 @@ const WORKLOAD_SHARE = 0.65
 
 function allSteps(servers: readonly Server[]): Step[] {
   const [millrace] = servers
-  const peers = servers.filter(({ kind }) => kind !== 'millrace')
+  const resp = servers.filter(({ kind }) => kind !== 'rabbitmq')
+  const peers = resp.filter(({ kind }) => kind !== 'millrace')
   const inMemory = peers.filter(({ kind }) => kind !== 'kvrocks')
   const reference = inMemory.slice(0, 1)
   const cross = (section: Section, cases: Record<string, number>, on: readonly Server[]): Step[] =>
@@ -62,10 +88,12 @@ function allSteps(servers: readonly Server[]): Step[] {
       }),
     )
   return [
-    ...cross('workloads', WORKLOAD_SECONDS, servers),
+    ...cross('workloads', WORKLOAD_SECONDS, servers).filter(
+      ({ name, server }) => name === 'durable' || resp.includes(server),
+    ),
     ...cross('latency', { latency: 36 }, [millrace, ...peers]),
     ...cross('restart', { restart: 62 }, [millrace, ...inMemory]),
-    ...cross('mailbox', { buckets: 28, stream: 28 }, [millrace, ...reference]),
+    ...cross('mailbox', MAILBOX_SECONDS, [millrace, ...reference]),
     ...cross('libraries', LIBRARY_SECONDS, reference),
     ...cross('commands', COMMAND_SECONDS, reference),
   ]

@@ -7,7 +7,13 @@ import type { Run, Section, ServerKind, StepResult } from './results.js'
 import { formatNumber, MIB } from './tables.js'
 
 const WIDTH = 960
-const COLORS: Record<ServerKind, string> = { millrace: MILLRACE, redis: PEER, valkey: '#e69f00', kvrocks: '#7f7f7f' }
+const COLORS: Record<ServerKind, string> = {
+  millrace: MILLRACE,
+  redis: PEER,
+  valkey: '#e69f00',
+  kvrocks: '#7f7f7f',
+  rabbitmq: '#8e6bb8',
+}
 const PALE_MILLRACE = '#8cc5d0'
 const TITLE_STYLE = { fontSize: 13 }
 const LEGEND = { top: 8, left: 'center', itemGap: 32 }
@@ -27,8 +33,9 @@ function workloadsPlot(steps: readonly StepResult[]): string {
     const own = steps.filter(step => step.server === server)
     const data = names.map(name => {
       const point = own.find(step => step.name === name)?.points[0]
+      const absent = own[0].kind === 'rabbitmq' ? '' : 'no result'
       const text =
-        point === undefined ? 'no result' : formatNumber(point[figure], unit) + (point.done < 1 ? ' (partial)' : '')
+        point === undefined ? absent : formatNumber(point[figure], unit) + (point.done < 1 ? ' (partial)' : '')
       return { value: (point?.[figure] ?? 0) / unit, label: { formatter: text } }
     })
     const color = own[0].kind === 'millrace' && server !== servers[0] ? PALE_MILLRACE : COLORS[own[0].kind]

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 
 export type Section = 'workloads' | 'latency' | 'restart' | 'mailbox' | 'libraries' | 'commands'
-export type ServerKind = 'millrace' | 'redis' | 'valkey' | 'kvrocks'
+export type ServerKind = 'millrace' | 'redis' | 'valkey' | 'kvrocks' | 'rabbitmq'
 
 /** Names end in their unit. A figure that is not finite is null in the file. */
 export type Figures = Readonly<Record<string, number>>

@@ -46,7 +46,7 @@ async function runStep(step: Step, { dir, phaseSeconds }: SuiteOptions): Promise
   const error = await runIsolated(STEP_PROGRAM, [JSON.stringify(request)], {
     dir,
     dirVariable: 'BENCH_DIR',
-    redis: step.server.kind === 'millrace' ? undefined : step.server.program,
+    redis: ['millrace', 'rabbitmq'].includes(step.server.kind) ? undefined : step.server.program,
     timeoutSeconds: Math.ceil(60 + phaseSeconds + 5 * estimateSeconds([step])),
     onMessage: message => (outcome ??= message as Outcome),
   }).then(

@@ -6,6 +6,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { release, totalmem } from 'node:os'
 import { dirname, join } from 'node:path'
 import { findProgram, MAIN } from '../programs.js'
+import { rabbitMqRelease } from '../rabbitmq.js'
 import { machine } from '../report.js'
 import type { Conditions, ServerKind } from './results.js'
 
@@ -13,6 +14,7 @@ export const PEERS = {
   redis: { title: 'Redis', command: 'redis-server' },
   valkey: { title: 'Valkey', command: 'valkey-server' },
   kvrocks: { title: 'Kvrocks', command: 'kvrocks' },
+  rabbitmq: { title: 'RabbitMQ', command: 'rabbitmq-server' },
 }
 type PeerKind = keyof typeof PEERS
 
@@ -35,6 +37,10 @@ function outputOf(program: string, ...args: string[]): string {
 
 const versionIn = (text: string): string => /\d+\.\d+\.\d+/.exec(text)?.[0] ?? '(unknown version)'
 
+function bannerOf(kind: PeerKind, program: string): string {
+  return kind === 'rabbitmq' ? rabbitMqRelease(program) : outputOf(program, '--version')
+}
+
 function millraceOn(program: string): Server {
   return { kind: 'millrace', label: `Millrace, Node ${versionIn(outputOf(program, '--version'))}`, program }
 }
@@ -49,7 +55,7 @@ export function findServers(options: ServerOptions): Server[] {
     if (options.peers?.includes(kind) === false) continue
     const { title, command } = PEERS[kind]
     const program = options[kind] ?? findProgram(command)
-    const banner = program === undefined ? '' : outputOf(program, '--version')
+    const banner = program === undefined ? '' : bannerOf(kind, program)
     // Valkey packages install a redis-server link.
     if (program !== undefined && !(kind === 'redis' && banner.startsWith('Valkey'))) {
       servers.push({ kind, label: `${title} ${versionIn(banner)}`, program })

@@ -3,8 +3,10 @@
 import { alternate } from '../alternate.js'
 import { compare, joined } from '../figures.js'
 import type { Layout } from '../mailbox-load.js'
+import type { ServiceCase } from '../mailbox-service.js'
 import { Peer } from '../peer.js'
 import type { QueueMode } from '../queue-process.js'
+import { RabbitMq } from '../rabbitmq.js'
 import type { Step } from './plan.js'
 import type { Figures, Outcome, Section } from './results.js'
 import type { WorkloadName } from './workloads.js'
@@ -17,6 +19,8 @@ const CURVE_SECONDS = 6
 const RESTART_ENTRIES = 10_000_000
 const MAILBOX_RATES = [5000, 10_000]
 const MAILBOX_SECONDS = 10
+const SERVICE_RATES = [10_000, 20_000]
+const SERVICE_SECONDS = 60
 const QUEUE_MESSAGES = 20_000
 /** The modes with one caller take twenty times as long per message. */
 const QUEUE_SHARES: Record<QueueMode, number> = { batched: 1, each: 1, work: 0.15, single: 0.15 }
@@ -30,7 +34,8 @@ const { section, name, server, scale, phaseSeconds } = JSON.parse(process.argv[2
 const warmUp = Math.min(1, 2 * scale)
 
 function onServer<T>(work: (peer: Peer) => Promise<T>): Promise<T> {
-  return new Peer(server.kind, 'everysec', [], server.program).use(work)
+  const { kind, program } = server
+  return (kind === 'rabbitmq' ? new RabbitMq(program) : new Peer(kind, 'everysec', [], program)).use(work)
 }
 
 async function compareRow(): Promise<Figures[]> {
@@ -54,6 +59,28 @@ async function compareQueueLibrary(): Promise<Figures[]> {
   return [{ ...ours, peerPerS: of('redis', 'perS'), peerCpuUs: of('redis', 'serverUs') }]
 }
 
+async function unbatchedMailbox(): Promise<Figures[]> {
+  const { measureMailbox } = await import('../mailbox-rate.js')
+  const points: Figures[] = []
+  for (const rate of MAILBOX_RATES) {
+    points.push(await onServer(peer => measureMailbox(peer, name as Layout, rate, MAILBOX_SECONDS * scale)))
+  }
+  return points
+}
+
+async function mailboxService(): Promise<Figures[]> {
+  const { measureMailboxService } = await import('../mailbox-service.js')
+  const points: Figures[] = []
+  for (const rate of SERVICE_RATES) {
+    points.push(
+      await onServer(peer =>
+        measureMailboxService(peer, name as ServiceCase, { rate, seconds: SERVICE_SECONDS * scale }),
+      ),
+    )
+  }
+  return points
+}
+
 const SECTIONS: Record<Section, () => Promise<Figures[]>> = {
   async workloads() {
     const { measureWorkload } = await import('./workloads.js')
@@ -67,14 +94,7 @@ const SECTIONS: Record<Section, () => Promise<Figures[]>> = {
     const { restartFigures } = await import('../restart.js')
     return [await onServer(peer => restartFigures(peer, Math.ceil(RESTART_ENTRIES * scale)))]
   },
-  async mailbox() {
-    const { measureMailbox } = await import('../mailbox-rate.js')
-    const points: Figures[] = []
-    for (const rate of MAILBOX_RATES) {
-      points.push(await onServer(peer => measureMailbox(peer, name as Layout, rate, MAILBOX_SECONDS * scale)))
-    }
-    return points
-  },
+  mailbox: name === 'buckets' || name === 'stream' ? unbatchedMailbox : mailboxService,
   libraries: name.startsWith(QUEUE_PREFIX) ? compareQueueLibrary : compareRow,
   commands: compareRow,
 }

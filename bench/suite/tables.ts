@@ -44,6 +44,7 @@ function workloads(steps: readonly StepResult[]): string[] {
     return peers.length === 0 ? '-' : `**${ratio(Math.min(...peers.map(({ points }) => points[0].cpuUs)) / cpuUs)}**`
   }
   const names = [...new Set(steps.map(({ name }) => name))]
+  const deviceBytes = steps.map(({ points }) => points[0].deviceBytes).filter(bytes => bytes !== undefined)
   const blocks = [
     "*CPU ratio* is the best peer's CPU time divided by Millrace's: below 1, Millrace loses.",
     tabulate(
@@ -57,16 +58,22 @@ function workloads(steps: readonly StepResult[]): string[] {
         ...LATENCY,
         figure('Memory, MiB', 'peakBytes', MIB),
         figure('Written, MiB', 'writtenBytes', MIB),
+        ...(deviceBytes.length > 0 ? [figure('To device, MiB', 'deviceBytes', MIB)] : []),
         figure('On disk, MiB', 'diskBytes', MIB),
       ],
     ),
   ]
+  if (!deviceBytes.every(Number.isFinite)) {
+    blocks.push('*To device* is not available: the data directory is not on a block device with I/O statistics.')
+  }
   const drains = steps.filter(({ name }) => name === 'drain')
   if (drains.length === 0) return blocks
   return [
     ...blocks,
     'Before *drain*, the backlog is filled and the server restarts after `kill -9` with a cold file cache. ' +
-      'Bytes written count from that restart.',
+      (deviceBytes.length > 0
+        ? '*Written* counts from that restart; *To device* includes the fill.'
+        : 'Bytes written count from that restart.'),
     tabulate(drains, [
       SERVER_AND_SHARE,
       figure('Fill, entries/s', 'fillPerS'),
@@ -97,10 +104,15 @@ function restart(steps: readonly StepResult[]): string[] {
 
 function mailbox(steps: readonly StepResult[]): string[] {
   const rates = [figure('Offered/s', 'rate'), share('Delivered', 'done')]
-  return [
-    'A dash means that too few messages were delivered to reach the percentile.',
-    tabulate(steps, [caseName('Layout'), SERVER, ...rates, ...LATENCY, share('Server CPU', 'cpuShare')]),
-  ]
+  const columns = [SERVER, ...rates, ...LATENCY, share('Server CPU', 'cpuShare')]
+  const costs = [figure('CPU, µs', 'cpuUs'), share('Client CPU', 'clientCpuShare')]
+  const services = steps.filter(({ points }) => 'clientCpuShare' in points[0])
+  const unbatched = steps.filter(step => !services.includes(step))
+  const blocks = ['A dash means that too few messages were delivered to reach the percentile.']
+  if (services.length > 0) blocks.push(tabulate(services, [caseName('Case'), ...columns, ...costs]))
+  if (services.length > 0 && unbatched.length > 0) blocks.push('Unbatched, with one script call per message:')
+  if (unbatched.length > 0) blocks.push(tabulate(unbatched, [caseName('Layout'), ...columns]))
+  return blocks
 }
 
 function comparisons(steps: readonly StepResult[]): string[] {

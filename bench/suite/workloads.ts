@@ -1,49 +1,20 @@
-// The five end-to-end workloads of docs/benchmarks.md, and the queue workload at rising rates.
+// The end-to-end workloads of docs/benchmarks.md, and the queue workload at rising rates.
 
-import { randomBytes } from 'node:crypto'
+import { randomUUID } from 'node:crypto'
+import { deviceWrittenBytes, flushFileSystem } from '../device.js'
 import { percentiles } from '../figures.js'
 import { atRate } from '../open-loop.js'
-import { ownCpuSeconds } from '../peer.js'
 import type { Peer } from '../peer.js'
 import { Client } from './client.js'
+import { check, connectAll, metered, ordered, payload, saturate, scaled, STRIDE, withProbe } from './load-generator.js'
+import type { Context } from './load-generator.js'
 import type { Figures } from './results.js'
-
-export interface Context {
-  readonly peer: Peer
-  readonly scale: number
-  /** A phase that takes longer ends early, with `done` below 1. */
-  readonly phaseSeconds: number
-}
 
 type Entry = [id: string, fields: string[]]
 
-const WRITERS = 4
-const IN_FLIGHT = 50
-const PROBE_INTERVAL_MS = 2
 const QUEUE_RATE = 10_000
+const QUEUE_SECONDS = 20
 const CURVE_RATES = [1000, 3000, 10_000, 20_000, 40_000]
-/** A prime: multiplying by it permutes every range whose size is not a multiple of it. */
-const STRIDE = 7919
-/** Far larger than any compression window. */
-const RANDOM_TEXT = randomBytes(24 * 2 ** 20).toString('base64')
-
-function payload(i: number, bytes: number): string {
-  const start = (i * 1_000_003) % (RANDOM_TEXT.length - bytes)
-  return RANDOM_TEXT.slice(start, start + bytes)
-}
-
-function scaled(size: number, { scale }: Context): number {
-  const count = Math.max(1, Math.round(size * scale))
-  return count % STRIDE === 0 ? count + 1 : count
-}
-
-function check(what: string, actual: unknown, expected: number): void {
-  if (actual !== expected) throw new Error(`${what} is ${actual}, expected ${expected}`)
-}
-
-function connectAll({ port }: Peer, length: number): Promise<Client[]> {
-  return Promise.all(Array.from({ length }, () => Client.connect(port)))
-}
 
 /** Kvrocks rejects the syntax with an error that does not name it. */
 async function requireApproximateTrim(client: Client): Promise<void> {
@@ -51,57 +22,6 @@ async function requireApproximateTrim(client: Client): Promise<void> {
   await client.call('XADD', 'live', 'MAXLEN', '~', 1, '*', 'a', 1).catch((cause: Error) => {
     throw new Error(`XADD MAXLEN ~ is not supported: ${cause.message}`, { cause })
   })
-}
-
-/** @param work resolves with the number of operations that it completed */
-async function metered(peer: Peer, planned: number, work: () => Promise<number>): Promise<Figures> {
-  const [serverCpu, clientCpu, startMs] = [peer.cpuSeconds(), ownCpuSeconds(), performance.now()]
-  const operations = await work()
-  const seconds = (performance.now() - startMs) / 1000
-  return {
-    operations,
-    done: operations / planned,
-    perS: operations / seconds,
-    cpuUs: ((peer.cpuSeconds() - serverCpu) * 1e6) / operations,
-    clientCpuShare: (ownCpuSeconds() - clientCpu) / seconds,
-  }
-}
-
-/** Closed-loop load: each writer sends its next batch when the previous one has been answered. */
-async function saturate(
-  { peer, phaseSeconds }: Context,
-  count: number,
-  operation: (client: Client, i: number) => Promise<unknown>,
-): Promise<Figures> {
-  const writers = await connectAll(peer, WRITERS)
-  const deadlineMs = performance.now() + phaseSeconds * 1000
-  let started = 0
-  const write = async (client: Client): Promise<void> => {
-    do {
-      const length = Math.min(IN_FLIGHT, count - started)
-      await Promise.all(Array.from({ length }, () => operation(client, started++)))
-    } while (started < count && performance.now() < deadlineMs)
-  }
-  return metered(peer, count, () => Promise.all(writers.map(write)).then(() => started))
-}
-
-/** Adds the response times of an unrelated open-loop client. */
-async function withProbe({ peer }: Context, work: () => Promise<Figures>): Promise<Figures> {
-  const client = await Client.connect(peer.port)
-  const latenciesMs: number[] = []
-  let failure: unknown
-  const probe = (): void => {
-    const sentMs = performance.now()
-    client.call('XADD', 'live', '*', 'a', 1).then(
-      () => latenciesMs.push(performance.now() - sentMs),
-      error => (failure ??= error),
-    )
-  }
-  const timer = setInterval(probe, PROBE_INTERVAL_MS)
-  const figures = await work().finally(() => clearInterval(timer))
-  await client.call('PING')
-  if (failure !== undefined) throw failure
-  return { ...figures, ...percentiles(latenciesMs) }
 }
 
 /** Reads and acknowledges until the stream is drained; resolves with the number acknowledged. */
@@ -167,7 +87,17 @@ async function queueAt(peer: Peer, rate: number, seconds: number, origin: 'sent'
 }
 
 function queue({ peer, scale }: Context): Promise<Figures> {
-  return queueAt(peer, QUEUE_RATE, 20 * scale, 'sent')
+  return queueAt(peer, QUEUE_RATE, QUEUE_SECONDS * scale, 'sent')
+}
+
+async function durable(context: Context): Promise<Figures> {
+  const { peer, scale } = context
+  if (peer.name === 'rabbitmq') {
+    const { quorumQueue } = await import('./quorum-queue.js')
+    return quorumQueue(context, QUEUE_RATE, QUEUE_SECONDS * scale)
+  }
+  await (await Client.connect(peer.port)).call('CONFIG', 'SET', 'appendfsync', 'always')
+  return queue(context)
 }
 
 async function drain(context: Context): Promise<Figures> {
@@ -186,11 +116,7 @@ async function drain(context: Context): Promise<Figures> {
 
 function inboxes(context: Context): Promise<Figures> {
   const users = scaled(200_000, context)
-  // In a small run two writers can overtake each other on one inbox, which must then wait its turn.
-  const inFlight = new Map<number, Promise<unknown>>()
   const deliver = async (client: Client, i: number): Promise<void> => {
-    const previous = inFlight.get(i - users)
-    if (previous !== undefined) await previous
     const [key, id] = [`inbox:${(i * STRIDE) % users}`, `${i + 1}-0`]
     const calls = i < users ? [client.call('XGROUP', 'CREATE', key, 'g', 0, 'MKSTREAM')] : []
     calls.push(
@@ -199,14 +125,8 @@ function inboxes(context: Context): Promise<Figures> {
       client.call('XACK', key, 'g', id),
     )
     check('XACK', (await Promise.all(calls)).at(-1), 1)
-    inFlight.delete(i)
   }
-  const start = (client: Client, i: number): Promise<void> => {
-    const delivery = deliver(client, i)
-    inFlight.set(i, delivery)
-    return delivery
-  }
-  return withProbe(context, () => saturate(context, 3 * users, start))
+  return withProbe(context, () => saturate(context, 3 * users, ordered([users], deliver)))
 }
 
 async function jobs(context: Context): Promise<Figures> {
@@ -231,15 +151,73 @@ async function capped(context: Context): Promise<Figures> {
   return withProbe(context, () => saturate(context, scaled(1_000_000, context), add))
 }
 
-const WORKLOADS = { queue, drain, inboxes, jobs, capped }
+async function bullmq(context: Context): Promise<Figures> {
+  const { bullmqJobs } = await import('./bullmq-jobs.js')
+  return bullmqJobs(context)
+}
+
+async function scattered(context: Context): Promise<Figures> {
+  const add = (client: Client, i: number): Promise<unknown> => {
+    const id = randomUUID()
+    return Promise.all([client.call('ZADD', 'due', i, id), client.call('HSET', 'seen', id, payload(i, 60))])
+  }
+  const figures = await withProbe(context, () => saturate(context, scaled(2_000_000, context), add))
+  const client = await Client.connect(context.peer.port)
+  check('ZCARD', await client.call('ZCARD', 'due'), figures.operations)
+  check('HLEN', await client.call('HLEN', 'seen'), figures.operations)
+  return figures
+}
+
+function rooms(context: Context): Promise<Figures> {
+  const count = scaled(20_000, context)
+  const post = async (client: Client, i: number): Promise<void> => {
+    const [room, round] = [(i * STRIDE) % count, Math.floor(i / count)]
+    const [key, id, consumer] = [`room:${room}`, `${i + 1}-0`, `c${round % 3}`]
+    const groups = ['push', 'archive']
+    const calls = round === 0 ? groups.map(group => client.call('XGROUP', 'CREATE', key, group, 0, 'MKSTREAM')) : []
+    calls.push(client.call('XADD', key, 'MAXLEN', 30, id, 'b', payload(i, 120)))
+    for (const group of groups) {
+      calls.push(client.call('XREADGROUP', 'GROUP', group, consumer, 'COUNT', 10, 'STREAMS', key, '>'))
+    }
+    const acknowledging = (room + round) % 4 === 0 ? ['archive'] : groups
+    for (const group of acknowledging) calls.push(client.call('XACK', key, group, id))
+    for (const reply of (await Promise.all(calls)).slice(-acknowledging.length)) check('XACK', reply, 1)
+  }
+  return withProbe(context, () => saturate(context, scaled(1_000_000, context), ordered([count], post)))
+}
+
+function lifecycle(context: Context): Promise<Figures> {
+  const [waiting, active] = [scaled(200_000, context), scaled(1000, context)]
+  const keys = new Map<number, string>()
+  const advance = async (client: Client, i: number): Promise<void> => {
+    const [added, started, finished] = [`job:${randomUUID()}`, keys.get(i - waiting), keys.get(i - waiting - active)]
+    keys.set(i, added).delete(i - waiting - active)
+    const [, lock, , attempts, deleted] = await Promise.all([
+      client.call('HSET', added, 'name', 'mail', 'data', payload(i, 300)),
+      started && client.call('SET', `${started}:lock`, i, 'NX', 'PX', 30_000),
+      started && client.call('HSET', started, 'state', 'active', 'startedAt', Date.now()),
+      started && client.call('HINCRBY', started, 'attempts', 1),
+      finished && client.call('DEL', finished, `${finished}:lock`),
+    ])
+    if (started) check('the attempts of a locked job', lock && attempts, 1)
+    if (finished) check('DEL', deleted, 2)
+  }
+  return withProbe(context, () => saturate(context, scaled(1_000_000, context), ordered([waiting, active], advance)))
+}
+
+export const WORKLOADS = { queue, durable, drain, inboxes, rooms, jobs, lifecycle, bullmq, capped, scattered }
 export type WorkloadName = keyof typeof WORKLOADS
 
 export async function measureWorkload(name: WorkloadName, context: Context): Promise<Figures> {
   const { peer } = context
+  flushFileSystem(peer.dir)
+  const deviceBefore = deviceWrittenBytes(peer.dir)
   const [figures, peakBytes] = await peer.withPeakMemory(() => WORKLOADS[name](context))
   const writtenBytes = peer.writtenBytes()
+  flushFileSystem(peer.dir)
+  const deviceBytes = deviceWrittenBytes(peer.dir) - deviceBefore
   await peer.end('SIGKILL')
-  return { ...figures, peakBytes, writtenBytes, diskBytes: peer.diskBytes() }
+  return { ...figures, peakBytes, writtenBytes, deviceBytes, diskBytes: peer.diskBytes() }
 }
 
 /** One point for each rate, after a warm-up of the same length. */

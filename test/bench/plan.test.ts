@@ -4,11 +4,11 @@ import { estimateSeconds, plan } from '../../bench/suite/plan.js'
 import type { Step } from '../../bench/suite/plan.js'
 import type { Server } from '../../bench/suite/setup.js'
 
-const [millrace, redis, valkey, kvrocks] = (['millrace', 'redis', 'valkey', 'kvrocks'] as const).map(
-  (kind): Server => ({ kind, label: kind, program: kind }),
-)
+const [millrace, redis, valkey, kvrocks, rabbitmq] = (
+  ['millrace', 'redis', 'valkey', 'kvrocks', 'rabbitmq'] as const
+).map((kind): Server => ({ kind, label: kind, program: kind }))
 const secondNode: Server = { ...millrace, label: 'second' }
-const all = [millrace, secondNode, redis, valkey, kvrocks]
+const all = [millrace, secondNode, redis, valkey, kvrocks, rabbitmq]
 const workloadScales = (steps: Step[]) => [...new Set(steps.filter(s => s.section === 'workloads').map(s => s.scale))]
 
 t.test('a run fits its budget, and all servers get the same sizes', async t => {
@@ -17,14 +17,19 @@ t.test('a run fits its budget, and all servers get the same sizes', async t => {
     t.ok(estimateSeconds(steps) <= 600)
     t.equal(workloadScales(steps).length, 1)
   }
-  t.same(workloadScales(plan([millrace, redis], { minutes: 10 })), [1])
+  t.same(workloadScales(plan([millrace, redis], { minutes: 20 })), [1])
   t.same(workloadScales(plan(all, { minutes: 0.001 })), [0.01])
   t.same(workloadScales(plan(all, { minutes: 10, scale: 2 })), [2])
 })
 
-t.test('the second Node.js runs the five workloads only', async t => {
+t.test('the second Node.js runs the workloads only', async t => {
   const names = plan(all, { minutes: 10 }).flatMap(step => (step.server === secondNode ? step.name : []))
-  t.same(names, ['queue', 'drain', 'inboxes', 'jobs', 'capped'])
+  t.equal(names.join(' '), 'queue durable drain inboxes rooms jobs lifecycle bullmq capped scattered')
+})
+
+t.test('RabbitMQ runs durable only', async t => {
+  const names = plan([millrace, rabbitmq], { minutes: 10 }).flatMap(step => (step.server === rabbitmq ? step.name : []))
+  t.same(names, ['durable'])
 })
 
 t.test('comparisons name existing cases, and fall back on Valkey', async t => {

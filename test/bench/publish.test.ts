@@ -4,6 +4,7 @@ import t from 'tap'
 import { publish } from '../../bench/suite/publish.js'
 import { readRun } from '../../bench/suite/results.js'
 import type { Figures, Run, ServerKind, StepResult } from '../../bench/suite/results.js'
+import { resultsMarkdown } from '../../bench/suite/tables.js'
 import { tempDir } from '../support/temp-dir.js'
 
 function step(kind: ServerKind, point: Figures, rest: Partial<StepResult> = {}): StepResult {
@@ -47,4 +48,11 @@ t.test('publishing replaces the results section, and shows losses, failures and 
   t.equal(readFileSync(page, 'utf8'), text, 'the published JSON gives the same page')
   publish({ ...run, steps: [] }, page)
   t.same(readdirSync(join(dir, 'page')), ['run.json'], 'outdated plots are removed')
+})
+
+t.test('bytes at the device are shown, said to be unavailable, or left out of a run that has none', async t => {
+  const render = (point: Figures): string => resultsMarkdown({ ...run, steps: [step('redis', point)] })
+  t.match(render({ deviceBytes: 7 * 2 ** 20 }), /To device, MiB[^]*\| 7 \| - \|\n$/)
+  t.match(render({ deviceBytes: NaN }), '*To device* is not available')
+  t.notMatch(render({}), 'To device')
 })

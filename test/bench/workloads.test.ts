@@ -1,0 +1,37 @@
+import t from 'tap'
+import { measureMailboxService } from '../../bench/mailbox-service.js'
+import { Peer } from '../../bench/peer.js'
+import { Client } from '../../bench/suite/client.js'
+import { WORKLOADS } from '../../bench/suite/workloads.js'
+
+await new Peer('millrace', 'everysec').use(async peer => {
+  const client = await Client.connect(peer.port)
+  const context = { peer, scale: 0.001, phaseSeconds: Infinity }
+
+  for (const name of ['materializer-buckets', 'materializer-stream', 'end-to-end'] as const) {
+    await t.test(`${name} delivers every message`, async t => {
+      t.equal((await measureMailboxService(peer, name, { rate: 1000, seconds: 0.05, graceMs: Infinity })).done, 1)
+      await client.call('FLUSHALL')
+    })
+  }
+
+  await t.test('lifecycle leaves the waiting jobs, and one active job with its lock', async t => {
+    t.equal((await WORKLOADS.lifecycle(context)).operations, 1000)
+    await client.call('DEL', 'live')
+    t.equal(await client.call('DBSIZE'), 202)
+  })
+
+  await t.test('rooms are capped, and one group leaves a quarter pending', async t => {
+    t.equal((await WORKLOADS.rooms(context)).operations, 1000)
+    t.equal(await client.call('XLEN', 'room:0'), 30)
+    t.equal((await client.call<unknown[]>('XPENDING', 'room:0', 'push'))[0], 13)
+    t.equal((await client.call<unknown[]>('XPENDING', 'room:0', 'archive'))[0], 0)
+  })
+
+  await t.test('scattered, bullmq and durable do all their work', async t => {
+    t.equal((await WORKLOADS.scattered(context)).operations, 2000)
+    t.equal((await WORKLOADS.bullmq(context)).operations, 200)
+    t.equal((await WORKLOADS.durable(context)).operations, 200)
+    t.same(await client.call('CONFIG', 'GET', 'appendfsync'), ['appendfsync', 'always'])
+  })
+})
