@@ -1,6 +1,7 @@
 -- Writes the group of one record for one user, under the fence.
 -- KEYS 1 wm, 2 mbmeta, 3 mbdays, 4 mbseqbucket, 5 the day's bucket or the stream
--- ARGV 1 epoch, from 2 on as _append.lua says   Answers 'appended', 'replayed', 'replaced', 'expired' or 'trimmed'.
+-- ARGV 1 epoch, from 2 on a group for group_at of _append.lua
+-- Answers 'appended', 'replayed', 'replaced', 'expired' or 'trimmed'.
 -- include ../client/_checks.lua
 -- include _need.lua
 -- include _watermark.lua
@@ -15,5 +16,5 @@ if not blob then return fault end
 local ws
 ws, fault = lanes(blob)
 if not ws then return fault end
-local outcome, refused = append(KEYS[2], KEYS[3], KEYS[4], KEYS[5], 2, #ARGV)
+local outcome, refused = append(KEYS[2], KEYS[3], KEYS[4], KEYS[5], group_at(2))
 return outcome or refused

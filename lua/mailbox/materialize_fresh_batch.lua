@@ -1,7 +1,9 @@
--- materialize_fresh_single_recipient.lua for several records of one shard and epoch, which share the calls for the
--- watermark, the clock and the dispatches.
+-- materialize_fresh_single_recipient.lua for records of one shard and epoch that each expect the one before. They share
+-- the calls for the watermark, the clock and the dispatches.
 -- KEYS 1 wm, 2 dispatches, 3 dispatches of earlier logs, then KEYS 3 to 6 of that script for each record
--- ARGV 1 epoch, then for each record the number of its arguments and that script's ARGV from 2 on
+-- ARGV 1 epoch, 2 expected_previous of the first record, 3 retention, 4 seconds the clock is ahead, 5 layout; then for
+-- each record the number of its other arguments, log_offset, dispatch_id, day, for a stream seq and seq - 1 in decimal,
+-- and its events
 -- Returns the outcome or error of each record, or one error for all of them.
 -- include ../client/_checks.lua
 -- include _need.lua
@@ -11,31 +13,51 @@
 -- include _promote.lua
 -- include _append.lua
 
+local KEYS, FIRST_RECORD = KEYS, 6
 local blob, layout = watermark(KEYS[1], ARGV[1])
 if not blob then return layout end
 local w, floor, equal = lowest_lane(blob)
 if not w then return floor end
-need('HSET', KEYS[1], '', '')
-need('ZADD', KEYS[2], '0', '')
+need_each('HSET', KEYS[1], '', '')
+need_each('ZADD', KEYS[2], '0', '')
 local time = tonumber(redis.call('TIME')[1])
 local has_earlier = redis.call('EXISTS', KEYS[3]) == 1
 local stored_w, claimed, claims = w, {}, {}
 
+-- The claims of all records in one call. Without the right, or after an error, each record asks for its own.
+local function stored_claims()
+  if not allowed('ZMSCORE', KEYS[2], '') then return {} end
+  local ids, at = {}, FIRST_RECORD
+  for i = 1, (#KEYS - 3) / 4 do
+    ids[i] = ARGV[at + 2]
+    at = at + 1 + whole(ARGV[at])
+  end
+  return redis.pcall('ZMSCORE', KEYS[2], unpack(ids))
+end
+local stored = stored_claims()
+
+local group = { prefix = string.format('%04x', ARGV[1]), retention = tonumber(ARGV[3]), ahead = tonumber(ARGV[4]),
+  is_stream = ARGV[5] == 'stream', offset = tonumber(ARGV[2]) or EMPTY }
+
 local function materialize(key, at, last)
-  local offset, id = tonumber(ARGV[at + 1]), ARGV[at + 2]
+  local expected, offset, id = group.offset, tonumber(ARGV[at]), ARGV[at + 1]
+  group.seq, group.offset, group.score, group.day = seq_text(group.prefix, offset), offset, ARGV[at], ARGV[at + 2]
+  group.first, group.last = at + 3, last
+  if group.is_stream then group.id, group.previous_id, group.first = ARGV[at + 3], ARGV[at + 4], at + 5 end
   if w >= offset then return 'past' end
   if not equal then return 'diverged' end
-  if w ~= (tonumber(ARGV[at]) or EMPTY) then return 'gap' end
-  local seen = claimed[id] or redis.call('ZSCORE', KEYS[2], id)
+  if w ~= expected then return 'gap' end
+  local seen = claimed[id] or stored[key / 4]
+  if seen == nil then seen = redis.call('ZSCORE', KEYS[2], id) end
   local is_duplicate = seen and tonumber(seen) ~= offset
   if has_earlier and not seen then is_duplicate = redis.call('ZSCORE', KEYS[3], id) end
   local outcome, fault = 'duplicate', nil
   if not is_duplicate then
-    outcome, fault = append(KEYS[key], KEYS[key + 1], KEYS[key + 2], KEYS[key + 3], at + 3, last, time)
+    outcome, fault = append(KEYS[key], KEYS[key + 1], KEYS[key + 2], KEYS[key + 3], group, time)
     if not outcome then return fault end
     if not seen then
       local n = #claims
-      claimed[id], claims[n + 1], claims[n + 2] = offset, ARGV[at + 1], id
+      claimed[id], claims[n + 1], claims[n + 2] = offset, ARGV[at], id
     end
   end
   w = offset
@@ -44,10 +66,10 @@ local function materialize(key, at, last)
 end
 
 -- Errors are caught so that the records before them still get their claims and their watermark.
-local outcomes, last, failure = {}, 1, nil
+local outcomes, last, failure = {}, FIRST_RECORD - 1, nil
 for key = 4, #KEYS, 4 do
   local at = last + 2
-  last = last + 1 + tonumber(ARGV[last + 1])
+  last = last + 1 + whole(ARGV[last + 1])
   local ok, outcome = pcall(materialize, key, at, last)
   if not ok then
     outcome = type(outcome) == 'table' and outcome or redis.error_reply(outcome)

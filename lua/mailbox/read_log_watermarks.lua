@@ -5,6 +5,12 @@
 
 local blob, layout, epoch = watermark(KEYS[1])
 if not blob then return layout end
-local ws, fault = lanes(blob)
-if not ws then return fault end
+local sound, fault
+if #blob == LANE_BYTES then
+  sound, fault = lane(blob, 0)
+  if not sound then return damaged('all lanes: ' .. fault) end
+else
+  sound, fault = lanes(blob)
+  if not sound then return fault end
+end
 return { layout, epoch, blob }

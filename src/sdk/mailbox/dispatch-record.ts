@@ -54,15 +54,16 @@ export function checkedDispatch(dispatch: Dispatch): Dispatch {
     throw new BadGroup(`dispatch ${dispatchId}: committed_at ${committedAtMs} is no time in milliseconds`)
   }
   // Compared as stored: UTF-8 turns every lone surrogate into the same character.
-  const users = new Set(recipients.map(({ user }) => Buffer.from(user).toString()))
-  if (users.size !== recipients.length) throw new BadGroup(`dispatch ${dispatchId}: a user appears twice`)
+  if (hasRepeats(recipients, ({ user }) => Buffer.from(user).toString())) {
+    throw new BadGroup(`dispatch ${dispatchId}: a user appears twice`)
+  }
   for (const { user, events } of recipients) {
     const bytes = Buffer.byteLength(user)
     if (bytes === 0 || bytes > USER_BYTES_MAX) throw new BadGroup(`dispatch ${dispatchId}: a user has no usable name`)
     if (events.length === 0 || events.length > EVENTS_MAX) {
       throw new BadGroup(`dispatch ${dispatchId}: ${events.length} events for ${user}, not 1 to ${EVENTS_MAX}`)
     }
-    if (new Set(events.map(({ ordinal }) => ordinal)).size !== events.length) {
+    if (hasRepeats(events, ({ ordinal }) => ordinal)) {
       throw new BadGroup(`dispatch ${dispatchId}: an ordinal appears twice for ${user}`)
     }
     for (const { ordinal, messageId, payload } of events) {
@@ -76,6 +77,10 @@ export function checkedDispatch(dispatch: Dispatch): Dispatch {
     }
   }
   return dispatch
+}
+
+function hasRepeats<Item>(items: readonly Item[], keyOf: (item: Item) => unknown): boolean {
+  return items.length > 1 && new Set(items.map(keyOf)).size < items.length
 }
 
 export function encodeRecipients(recipients: readonly Recipient[]): Buffer {
@@ -94,19 +99,22 @@ export function encodeRecipients(recipients: readonly Recipient[]): Buffer {
 /** @throws CorruptEntry when it is cut or has bytes behind its end; `place` names the record */
 export function decodeRecipients(body: Buffer, place: string): Recipient[] {
   let at = 0
-  const bytes = (length: number): Buffer => {
+  /** Returns where the skipped bytes begin. */
+  const skip = (length: number): number => {
     if (at + length > body.length) throw new CorruptEntry(`${place}: the record is cut short`)
     at += length
-    return body.subarray(at - length, at)
+    return at - length
   }
-  const number = (length: number): number => bytes(length).readUIntBE(0, length)
+  const number = (length: number): number => body.readUIntBE(skip(length), length)
+  const text = (length: number): string => body.toString('utf8', skip(length), at)
+  const bytes = (length: number): Buffer => body.subarray(skip(length), at)
   const recipients: Recipient[] = []
   for (let left = number(4); left > 0; left--) {
-    const user = bytes(number(2)).toString()
+    const user = text(number(2))
     const events: RecipientEvent[] = []
     for (let more = number(2); more > 0; more--) {
       const ordinal = number(4)
-      const messageId = bytes(number(1)).toString()
+      const messageId = text(number(1))
       events.push({ ordinal, messageId, payload: bytes(number(4)) })
     }
     recipients.push({ user, events })

@@ -19,13 +19,18 @@ const ORDINAL_DIGITS = 8
 const HEAD_DIGITS = SEQ_DIGITS + ORDINAL_DIGITS
 
 export function encodeBody(event: MailboxEvent): Buffer {
-  const id = Buffer.from(event.messageId)
-  const body = Buffer.allocUnsafe(AT.ID + id.length + event.payload.length)
-  body.writeUIntBE(event.createdAtMs, AT.CREATED, CREATED_BYTES)
-  body[AT.ID_LENGTH] = id.length
-  id.copy(body, AT.ID)
-  body.set(event.payload, AT.ID + id.length)
-  return body
+  return encodeBehind('', event)
+}
+
+function encodeBehind(head: string, { createdAtMs, messageId, payload }: MailboxEvent): Buffer {
+  const idBytes = Buffer.byteLength(messageId)
+  const bytes = Buffer.allocUnsafe(head.length + AT.ID + idBytes + payload.length)
+  const at = bytes.write(head, 'latin1')
+  bytes.writeUIntBE(createdAtMs, at + AT.CREATED, CREATED_BYTES)
+  bytes[at + AT.ID_LENGTH] = idBytes
+  bytes.write(messageId, at + AT.ID)
+  bytes.set(payload, at + AT.ID + idBytes)
+  return bytes
 }
 
 /** @throws CorruptEntry when the body is shorter than it says; `place` names it */
@@ -42,7 +47,7 @@ export function decodeBody(body: Buffer, ordinal: number, place: string): Mailbo
 
 export function encodeMember(seq: MailboxSeq, event: MailboxEvent): Buffer {
   const head = formatSeq(seq) + event.ordinal.toString(16).padStart(ORDINAL_DIGITS, '0')
-  return Buffer.concat([Buffer.from(head, 'latin1'), encodeBody(event)])
+  return encodeBehind(head, event)
 }
 
 export function decodeMember(

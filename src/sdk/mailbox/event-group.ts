@@ -43,26 +43,29 @@ export function dayOf(createdAtMs: number): number {
 /** The events by ordinal, and their day. @throws BadGroup */
 export function checkedEvents(group: EventGroup): { readonly day: number; readonly events: readonly MailboxEvent[] } {
   const { events, user } = group
-  const place = `shard ${group.shard}, ${group.seq.toString(16)} for user ${user}`
-  if (user === '') throw new BadGroup(`${place}: a user needs a name`)
-  if (events.length === 0) throw new BadGroup(`${place}: the group has no event`)
-  if (events.length > EVENTS_MAX) throw new BadGroup(`${place}: ${events.length} events, more than ${EVENTS_MAX}`)
+  if (user === '') throw badGroup(group, 'a user needs a name')
+  if (events.length === 0) throw badGroup(group, 'the group has no event')
+  if (events.length > EVENTS_MAX) throw badGroup(group, `${events.length} events, more than ${EVENTS_MAX}`)
   const day = dayOf(events[0].createdAtMs)
-  const ordinals = new Set<number>()
+  const ordinals = events.length > 1 ? new Set<number>() : undefined
   for (const event of events) {
-    if (!isWholeUpTo(event.ordinal, ORDINAL_MAX)) throw new BadGroup(`${place}: ordinal ${event.ordinal} is no u32`)
+    if (!isWholeUpTo(event.ordinal, ORDINAL_MAX)) throw badGroup(group, `ordinal ${event.ordinal} is no u32`)
     if (!isWholeUpTo(event.createdAtMs, CREATED_AT_MS_MAX)) {
-      throw new BadGroup(`${place}: created_at ${event.createdAtMs} is no time in milliseconds`)
+      throw badGroup(group, `created_at ${event.createdAtMs} is no time in milliseconds`)
     }
-    if (dayOf(event.createdAtMs) !== day) throw new BadGroup(`${place}: the group lies in two day buckets`)
-    if (ordinals.has(event.ordinal)) throw new BadGroup(`${place}: ordinal ${event.ordinal} appears twice`)
+    if (dayOf(event.createdAtMs) !== day) throw badGroup(group, 'the group lies in two day buckets')
+    if (ordinals?.has(event.ordinal)) throw badGroup(group, `ordinal ${event.ordinal} appears twice`)
     if (Buffer.byteLength(event.messageId) > MESSAGE_ID_BYTES_MAX) {
-      throw new BadGroup(`${place}: a message id is longer than ${MESSAGE_ID_BYTES_MAX} bytes`)
+      throw badGroup(group, `a message id is longer than ${MESSAGE_ID_BYTES_MAX} bytes`)
     }
-    if (!isUint8Array(event.payload)) throw new BadGroup(`${place}: a payload must be a Buffer or Uint8Array`)
-    ordinals.add(event.ordinal)
+    if (!isUint8Array(event.payload)) throw badGroup(group, 'a payload must be a Buffer or Uint8Array')
+    ordinals?.add(event.ordinal)
   }
-  return { day, events: [...events].sort((a, b) => a.ordinal - b.ordinal) }
+  return { day, events: events.length > 1 ? [...events].sort((a, b) => a.ordinal - b.ordinal) : [events[0]] }
+}
+
+function badGroup({ shard, seq, user }: EventGroup, reason: string): BadGroup {
+  return new BadGroup(`shard ${shard}, ${seq.toString(16)} for user ${user}: ${reason}`)
 }
 
 /** A copy that shares no bytes with the original, whose buffer the caller may reuse. */

@@ -7,7 +7,22 @@ import type { MailboxCall, MailboxScripts } from './mailbox-scripts.js'
 const RECORDS_MAX = 32
 const BYTES_MAX = 256 * 1024
 
-/** Returns what `scripts.runAll(calls, place)` would. */
+/** The arguments of materialize_fresh_single_recipient. */
+const AT = {
+  EPOCH: 0,
+  EXPECTED: 1,
+  OFFSET: 2,
+  DISPATCH: 3,
+  ID: 5,
+  PREVIOUS_ID: 6,
+  DAY: 7,
+  RETENTION: 8,
+  AHEAD: 9,
+  LAYOUT: 10,
+  EVENTS: 11,
+} as const
+
+/** The calls must come from one store. Returns what `scripts.runAll(calls, place)` would. */
 export async function runInBatches(
   scripts: MailboxScripts,
   calls: readonly MailboxCall[],
@@ -27,7 +42,7 @@ function batchesOf(calls: readonly MailboxCall[]): MailboxCall[][] {
     const bytes = call.args.reduce<number>((sum, arg) => sum + (typeof arg === 'number' ? 0 : arg.length), 0)
     const batch = batches.at(-1)
     batchBytes += bytes
-    if (batch && batch.length < RECORDS_MAX && batchBytes <= BYTES_MAX && sameShardAndEpoch(batch[0], call)) {
+    if (batch && batch.length < RECORDS_MAX && batchBytes <= BYTES_MAX && follows(call, batch.at(-1)!)) {
       batch.push(call)
     } else {
       batches.push([call])
@@ -37,19 +52,28 @@ function batchesOf(calls: readonly MailboxCall[]): MailboxCall[][] {
   return batches
 }
 
-function sameShardAndEpoch(a: MailboxCall, b: MailboxCall): boolean {
-  return a.keys[0] === b.keys[0] && a.args[0] === b.args[0]
+function follows({ keys, args }: MailboxCall, previous: MailboxCall): boolean {
+  return (
+    keys[0] === previous.keys[0] &&
+    args[AT.EPOCH] === previous.args[AT.EPOCH] &&
+    args[AT.EXPECTED] === previous.args[AT.OFFSET] &&
+    args[AT.AHEAD] === previous.args[AT.AHEAD]
+  )
 }
 
+/** What the records share is sent once: encoding arguments is most of the client's work. */
 function combine(batch: readonly MailboxCall[]): MailboxCall {
   const [first] = batch
   if (batch.length === 1) return first
   const keys = [first.keys[0], first.keys[1], first.keys[6]]
-  const args = [first.args[0]]
+  const args = [AT.EPOCH, AT.EXPECTED, AT.RETENTION, AT.AHEAD, AT.LAYOUT].map(at => first.args[at])
+  const own: number[] = [AT.OFFSET, AT.DISPATCH, AT.DAY]
+  if (first.args[AT.LAYOUT] === 'stream') own.push(AT.ID, AT.PREVIOUS_ID)
   for (const call of batch) {
     for (let i = 2; i < 6; i++) keys.push(call.keys[i])
-    args.push(call.args.length - 1)
-    for (let i = 1; i < call.args.length; i++) args.push(call.args[i])
+    args.push(own.length + call.args.length - AT.EVENTS)
+    for (const at of own) args.push(call.args[at])
+    for (let i = AT.EVENTS; i < call.args.length; i++) args.push(call.args[i])
   }
   return { script: 'materialize_fresh_batch', keys, args }
 }

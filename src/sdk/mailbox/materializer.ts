@@ -108,7 +108,7 @@ export class Materializer {
     this.#ownership = await this.#mailbox.registry.takeOver(shard, owner)
     await this.#lookAgain()
     const moved = new Set((await this.#mailbox.registry.splits(shard)).flatMap(({ lanes }) => lanes))
-    this.#isHome = isHome ?? (user => !moved.has(laneOf(user)))
+    this.#isHome = isHome ?? (user => moved.size === 0 || !moved.has(laneOf(user)))
     checkRetained(shard, await this.#log.bounds(shard), this.#position)
     this.#window.restore(await this.#mailbox.registry.boundaries(shard), this.#options.clock.nowMs())
     return this.#ownership
@@ -340,9 +340,13 @@ export class Materializer {
   }
 
   #passedAll(logOffset: number): void {
+    let passed: LaneWatermark | undefined
     for (let lane = 0; lane < LANES; lane++) {
       const state = this.#lanes[lane]
-      if ((state?.w ?? -1) < logOffset) this.#lanes[lane] = { w: logOffset, floor: state?.floor ?? logOffset }
+      if ((state?.w ?? -1) >= logOffset) continue
+      const floor = state?.floor ?? logOffset
+      if (passed?.floor !== floor) passed = { w: logOffset, floor }
+      this.#lanes[lane] = passed
     }
     this.#position = logOffset
   }

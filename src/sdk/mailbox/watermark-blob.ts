@@ -15,7 +15,7 @@ export const BLOB_BYTES = LANES * LANE_BYTES
 export function decodeBlob(blob: Buffer, layout: WatermarkLayout, where: string): (LaneWatermark | undefined)[] {
   if (layout === 'packed-v2' && blob.length === LANE_BYTES) {
     const lane = decodeLane(blob, 0, `${where}, all lanes`)
-    return Array.from({ length: LANES }, () => lane)
+    return Array<LaneWatermark | undefined>(LANES).fill(lane)
   }
   if (blob.length !== BLOB_BYTES) {
     const right = layout === 'packed-v2' ? `${LANE_BYTES} or ${BLOB_BYTES}` : `${BLOB_BYTES}`

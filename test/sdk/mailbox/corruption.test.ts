@@ -38,7 +38,7 @@ const CALLS: readonly MailboxCall[] = [
   {
     script: 'materialize_fresh_batch',
     keys: [WM, 'd:{7}', 'e:{7}', 'm:{7}', 'y:{7}', 'i:{7}', 'b:{7}'],
-    args: [1, 3 + APPEND.length, 5, 6, 'dispatch', ...APPEND],
+    args: [1, 5, 604_800, 0, 'buckets', 4, 6, 'dispatch', TODAY, APPEND[7]],
   },
   {
     script: 'raise_epoch',

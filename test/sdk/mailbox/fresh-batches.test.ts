@@ -4,6 +4,7 @@ import type { Redis } from 'ioredis'
 import t from 'tap'
 import {
   DAY_S,
+  dayOf,
   MailboxKeys,
   mailboxSeq,
   redisMailbox,
@@ -83,6 +84,36 @@ await onEachDeployment(t, 'batches', async (t, deployment) => {
     )
     t.same(together, await materialize(redis, create, 1))
   }
+
+  await t.test('ZMSCORE is optional', async t => {
+    await deployment.onEveryNode('ACL', 'SETUSER', 'older', 'on', '>secret', '~*', '+@all', '-zmscore')
+    const older = await deployment.connect({ username: 'older', password: 'secret' })
+    t.same(await materialize(older, redisMailbox, 1000), await materialize(redis, redisMailbox, 999))
+  })
+
+  await t.test('a key of events that has lost its expiry gets it back', async t => {
+    for (const create of [redisMailbox, streamsMailbox]) {
+      const keys = new MailboxKeys(`expiry-${create.name}:`)
+      const { registry, store } = create(redis, { ...OPTIONS, keyPrefix: keys.prefix })
+      const key = create === redisMailbox ? keys.bucket(0, 1, dayOf(NOW_MS), 'ann') : keys.stream(0, 1, 'ann')
+      await registry.takeOver(0, 'owner')
+      await store.materializeFresh([record(1)])
+      t.equal(await redis.persist(key), 1)
+      await store.materializeFresh([record(2), record(3)])
+      t.equal(await redis.expiretime(key), (dayOf(NOW_MS) + 7) * DAY_S)
+    }
+  })
+
+  await t.test('a right that only some mailboxes have is checked for each', async t => {
+    const rules = ['~*', '+@all', '-expireat', '(+expireat ~*:ann)']
+    await deployment.onEveryNode('ACL', 'SETUSER', 'partial', 'on', '>secret', ...rules)
+    const partial = await deployment.connect({ username: 'partial', password: 'secret' })
+    const { registry, store } = streamsMailbox(partial, { ...OPTIONS, keyPrefix: 'partial:' })
+    await registry.takeOver(0, 'owner')
+    await t.rejects(store.materializeFresh([record(1), record(2, { user: 'bob' })]), /^NOPERM/)
+    const keys = new MailboxKeys('partial:')
+    t.same([await redis.xlen(keys.stream(0, 1, 'ann')), await redis.xlen(keys.stream(0, 1, 'bob'))], [2, 0])
+  })
 
   await t.test('a missing right rejects the call, and the records before it stay complete', async t => {
     await deployment.onEveryNode('ACL', 'SETUSER', 'limited', 'on', '>secret', '~*', '+@all', '-expireat')
