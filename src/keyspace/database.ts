@@ -393,6 +393,12 @@ export class Database {
     return this.#slot.directory.fieldExpiries.size
   }
 
+  /** The earliest deadline of a key or a hash field; Infinity if there is none. */
+  get soonestExpiryMs(): number {
+    const { expiries, fieldExpiries } = this.#slot.directory
+    return Math.min(expiries.soonestMs, fieldExpiries.soonestMs)
+  }
+
   /**
    * See KeyEntry.quarantined. A key that is not there may have been, and is made: as a stream, the one type that may be
    * empty. None expires, since the missing changes may have kept it. False when it was in quarantine before.
