@@ -25,6 +25,8 @@ const SLICE_US_MIN = 1_000
 const SLICE_US_MAX = 10_000
 /** Rest between slices while more is waiting. */
 const HURRY_MS = 20
+/** A slice also refreshes the keyspace's clock and ends a tick, so an idle server still has one this often. */
+const IDLE_MS = 1000
 
 export class ExpireCycle {
   /** hz. */
@@ -36,6 +38,9 @@ export class ExpireCycle {
   /** Grows while work is left over, shrinks when not. */
   #sliceUs = SLICE_US_MIN
   #nextDatabase = 0
+  /** The keyspace's clock after the last slice. Commands and other background work move it. */
+  #lastSliceMs = NaN
+  #idleUntilMs: number | undefined
 
   constructor(host: ExpireCycleHost) {
     this.#host = host
@@ -67,9 +72,25 @@ export class ExpireCycle {
         break
       }
     })
+    this.#lastSliceMs = keyspace.nowMs
+    this.#idleUntilMs = undefined
     this.#sliceUs = more ? Math.min(this.#sliceUs * 2, SLICE_US_MAX) : SLICE_US_MIN
     this.#host.took((clock.monotonicUs() - startUs) / 1000)
     return more
+  }
+
+  /** Whether a slice would find nothing to do, and nothing has happened since the last one. */
+  get isIdle(): boolean {
+    const keyspace = this.#host.keyspace()
+    if (keyspace.nowMs !== this.#lastSliceMs || keyspace.lazyFreePending > 0) return false
+    const nowMs = this.#host.clock.nowMs()
+    // Until the clock has moved on, a command could add a deadline without moving the keyspace's clock.
+    if (nowMs <= this.#lastSliceMs) return false
+    this.#idleUntilMs ??= keyspace.databases.reduce(
+      (ms, db) => Math.min(ms, db.soonestExpiryMs),
+      this.#lastSliceMs + IDLE_MS,
+    )
+    return nowMs < this.#idleUntilMs
   }
 
   /** Goes round the databases, so that a busy one does not starve the others. */
@@ -92,7 +113,7 @@ export class ExpireCycle {
 
   #schedule(delayMs: number): void {
     this.#timer = setTimeout(() => {
-      const more = this.run()
+      const more = !this.isIdle && this.run()
       this.#schedule(more ? HURRY_MS : 1000 / this.roundsPerSecond)
     }, delayMs)
     this.#timer.unref()

@@ -16,6 +16,8 @@ const SAMPLE_MS = 10
 /** Far below the budget, the next sample waits as long as memory growing this fast needs to come near it. */
 const GROWTH_BYTES_PER_MS = 4 << 20
 const IDLE_POLL_MS = 100
+/** Polls that measure nothing, between two that do, while the data is unchanged and far below the budget. */
+const SKIPPED_POLLS = 9
 /** Unloaded in one step, beyond what was loaded since the step before. */
 const STEP_BYTES = 512 * 1024
 const UNLOAD_CALLS_MAX = 16
@@ -60,6 +62,7 @@ export class MemoryBudget {
   #exemptBytes = 0
   #lastDataBytes = 0
   #childBytes = 0
+  #pollsToSkip = 0
   #timer: NodeJS.Timeout | undefined
 
   constructor(host: BudgetHost) {
@@ -102,7 +105,7 @@ export class MemoryBudget {
 
   /** Call when a setting has changed. */
   configure(): void {
-    this.#sampleAtMs = 0
+    this.#sampleAtMs = this.#pollsToSkip = 0
     this.#restartFeedback()
     this.#applyPlan()
   }
@@ -134,6 +137,7 @@ export class MemoryBudget {
 
   /** Call between commands, every few of them. True when there is more to unload. */
   enforce(): boolean {
+    this.#pollsToSkip = 0
     const nowMs = this.#host.clock.monotonicUs() / 1000
     if (nowMs >= this.#sampleAtMs) this.#sample(nowMs)
     const store = this.#host.store()
@@ -184,9 +188,19 @@ export class MemoryBudget {
   }
 
   #poll(): void {
-    const hasMore = this.#host.mayUnload() && this.enforce()
+    const hasMore = this.#host.mayUnload() && this.#enforceUnlessIdle()
     const isBusy = this.#host.store().checkpointRunning
     this.#timer = setTimeout(() => this.#poll(), hasMore ? 1 : isBusy ? SAMPLE_MS : IDLE_POLL_MS).unref()
+  }
+
+  #enforceUnlessIdle(): boolean {
+    const isUnchanged = this.#dataBytes === this.#lastDataBytes && !this.#host.store().checkpointRunning
+    if (isUnchanged && this.#pollsToSkip-- > 0) return false
+    const hasMore = this.enforce()
+    if (isUnchanged && !hasMore && this.#feedback.headroom > 0 && this.#excessBytes <= 0) {
+      this.#pollsToSkip = SKIPPED_POLLS
+    }
+    return hasMore
   }
 
   #sample(nowMs: number): void {

@@ -8,11 +8,14 @@ import type { Keyspace } from '../../src/keyspace/keyspace.js'
 function setUp(t: { teardown(fn: () => void): void }, expired: number[], batchUs = 100) {
   const clock = new FakeClock(1000)
   const slices: number[] = []
-  const state = { mayExpire: true, lazy: 0 }
+  const state = { mayExpire: true, lazy: 0, soonestMs: 0, nowMs: 0 }
   const spend = () => clock.advance(batchUs / 1000)
   const databases = expired.map((_, index) => ({
     get expiringCount() {
       return expired[index]
+    },
+    get soonestExpiryMs() {
+      return state.soonestMs
     },
     expireSome(max: number) {
       spend()
@@ -23,6 +26,9 @@ function setUp(t: { teardown(fn: () => void): void }, expired: number[], batchUs
   }))
   const keyspace = {
     databases,
+    get nowMs() {
+      return state.nowMs
+    },
     get lazyFreePending() {
       return state.lazy
     },
@@ -35,12 +41,15 @@ function setUp(t: { teardown(fn: () => void): void }, expired: number[], batchUs
   const cycle = new ExpireCycle({
     clock,
     keyspace: () => keyspace as unknown as Keyspace,
-    background: work => work(),
+    background: work => {
+      state.nowMs = clock.nowMs()
+      work()
+    },
     mayExpire: () => state.mayExpire,
     took: ms => slices.push(ms),
   })
   t.teardown(() => cycle.stop())
-  return { cycle, state, slices, expired }
+  return { cycle, clock, state, slices, expired }
 }
 
 t.test('what has expired goes, in all databases', async t => {
@@ -81,6 +90,24 @@ t.test('nothing expires when it may not, but what was flushed is worked off', as
   while (cycle.run()) continue
   t.same(expired, [10])
   t.equal(state.lazy, 0)
+})
+
+t.test('it is idle until a deadline, a flush, a command or the next second', async t => {
+  const { cycle, clock, state } = setUp(t, [0])
+  const events = {
+    deadline: () => clock.advance(100),
+    flush: () => (state.lazy = 1),
+    command: () => (state.nowMs = clock.nowMs()),
+    second: () => clock.advance(900),
+  }
+  for (const [name, happen] of Object.entries(events)) {
+    state.soonestMs = clock.nowMs() + (name === 'deadline' ? 200 : 5000)
+    cycle.run()
+    clock.advance(100)
+    t.ok(cycle.isIdle)
+    happen()
+    t.notOk(cycle.isIdle, name)
+  }
 })
 
 t.test('started, it runs by itself', async t => {
