@@ -66,6 +66,8 @@ export interface DeferredSizes {
 
 const POLL_MS = 1000
 const DISK_POLL_MS = 200
+/** With this much room and no writes, the disk is measured every POLL_MS instead. */
+const ROOMY_BYTES = 8 * 2 ** 30
 /** Too small for the free pages that long blocks leave unused. */
 const SMALL_RESERVE_BYTES = 8 << 20
 /** Between two polls. */
@@ -107,6 +109,7 @@ export class CheckpointCoordinator {
   #closed = false
   #timer: NodeJS.Timeout | undefined
   #diskTimer: NodeJS.Timeout | undefined
+  #diskPolledSequence = 0
 
   constructor(parts: CoordinatorParts, position: StorePosition) {
     this.#parts = parts
@@ -139,7 +142,7 @@ export class CheckpointCoordinator {
   /** Call once the journal is open. */
   start(): void {
     this.#timer = setInterval(() => this.#poll(), POLL_MS).unref()
-    this.#diskTimer = setInterval(() => this.#pollDisk(), DISK_POLL_MS).unref()
+    this.#diskTimer = setTimeout(() => this.#pollDisk(), DISK_POLL_MS).unref()
     this.#parts.disk.measure()
     // Checkpoints made during replay delete no segments.
     if (this.checkpoints.completed > 0) this.checkpoints.wantSoon()
@@ -249,7 +252,7 @@ export class CheckpointCoordinator {
     this.#closed = true
     this.throttle.update(false)
     clearInterval(this.#timer)
-    clearInterval(this.#diskTimer)
+    clearTimeout(this.#diskTimer)
     this.checkpoints.close()
     await this.#parts.writer.close()
   }
@@ -336,6 +339,11 @@ export class CheckpointCoordinator {
     const { checkpoints } = this
     const { disk } = this.#parts
     disk.measure()
+    const { nextSequence } = this.#parts.sink.journal
+    const isWriting = checkpoints.running || nextSequence !== this.#diskPolledSequence
+    this.#diskPolledSequence = nextSequence
+    const isIdle = !isWriting && disk.figures().diskAvailableBytes > ROOMY_BYTES
+    this.#diskTimer = setTimeout(() => this.#pollDisk(), isIdle ? POLL_MS : DISK_POLL_MS).unref()
     if (!disk.wantsCheckpoint() || !this.#hasChanges()) return
     checkpoints.want()
     checkpoints.startIfWanted()
