@@ -10,7 +10,7 @@ import { TurnMeter } from '../native/turn-meter.js'
 import { COUNTERS, LatencyHistogram } from './latency-histogram.js'
 
 /** The loop is looked at so often; shorter delays are seen in part only. Each look wakes an idle server. */
-const RESOLUTION_MS = 50
+const RESOLUTION_MS = 100
 const NS_PER_US = 1000
 
 export class LoopDelay {

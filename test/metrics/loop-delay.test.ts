@@ -9,7 +9,7 @@ t.test('delays are what goes beyond the interval of the looks, in microseconds',
   const histogram = {
     count: 0,
     max: 0,
-    percentile: (percent: number) => (percent > 99 ? 70_000_000 : 49_900_000),
+    percentile: (percent: number) => (percent > 99 ? 120_000_000 : 99_900_000),
     enable: () => did.push('enable'),
     disable: () => did.push('disable'),
     reset: () => did.push('reset'),
@@ -18,7 +18,7 @@ t.test('delays are what goes beyond the interval of the looks, in microseconds',
   delay.start()
   t.equal(delay.maxUs, 0, 'nothing was seen yet')
   histogram.count = 9
-  histogram.max = 190_000_000
+  histogram.max = 240_000_000
   t.equal(delay.maxUs, 140_000)
   t.equal(delay.percentileUs(99.99), 20_000)
   t.equal(delay.percentileUs(50), 0, 'never less than none')
@@ -51,7 +51,7 @@ t.test('work of the loop counts as such, waiting does not', async t => {
 })
 
 t.test('a loop that is held up is noticed', async t => {
-  const histogram = monitorEventLoopDelay({ resolution: 50 })
+  const histogram = monitorEventLoopDelay({ resolution: 100 })
   const delay = new LoopDelay(histogram)
   delay.start()
   t.teardown(() => delay.stop())
@@ -59,7 +59,7 @@ t.test('a loop that is held up is noticed', async t => {
     for (const before = histogram.count; histogram.count === before;) await sleep(5)
   }
   await nextSample()
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 150)
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200)
   await nextSample()
   t.ok(delay.maxUs >= 50_000, `${delay.maxUs} microseconds`)
   t.ok(delay.percentileUs(100) >= 50_000)
