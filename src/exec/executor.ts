@@ -81,7 +81,10 @@ export class Executor implements SessionHost, AdmissionState {
     this.tracking = new Tracking(parts)
     this.shares = new TurnShares(parts.clock, () => this.tick.endIfDue())
     this.streams = new ReplyStreams({
-      ...parts,
+      streamTimeoutMs: parts.streamTimeoutMs,
+      damaged: parts.damaged,
+      panic: parts.panic,
+      stalled: parts.stalled,
       shares: this.shares,
       deadlines: this.deadlines,
       streamed: session => this.#streamed(session),

@@ -325,12 +325,18 @@ export class MillraceServer implements Server {
   #newExecutor(): Executor {
     const { log } = this
     const { values } = this.config
+    const dataset = this.#dataset
     return new Executor({
       server: this,
       clock: this.clock,
       table: this.table,
-      keyspace: this.#dataset.keyspace,
-      sink: this.#dataset.store.sink,
+      // The executor keeps these parts, and must not keep the data that a reload or a full sync replaces.
+      get keyspace() {
+        return dataset.keyspace
+      },
+      get sink() {
+        return dataset.store.sink
+      },
       commit: (done, clients) => this.#dataset.commit(done, clients),
       stats: this.stats,
       slowlog: this.slowlog,
