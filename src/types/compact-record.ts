@@ -9,8 +9,6 @@ export const COLLECTION_VERSION = 1
 export const COLLECTION = { VERSION: 0, FORM: 1, BODY: 2 } as const
 /** A compact form that Redis does not bound may always grow to here: its row fits one page of LMDB. */
 const COMPACT_BYTES_MIN = 3_900
-/** Above it, a loop over the characters of a name is slower than making a string. */
-const COMPARED_CHARS_MAX = 128
 
 /** Part of a buffer that is valid while the command runs. Cheaper to make than a Buffer or a string. */
 export class BorrowedBytes {
@@ -91,10 +89,10 @@ export function sizedText(bytes: Buffer, at: number): string {
 
 export function isSizedText(bytes: Buffer, at: number, text: string): boolean {
   const { length } = text
-  if (length >= COMPARED_CHARS_MAX) return lengthAt(bytes, at) === length && sizedText(bytes, at) === text
-  if (bytes[at] !== length) return false
+  if (lengthAt(bytes, at) !== length) return false
+  const from = skipLength(bytes, at)
   // Names often share a prefix.
-  for (let i = length - 1; i >= 0; i--) if (bytes[at + 1 + i] !== text.charCodeAt(i)) return false
+  for (let i = length - 1; i >= 0; i--) if (bytes[from + i] !== text.charCodeAt(i)) return false
   return true
 }
 
