@@ -18,8 +18,9 @@ import {
   yesNo,
 } from './config-types.js'
 import { memoryLimit } from '../base/process-limits.js'
+import { REDIS_VERSION } from '../base/version.js'
 import type { OptionType } from './config-types.js'
-import { eventLetters, master, outputLimits, percentiles } from './config-special.js'
+import { eventLetters, master, outputLimits, percentiles, releaseVersion } from './config-special.js'
 
 export interface Option<V = unknown> {
   readonly type: OptionType<V>
@@ -478,6 +479,12 @@ const execution = {
 }
 
 const observability = {
+  'reported-redis-version': option(
+    releaseVersion,
+    REDIS_VERSION,
+    'The Redis version that clients and scripts see. See [Compatibility](compatibility.md#reported-version).',
+    FIXED,
+  ),
   loglevel: option(oneOf('debug', 'verbose', 'notice', 'warning', 'nothing'), 'notice', 'How much is logged.'),
   logfile: option(path(), '', 'File to log to; empty for standard output.', FIXED),
   pidfile: option(path(), '', 'File that holds the process id while the server runs; empty for none.', FIXED),

@@ -99,6 +99,17 @@ export const eventLetters: OptionType<string> = {
   },
 }
 
+export const releaseVersion: OptionType<string> = {
+  description: 'major.minor.patch',
+  words: false,
+  parse([version]) {
+    const parts = version.split('.')
+    if (parts.length === 3 && parts.every(part => /^(0|[1-9]\d{0,2})$/.test(part) && Number(part) < 256)) return version
+    throw new OptionError('argument must be three numbers from 0 to 255, such as 7.2.4')
+  },
+  format: version => version,
+}
+
 export const percentiles: OptionType<readonly number[]> = {
   description: 'numbers from 0 to 100, or an empty text',
   words: true,

@@ -25,7 +25,7 @@ export class AclUser {
   #more: AclSelector[] = []
   #moreUnrestricted = false
   /** RESTORE's payloads are checked in any case; the flag is kept for ACL LIST. */
-  #sanitize: 'sanitize-payload' | 'skip-sanitize-payload' | undefined
+  #sanitize: 'sanitize-payload' | 'skip-sanitize-payload' = 'sanitize-payload'
   readonly #catalog: AclCatalog
   readonly #channelsAtFirst: () => boolean
 
@@ -101,7 +101,7 @@ export class AclUser {
   get flags(): string[] {
     const flags = [this.enabled ? 'on' : 'off']
     if (this.nopass) flags.push('nopass')
-    if (this.#sanitize !== undefined) flags.push(this.#sanitize)
+    flags.push(this.#sanitize)
     return flags
   }
 

@@ -2,7 +2,6 @@
 // while it has none, as in Redis.
 
 import { ReplyError, quoting, replyErrors } from '../../base/errors.js'
-import { REDIS_VERSION } from '../../base/version.js'
 import type { Request } from '../../resp/request.js'
 import type { Args } from '../table/args.js'
 import { clientLine } from '../connection/client-line.js'
@@ -105,7 +104,7 @@ function hello(ctx: CommandContext, { protocol, credentials, name }: Hello): voi
   reply.latin1('server')
   reply.latin1('redis')
   reply.latin1('version')
-  reply.latin1(REDIS_VERSION)
+  reply.latin1(ctx.server.config.values.reportedRedisVersion)
   reply.latin1('proto')
   reply.integer(session.protocol)
   reply.latin1('id')

@@ -1,7 +1,7 @@
 // SHUTDOWN, TIME, LOLWUT; and the list of all commands about the server.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { MILLRACE_VERSION, REDIS_VERSION } from '../../base/version.js'
+import { MILLRACE_VERSION } from '../../base/version.js'
 import type { Args } from '../table/args.js'
 import { configCommand } from './config.js'
 import { debugCommand } from './debug.js'
@@ -90,6 +90,7 @@ export const serverCommands: readonly CommandSpec<never>[] = [
     summary: 'The versions.',
     complexity: 'O(1)',
     parse: nothing,
-    run: ({ reply }) => reply.verbatim('txt', `Millrace ${MILLRACE_VERSION}. Redis ver. ${REDIS_VERSION}\n`),
+    run: ({ reply, server }) =>
+      reply.verbatim('txt', `Millrace ${MILLRACE_VERSION}. Redis ver. ${server.config.values.reportedRedisVersion}\n`),
   }),
 ]

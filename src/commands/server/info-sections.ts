@@ -2,7 +2,7 @@
 // here (forks, defragmentation) keep the value that tools take for "none".
 
 import { arch, release, totalmem, type as systemName } from 'node:os'
-import { MILLRACE_VERSION, REDIS_VERSION } from '../../base/version.js'
+import { MILLRACE_VERSION } from '../../base/version.js'
 import { clientCounts } from './info-clients.js'
 import { humanBytes, memoryFigures } from './memory-figures.js'
 import { systemdSocket } from '../../config/supervision.js'
@@ -18,7 +18,7 @@ export function serverFields(server: Server): Fields {
   const { clock, config } = server
   const uptimeS = Math.floor((clock.nowMs() - server.startedAtMs) / 1000)
   return {
-    redis_version: REDIS_VERSION,
+    redis_version: config.values.reportedRedisVersion,
     redis_git_sha1: '00000000',
     redis_git_dirty: 0,
     redis_build_id: '0',

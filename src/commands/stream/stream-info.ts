@@ -3,6 +3,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
+import { versionNumber } from '../../base/version.js'
 import type { Reply } from '../../resp/reply.js'
 import type { GroupConsumer, Stream, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
@@ -17,6 +18,7 @@ import { factsOf, NEVER, writeAges, writeProgress } from './stream-info-progress
 import type { InfoFacts } from './stream-info-progress.js'
 
 const FULL_COUNT_DEFAULT = 10
+const IDEMPOTENCE_SINCE = versionNumber('8.6.0')
 
 /** @throws ReplyError when the key does not exist or is no stream */
 function streamNeeded(ctx: CommandContext, key: string): StreamValue {
@@ -58,16 +60,20 @@ function writeStreamFields(ctx: CommandContext, stream: StreamValue): void {
   reply.integer(stream.entriesAdded)
   reply.latin1('recorded-first-entry-id')
   reply.streamId(stream.firstId)
-  if (stream.usesIdempotence) writeIdempotence(ctx, stream as Stream)
+  if (showsIdempotence(ctx, stream)) writeIdempotence(ctx, stream)
 }
 
-/** Only where it is in use: clients of Redis 7 count the fields. */
-function writeIdempotence(ctx: CommandContext, stream: Stream): void {
+/** Some clients of earlier versions count the fields, or refuse those that they do not know. */
+function showsIdempotence({ server }: CommandContext, stream: StreamValue): boolean {
+  return stream.usesIdempotence || versionNumber(server.config.values.reportedRedisVersion) >= IDEMPOTENCE_SINCE
+}
+
+function writeIdempotence(ctx: CommandContext, stream: StreamValue): void {
   const { reply } = ctx
-  const { durationS, sizeMax, producers, ids, added, duplicates } = stream.idempotence.figures(
-    ctx.nowMs,
-    idempotenceDefaults(ctx),
-  )
+  const defaults = idempotenceDefaults(ctx)
+  const { durationS, sizeMax, producers, ids, added, duplicates } = stream.usesIdempotence
+    ? (stream as Stream).idempotence.figures(ctx.nowMs, defaults)
+    : { ...defaults, producers: 0, ids: 0, added: 0, duplicates: 0 }
   reply.latin1('idmp-duration')
   reply.integer(durationS)
   reply.latin1('idmp-maxsize')
@@ -82,11 +88,11 @@ function writeIdempotence(ctx: CommandContext, stream: Stream): void {
   reply.integer(duplicates)
 }
 
-const streamFields = (stream: StreamValue): number => (stream.usesIdempotence ? 13 : 7)
+const streamFields = (ctx: CommandContext, stream: StreamValue): number => (showsIdempotence(ctx, stream) ? 13 : 7)
 
 function writeShort(ctx: CommandContext, stream: StreamValue): void {
   const { reply } = ctx
-  reply.map(streamFields(stream) + 3)
+  reply.map(streamFields(ctx, stream) + 3)
   writeStreamFields(ctx, stream)
   reply.latin1('groups')
   reply.integer(stream.groupCount)
@@ -99,7 +105,7 @@ function writeShort(ctx: CommandContext, stream: StreamValue): void {
 function writeFull(ctx: CommandContext, stream: StreamValue, count: number): void {
   const { reply } = ctx
   const { streamCapacity } = ctx.server.config.values
-  reply.map(streamFields(stream) + (streamCapacity ? 3 : 2))
+  reply.map(streamFields(ctx, stream) + (streamCapacity ? 3 : 2))
   writeStreamFields(ctx, stream)
   writeInFull(ctx, stream, count, out => {
     if (streamCapacity) writeCapacity(out, stream)
