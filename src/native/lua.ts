@@ -53,7 +53,7 @@ type Door = (buffer?: Buffer) => void
 
 /** The addon's part. It keeps the addresses of all buffers, not the buffers. */
 export interface LuaAddon {
-  luaOpen(board: Buffer, reply: Buffer, bytesMax: number, deprecated: boolean): Door | undefined
+  luaOpen(board: Buffer, reply: Buffer, bytesMax: number, deprecated: boolean, version: number): Door | undefined
   luaStopWatchdog(door: Door): void
 }
 
@@ -112,11 +112,12 @@ export class LuaState {
   /**
    * Undefined when there is no memory for an interpreter.
    * @param deprecated whether scripts have getfenv, setfenv and newproxy
+   * @param version redis.REDIS_VERSION_NUM
    */
-  static open(serve: Serve, bytesMax: number, deprecated = false): LuaState | undefined {
+  static open(serve: Serve, bytesMax: number, deprecated = false, version = 0): LuaState | undefined {
     const board = new Uint32Array(BOARD.KNOWN + ATOMS / Uint32Array.BYTES_PER_ELEMENT)
     const reply = Buffer.allocUnsafeSlow(REPLY_BYTES)
-    const door = addon.luaOpen(Buffer.from(board.buffer), reply, bytesMax, deprecated)
+    const door = addon.luaOpen(Buffer.from(board.buffer), reply, bytesMax, deprecated, version)
     return door === undefined ? undefined : new LuaState(door, board, reply, serve, deprecated)
   }
 

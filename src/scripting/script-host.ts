@@ -51,6 +51,8 @@ export interface ScriptParts {
   readonly clock: Clock
   /** Scripts have getfenv, setfenv and newproxy. */
   readonly deprecatedApi: boolean
+  /** redis.REDIS_VERSION_NUM. */
+  readonly versionNumber: number
   /** Brings what other clients have sent to the executor, without the event loop. */
   readonly lookNow: () => void
 }
@@ -260,7 +262,7 @@ export class ScriptHost implements Scripts {
   #open(): LuaState {
     if (this.#state !== undefined) return this.#state
     const serve = (service: number, used: number) => this.#calls.serve(service, used)
-    const state = LuaState.open(serve, LUA_BYTES_MAX, this.#parts.deprecatedApi)
+    const state = LuaState.open(serve, LUA_BYTES_MAX, this.#parts.deprecatedApi, this.#parts.versionNumber)
     if (state === undefined) throw new ReplyError(NO_LUA)
     this.#calls.attach(state)
     state.thresholdMs = this.#thresholdMs

@@ -5,6 +5,7 @@
 
 import { randomBytes } from 'node:crypto'
 import type { Clock } from '../base/clock.js'
+import { versionNumber } from '../base/version.js'
 import { systemClock } from '../base/clock.js'
 import type { Config } from '../config/config.js'
 import type { Log } from '../base/log.js'
@@ -181,6 +182,7 @@ export class MillraceServer implements Server {
       log,
       clock: this.clock,
       deprecatedApi: values.luaEnableDeprecatedApi,
+      versionNumber: versionNumber(values.reportedRedisVersion),
       lookNow: () => this.#listener.lookNow(),
     })
     this.#expireCycle = this.#newExpireCycle()

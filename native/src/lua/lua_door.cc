@@ -46,11 +46,11 @@ napi_value Door(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
-// luaOpen(board, reply, memoryBytesMax, deprecated): its door, or undefined when there is no memory. The first order
-// must bring a wire.
+// luaOpen(board, reply, memoryBytesMax, deprecated, version): its door, or undefined when there is no memory. The first
+// order must bring a wire.
 napi_value Open(napi_env env, napi_callback_info info) {
-  size_t count = 4;
-  napi_value args[4] = {};
+  size_t count = 5;
+  napi_value args[5] = {};
   int64_t memory_max = 0;
   if (napi_get_cb_info(env, info, &count, args, nullptr, nullptr) != napi_ok) return nullptr;
   const Bytes board = BytesOf(env, args[0]);
@@ -61,6 +61,7 @@ napi_value Open(napi_env env, napi_callback_info info) {
   napi_get_value_int64(env, args[2], &memory_max);
   host->memory.bytes_max = static_cast<size_t>(memory_max);
   napi_get_value_bool(env, args[3], &host->deprecated);
+  napi_get_value_int32(env, args[4], &host->version);
   host->state = OpenState(host);
   napi_value door = nullptr;
   if (host->state == nullptr || lua_cpcall(host->state, PrepareJobs, nullptr) != 0 ||

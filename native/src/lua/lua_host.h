@@ -54,6 +54,8 @@ struct LuaHost {
   int perform_ref = LUA_NOREF;
   // Scripts have getfenv, setfenv and newproxy.
   bool deprecated = false;
+  // redis.REDIS_VERSION_NUM.
+  int32_t version = 0;
   // Protocol of the replies inside the running script (redis.setresp), and of the client that waits for the result.
   int script_protocol = 2;
   int client_protocol = 2;

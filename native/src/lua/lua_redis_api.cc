@@ -334,9 +334,10 @@ void SetConstants(lua_State* L, const Constant (&constants)[N]) {
 }
 
 void SetVersion(lua_State* L) {
-  lua_pushliteral(L, "7.2.4");
+  const int version = HostOf(L)->version;
+  lua_pushfstring(L, "%d.%d.%d", version >> 16, (version >> 8) & 0xff, version & 0xff);
   lua_setfield(L, -2, "REDIS_VERSION");
-  lua_pushinteger(L, 0x070204);
+  lua_pushinteger(L, version);
   lua_setfield(L, -2, "REDIS_VERSION_NUM");
 }
 
