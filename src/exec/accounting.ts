@@ -54,6 +54,7 @@ export class Accounting {
     }
     const { slowerThanUs } = this.#slowlog
     if (us < slowerThanUs || slowerThanUs < 0 || (row.flags & Flag.SkipSlowlog) !== 0) return
+    this.#stats.of(row.index, row.name).countSlow(us)
     this.#slowlog.add(request, us, nowMs, session, row.spec.secrets?.(request))
   }
 }

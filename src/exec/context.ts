@@ -17,6 +17,7 @@ import { Request } from '../resp/request.js'
 import type { EffectArgument, EffectSink } from '../storage/wal/effects.js'
 import type { Database, Keyspace } from '../keyspace/keyspace.js'
 import type { BlockedClients } from './clients/blocked-clients.js'
+import type { Notifier } from './clients/keyspace-events.js'
 import { STREAMS_MAX } from './scheduler/reply-streams.js'
 import type { ReplyStreams } from './scheduler/reply-streams.js'
 import type { ClientSession } from './clients/session.js'
@@ -33,7 +34,7 @@ export interface ContextParts {
   readonly tracking: Tracking
   readonly blocked: BlockedClients<ClientSession>
   /** Keyspace notifications; undefined while notify-keyspace-events is empty. */
-  notifier: ((kind: string, event: string, key: string, database: number) => void) | undefined
+  notifier: Notifier | undefined
   readonly streams: ReplyStreams
   /** Takes the running command's wait. */
   park(wait: Wait): void
@@ -252,10 +253,10 @@ export class ExecContext implements CommandContext {
     if (tracking.active && (!this.replaying || this.live)) tracking.flush()
   }
 
-  notify(kind: string, event: string, key: string, db: Database = this.db): void {
+  notify(kind: string, event: string, key: string, db: Database = this.db, subkeys?: readonly string[]): void {
     const notifier = this.#parts.notifier
     if (notifier === undefined || (this.replaying && !this.live) || this.keyspace.hides(key)) return
-    notifier(kind, event, key, db.index)
+    notifier(kind, event, key, db.index, subkeys)
   }
 
   block(wait: Wait): void {

@@ -171,12 +171,14 @@ export class Executor implements SessionHost, AdmissionState {
     const refusal = this.admission.refusal(session, row, request)
     if (refusal !== undefined) return this.refuse(session, row, refusal)
     if (this.mustWait(session, row, request)) {
+      session.lastCommand = row.name
       session.postponed = request.detach()
       return
     }
     if (session.multi !== undefined && !row.unqueued) {
       const refused = session.multi.add(row, request, this.admission.flagsOf(row, request))
       if (refused !== undefined) return this.refuse(session, row, refused)
+      session.lastCommand = row.name
       session.reply.status('QUEUED')
       return
     }
@@ -197,6 +199,7 @@ export class Executor implements SessionHost, AdmissionState {
   }
 
   refuse(session: ClientSession, row: TableRow | undefined, text: string): void {
+    session.lastCommand = row?.name ?? 'NULL'
     if (row !== undefined) this.#stats.of(row.index, row.name).rejectedCalls++
     const multi = session.multi
     if (multi !== undefined) multi.aborted = true

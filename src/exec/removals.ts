@@ -43,7 +43,7 @@ export class Removals {
     const { context, running } = this.#host
     context.sideEffect(db.index, ['HDEL', key, ...fields])
     context.touchedByNobody(key, db)
-    context.notify('h', 'hexpired', key, db)
+    context.notify('h', 'hexpired', key, db, fields)
     if (emptied) context.notify('g', 'del', key, db)
     if (!running) context.closeRecord()
   }

@@ -116,6 +116,7 @@ export class Transactions implements Transaction {
     // What the queued commands did is recorded; EXEC itself did nothing.
     context.begin()
     session.multi = undefined
+    session.lastCommand = 'exec'
   }
 
   /** The user's rules may have changed since the command was queued; then it is answered with an error. */

@@ -1,6 +1,7 @@
 // The seam between a connection (net/) and its client (exec/). Interfaces only: net/ implements Transport and calls a
 // ClientHandler; exec/ implements ClientHandler and holds a Transport.
 
+import type { Traffic } from '../../commands/table/server.js'
 import type { Request } from '../../resp/request.js'
 
 /** What a connection tells its client. No method may throw except for broken invariants. */
@@ -73,4 +74,5 @@ export interface Transport {
   /** Room in the input buffer beyond those bytes. */
   readonly freeInputBytes: number
   readonly closed: boolean
+  readonly traffic?: Traffic
 }
