@@ -466,9 +466,7 @@ const execution = {
     ...FIXED,
     hidden: true,
   }),
-  'notify-keyspace-events': option(eventLetters, '', 'Which events are published as keyspace notifications.', {
-    supportedPart: letters => letters.replace(/[acoSTIV]/g, ''),
-  }),
+  'notify-keyspace-events': option(eventLetters, '', 'Which events are published as keyspace notifications.'),
   'enable-debug-command': option(permission(), 'no', 'Who may use DEBUG: nobody, everybody, or local clients.', FIXED),
   'enable-protected-configs': option(
     permission(),

@@ -78,23 +78,24 @@ function clientClass(word: string): keyof OutputLimits {
 }
 
 /** Letters that 'A' stands for, in the order CONFIG GET prints them. */
-const ALL_EVENTS = 'g$lshzxetd'
+const ALL_EVENTS = 'g$lshzxetda'
+const EVENT_LETTERS = `${ALL_EVENTS}nocKEmSTIV`
 
 /** The value is the set of letters with 'A' written out, so that users test it by includes(letter). */
 export const eventLetters: OptionType<string> = {
-  description: 'letters of Ag$lshzxeKEtmdn, or an empty text',
+  description: 'letters of Ag$lshzxeKEtmdnocaSTIV, or an empty text',
   words: false,
   parse([letters]) {
     let all = ''
     for (const letter of letters) {
       if (letter === 'A') all += ALL_EVENTS
-      else if (`${ALL_EVENTS}nKEm`.includes(letter)) all += letter
-      else throw new OptionError("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
+      else if (EVENT_LETTERS.includes(letter)) all += letter
+      else throw new OptionError("Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.")
     }
-    return [...`${ALL_EVENTS}nKEm`].filter(letter => all.includes(letter)).join('')
+    return [...EVENT_LETTERS].filter(letter => all.includes(letter)).join('')
   },
   format(letters) {
-    // After 'A' Redis 7.0 forgets to print 'n'; we print it, since CONFIG REWRITE would lose it otherwise.
+    // Redis omits 'n', 'o' and 'c' after 'A', so that CONFIG REWRITE loses them.
     return letters.startsWith(ALL_EVENTS) ? 'A' + letters.slice(ALL_EVENTS.length) : letters
   },
 }

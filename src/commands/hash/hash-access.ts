@@ -31,25 +31,27 @@ function replyValues(
   removing: boolean,
 ): string[] {
   requireEntries(0, Math.min(fields.length, hash?.count ?? 0))
-  const found = new Set<string>()
+  const found: string[] = []
+  const removed = new Set<string>()
   replyBeforeChange(ctx.reply, () => {
     ctx.reply.array(fields.length)
     for (const field of fields) {
-      const value = removing && found.has(field) ? undefined : hash?.get(field)
+      const value = removed.has(field) ? undefined : hash?.get(field)
       if (value === undefined) ctx.reply.nullBulk()
       else {
         replyContent(ctx.reply, value)
-        found.add(field)
+        found.push(field)
+        if (removing) removed.add(field)
       }
     }
   })
-  return [...found]
+  return found
 }
 
 function removeFields(ctx: CommandContext, key: string, hash: HashValue, fields: readonly string[]): void {
   for (const field of fields) hash.remove(field)
   ctx.effect('HDEL', key, fields)
-  settleRemoval(ctx, key, hash, 'h', 'hdel')
+  settleRemoval(ctx, key, hash, 'h', 'hdel', fields)
 }
 
 function expireFields(
@@ -64,7 +66,7 @@ function expireFields(
   ctx.db.noteFieldExpiry(ctx.db.peek(key)!, atMs)
   ctx.effect('HPEXPIREAT', key, atMs, 'FIELDS', fields.length, fields)
   ctx.touched(key)
-  ctx.notify('h', 'hexpire', key)
+  ctx.notify('h', 'hexpire', key, ctx.db, fields)
 }
 
 const hgetdel = defineCommand({
@@ -101,7 +103,7 @@ const hgetex = defineCommand({
     if (persisted.length === 0) return
     ctx.effect('HPERSIST', key, 'FIELDS', persisted.length, persisted)
     ctx.touched(key)
-    ctx.notify('h', 'hpersist', key)
+    ctx.notify('h', 'hpersist', key, ctx.db, persisted)
   },
 })
 
@@ -133,7 +135,7 @@ const hsetex = defineCommand({
     ctx.effect(effect)
     for (const field of expiring) ctx.effect('HPEXPIREAT', key, hash.expiryOf(field), 'FIELDS', 1, field)
     ctx.touched(key)
-    ctx.notify('h', 'hset', key)
+    ctx.notify('h', 'hset', key, ctx.db, fields)
     if (atMs !== undefined) expireFields(ctx, key, hash, fields, atMs)
     ctx.reply.integer(1)
   },

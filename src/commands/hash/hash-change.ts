@@ -52,7 +52,7 @@ function setFields(ctx: CommandContext, { key, fields, values }: SetOptions): nu
   for (let i = 0; i < fields.length; i++) if (hash.set(fields[i], values[i], limits)) added++
   ctx.changed(fields.length)
   ctx.touched(key)
-  ctx.notify('h', 'hset', key)
+  ctx.notify('h', 'hset', key, ctx.db, fields)
   return added
 }
 
@@ -105,7 +105,7 @@ const hsetnx = defineCommand({
     hash.set(field, value, listpackLimits(ctx))
     ctx.changed()
     ctx.touched(key)
-    ctx.notify('h', 'hset', key)
+    ctx.notify('h', 'hset', key, ctx.db, [field])
     ctx.reply.integer(1)
   },
 })
@@ -127,12 +127,11 @@ const hdel = defineCommand({
   run(ctx, { key, fields }) {
     const hash = hashToWrite(ctx, key)
     if (hash === undefined) return ctx.reply.integer(0)
-    let removed = 0
-    for (let i = 0; i < fields.length; i++) if (hash.remove(fields[i])) removed++
-    ctx.reply.integer(removed)
-    if (removed === 0) return
-    ctx.changed(removed)
-    settleRemoval(ctx, key, hash, 'h', 'hdel')
+    const removed = fields.filter(field => hash.remove(field))
+    ctx.reply.integer(removed.length)
+    if (removed.length === 0) return
+    ctx.changed(removed.length)
+    settleRemoval(ctx, key, hash, 'h', 'hdel', removed)
   },
 })
 
@@ -161,7 +160,7 @@ const hincrby = defineCommand({
     hash.set(field, counterText(sum), listpackLimits(ctx), true)
     ctx.changed()
     ctx.touched(key)
-    ctx.notify('h', 'hincrby', key)
+    ctx.notify('h', 'hincrby', key, ctx.db, [field])
     ctx.reply.integer(sum)
   },
 })
@@ -198,7 +197,7 @@ const hincrbyfloat = defineCommand({
     const expireAtMs = hash.expiryOf(field)
     if (expireAtMs !== 0) ctx.effect('HPEXPIREAT', key, expireAtMs, 'FIELDS', 1, field)
     ctx.touched(key)
-    ctx.notify('h', 'hincrbyfloat', key)
+    ctx.notify('h', 'hincrbyfloat', key, ctx.db, [field])
     ctx.reply.latin1(text)
   },
 })

@@ -53,7 +53,8 @@ function runExpire(ctx: CommandContext, key: string, hash: HashValue, options: E
   if (removed.length > 0) ctx.effect('HDEL', key, removed)
   if (set.length + removed.length === 0) return
   ctx.touched(key)
-  ctx.notify('h', removed.length > 0 ? 'hdel' : 'hexpire', key)
+  if (removed.length > 0) ctx.notify('h', 'hdel', key, ctx.db, removed)
+  else ctx.notify('h', 'hexpire', key, ctx.db, set)
   if (hash.count > 0) {
     if (set.length > 0) ctx.db.noteFieldExpiry(ctx.db.peek(key)!, atMs)
     return
@@ -155,20 +156,20 @@ const hpersist = defineCommand({
     const hash = hashToWrite(ctx, key)
     const fields = granted(rest)
     if (hash === undefined) return answerAll(ctx, fields, NO_FIELD)
-    let persisted = 0
+    const persisted: string[] = []
     ctx.reply.array(fields.length)
     for (const field of fields) {
-      if (hash.persist(field)) persisted++
+      if (hash.persist(field)) persisted.push(field)
       else {
         ctx.reply.integer(hash.has(field) ? NO_EXPIRY : NO_FIELD)
         continue
       }
       ctx.reply.integer(DONE)
     }
-    if (persisted === 0) return
-    ctx.changed(persisted)
+    if (persisted.length === 0) return
+    ctx.changed(persisted.length)
     ctx.touched(key)
-    ctx.notify('h', 'hpersist', key)
+    ctx.notify('h', 'hpersist', key, ctx.db, persisted)
   },
 })
 

@@ -7,6 +7,7 @@ import { dumpOf, isIntact, valueOf } from '../../rdb/dump-payload.js'
 import { PayloadError } from '../../rdb/payload-error.js'
 import type { KeyValue } from '../../types/key-value.js'
 import type { Args } from '../table/args.js'
+import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 import { wholeMs } from '../shared/expire-time.js'
 import { listpackLimits } from '../hash/hash-store.js'
@@ -123,6 +124,7 @@ const restore = defineCommand({
     if (ttl instanceof ReplyError) throw ttl
     const payload = ctx.request.bytes(PAYLOAD_AT)
     const value = restoredValue(ctx, payload)
+    const before = ctx.db.peek(key)?.type
     const removed = ctx.db.remove(key)
     const expireAtMs = expireAtMsOf(ttl, absolute, ctx.nowMs)
     ctx.reply.ok()
@@ -144,6 +146,7 @@ const restore = defineCommand({
     else ctx.effect('RESTORE', key, wholeMs(expireAtMs), payload, ...(replace ? ['REPLACE'] : []), 'ABSTTL')
     ctx.touched(key)
     ctx.notify('g', 'restore', key)
+    notifyOverwrite(ctx, key, before, entry.type)
   },
 })
 

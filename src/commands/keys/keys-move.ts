@@ -5,6 +5,7 @@ import type { Database } from '../../keyspace/keyspace.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
 import type { Args } from '../table/args.js'
+import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
@@ -33,6 +34,7 @@ function parseTwoKeys(args: Args): { from: string; to: string } {
 
 /** Moves the value of `from`; what `to` held is dropped. `from` exists. */
 function rename(ctx: CommandContext, from: string, to: string): void {
+  const before = ctx.db.peek(to)?.type
   const taken = ctx.db.detach(from)!
   const entry = ctx.db.put(to, taken.value)
   entry.stamp = taken.stamp
@@ -40,8 +42,10 @@ function rename(ctx: CommandContext, from: string, to: string): void {
   ctx.changed()
   ctx.touched(from)
   ctx.touched(to)
+  if (before !== undefined) ctx.notify('n', 'new', to)
   ctx.notify('g', 'rename_from', from)
   ctx.notify('g', 'rename_to', to)
+  notifyOverwrite(ctx, to, before, entry.type)
 }
 
 const renameRow = defineCommand({
@@ -57,10 +61,7 @@ const renameRow = defineCommand({
   parse: parseTwoKeys,
   run(ctx, { from, to }) {
     if (ctx.db.findToWrite(from) === undefined) throw new ReplyError(replyErrors.noSuchKey)
-    if (from !== to) {
-      ctx.db.peek(to) // an expired one goes as such
-      rename(ctx, from, to)
-    }
+    if (from !== to) rename(ctx, from, to)
     ctx.reply.ok()
   },
 })
@@ -153,13 +154,16 @@ const copy = defineCommand({
     if (target === ctx.db && from === to) throw new ReplyError(SAME_OBJECTS)
     const source = ctx.db.find(from)
     if (source === undefined) return ctx.reply.integer(0)
-    if (target.findToWrite(to) !== undefined && !replace) return ctx.reply.integer(0)
+    const before = target.findToWrite(to)?.type
+    if (before !== undefined && !replace) return ctx.reply.integer(0)
     if (source.type === 'stream') requireDeadLetterAccess(ctx, source.value as StreamValue)
     const entry = target.put(to, source.value.copy())
     if (source.expireAtMs !== 0) target.setExpiry(entry, source.expireAtMs)
     ctx.changed()
     ctx.touched(to, target)
+    if (before !== undefined) ctx.notify('n', 'new', to, target)
     ctx.notify('g', 'copy_to', to, target)
+    notifyOverwrite(ctx, to, before, entry.type, target)
     ctx.reply.integer(1)
   },
 })

@@ -14,6 +14,7 @@ import type { ListValue } from '../../types/list/list-value.js'
 import type { SetValue } from '../../types/set/set-value.js'
 import type { ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
+import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 import { createList } from '../list/list-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -205,7 +206,8 @@ function chosenElements(ctx: CommandContext, options: SortOptions): string[] {
 
 /** Journaled as what came out: another run could meet other weights. */
 function store(ctx: CommandContext, key: string, values: readonly string[]): void {
-  const existed = ctx.db.findToWrite(key) !== undefined
+  const before = ctx.db.findToWrite(key)?.type
+  const existed = before !== undefined
   if (values.length === 0) {
     if (!existed) return
     ctx.db.remove(key)
@@ -223,6 +225,7 @@ function store(ctx: CommandContext, key: string, values: readonly string[]): voi
     ctx.effect('RPUSH', key, values.slice(at, at + EFFECT_ELEMENTS_MAX))
   }
   ctx.touched(key)
+  notifyOverwrite(ctx, key, before, 'list')
   ctx.notify('l', 'sortstore', key)
 }
 

@@ -6,6 +6,7 @@ import { LargeMap } from '../../base/large-map.js'
 import { MAP_ENTRY_BYTES, WorkingMemory, STRING_BYTES } from '../../base/working-memory.js'
 import { SetValue } from '../../types/set/set-value.js'
 import type { Args } from '../table/args.js'
+import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 import { parseKeys } from '../keys/keys.js'
 import { integersMax, setAt } from './set-store.js'
@@ -103,9 +104,11 @@ function storeResult(ctx: CommandContext, name: string, operation: Operation, to
     result.add(member, most)
     return false
   })
-  const existed = ctx.db.peek(to) !== undefined
+  const before = ctx.db.peek(to)?.type
+  const existed = before !== undefined
   if (result !== undefined) {
     ctx.db.put(to, result)
+    notifyOverwrite(ctx, to, before, 'set')
     ctx.notify('s', name, to)
   } else if (existed) {
     ctx.db.remove(to)

@@ -10,9 +10,10 @@ export function settleRemoval(
   value: KeyValue & { readonly count: number },
   kind: 'h' | 's' | 'z',
   event: string,
+  subkeys?: readonly string[],
 ): void {
   ctx.touched(key)
-  ctx.notify(kind, event, key)
+  ctx.notify(kind, event, key, ctx.db, subkeys)
   if (value.count > 0) return
   ctx.db.remove(key)
   ctx.notify('g', 'del', key)

@@ -5,6 +5,7 @@ import { combineBits } from '../../types/string/bits.js'
 import type { BitOperation } from '../../types/string/bits.js'
 import type { Args } from '../table/args.js'
 import { bitByteAt, bytesOf, combinedPieces, countIn, findIn } from './bit-values.js'
+import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 import { parseKeys } from '../keys/keys.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -216,12 +217,14 @@ const bitop = defineCommand({
     const length = values.reduce((longest, value) => Math.max(longest, value?.length ?? 0), 0)
     const entry = ctx.db.findToWrite(target)
     if (length > 0) {
+      const before = entry?.type
       if (isLong(ctx, length)) {
         const bytes = pieceBytes(ctx, length)
         storePieces(ctx, target, combinedPieces(operation, values, length, bytes), bytes)
       } else storeContent(ctx, target, entry, combineBits(operation, values.map(bytesOf)), false, 'raw')
       ctx.changed()
       ctx.touched(target)
+      notifyOverwrite(ctx, target, before, 'string')
       ctx.notify('$', 'set', target)
     } else if (entry !== undefined) {
       ctx.db.remove(target)

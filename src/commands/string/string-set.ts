@@ -3,6 +3,7 @@
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Args } from '../table/args.js'
+import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 import { positiveExpireAtMsOf, wholeMs } from '../shared/expire-time.js'
 import type { ExpireTime } from '../shared/expire-time.js'
@@ -29,9 +30,23 @@ function parseSet(args: Args): SetOptions {
   return { key, content, options: args.remaining === 0 ? undefined : parseStringOptions(args, 'set') }
 }
 
+/** As storeContent(), for the commands that replace a value whatever it was. */
+function overwrite(
+  ctx: CommandContext,
+  key: string,
+  entry: KeyEntry | undefined,
+  content: GivenContent,
+  keepTtl = false,
+): KeyEntry {
+  const before = entry?.type
+  const stored = storeContent(ctx, key, entry, content, keepTtl)
+  notifyOverwrite(ctx, key, before, 'string')
+  return stored
+}
+
 function runSet(ctx: CommandContext, { key, content, options }: SetOptions): void {
   if (options !== undefined) return runSetWith(ctx, key, content, options)
-  storeContent(ctx, key, ctx.db.findToWrite(key), content)
+  overwrite(ctx, key, ctx.db.findToWrite(key), content)
   ctx.changed()
   ctx.touched(key)
   ctx.notify('$', 'set', key)
@@ -65,7 +80,7 @@ function storeExpiring(
   expireAtMs: number,
   keepTtl: boolean,
 ): void {
-  const stored = storeContent(ctx, key, entry, content, keepTtl)
+  const stored = overwrite(ctx, key, entry, content, keepTtl)
   if (expireAtMs !== 0) ctx.db.setExpiry(stored, expireAtMs)
   ctx.touched(key)
   ctx.notify('$', 'set', key)
@@ -144,7 +159,7 @@ function setWithExpiry(name: string, unit: 's' | 'ms', since: string, summary: s
     },
     run(ctx, { key, time, content }) {
       const expireAtMs = positiveExpireAtMsOf(time, ctx.nowMs, name)
-      ctx.db.setExpiry(storeContent(ctx, key, ctx.db.findToWrite(key), content), expireAtMs)
+      ctx.db.setExpiry(overwrite(ctx, key, ctx.db.findToWrite(key), content), expireAtMs)
       ctx.effect('SET', key, content, 'PXAT', wholeMs(expireAtMs))
       ctx.touched(key)
       ctx.notify('$', 'set', key)
@@ -170,7 +185,7 @@ const getset = defineCommand({
     const entry = ctx.db.find(key)
     if (entry === undefined) ctx.reply.nullBulk()
     else replyString(ctx, stringOf(entry))
-    storeContent(ctx, key, entry, content)
+    overwrite(ctx, key, entry, content)
     ctx.changed()
     ctx.touched(key)
     ctx.notify('$', 'set', key)
@@ -198,7 +213,7 @@ function takePairs(args: Args, count: number): Pairs {
 
 function storePairs(ctx: CommandContext, { keys, contents }: Pairs): void {
   for (let i = 0; i < keys.length; i++) {
-    storeContent(ctx, keys[i], ctx.db.findToWrite(keys[i]), contents[i])
+    overwrite(ctx, keys[i], ctx.db.findToWrite(keys[i]), contents[i])
     ctx.touched(keys[i])
     ctx.notify('$', 'set', keys[i])
   }

@@ -60,8 +60,11 @@ export interface CommandContext {
   waitsOn?(key: string): Iterable<Wait>
   /** Databases were emptied, or would have been: clients that cache keys forget them all. */
   flushed(): void
-  /** Keyspace notification; `kind` is one letter of notify-keyspace-events ('t' stream, 'g' generic, '$' string …). */
-  notify(kind: string, event: string, key: string, db?: Database): void
+  /**
+   * Keyspace notification; `kind` is one letter of notify-keyspace-events ('t' stream, 'g' generic, '$' string …).
+   * @param subkeys the fields of a hash that the event is about
+   */
+  notify(kind: string, event: string, key: string, db?: Database, subkeys?: readonly string[]): void
 
   /** MULTI and its like, for the running session. */
   readonly transaction: Transaction

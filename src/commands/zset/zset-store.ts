@@ -2,6 +2,7 @@
 
 import { ZsetValue } from '../../types/zset/zset-value.js'
 import type { ScoredMember, ZsetLimits } from '../../types/zset/zset-value.js'
+import { notifyOverwrite } from '../shared/overwrite-events.js'
 import type { CommandContext } from '../table/context.js'
 
 /** The sorted set of a key, looked up as Redis' reading commands do. @throws ReplyError WRONGTYPE */
@@ -23,9 +24,11 @@ export function createZset(ctx: CommandContext, key: string): ZsetValue {
 
 /** Puts what a command computed behind `key`; nothing at all removes the key. Replies with the number of members. */
 export function storeMembers(ctx: CommandContext, key: string, members: readonly ScoredMember[], event: string): void {
-  const existed = ctx.db.peek(key) !== undefined
+  const before = ctx.db.peek(key)?.type
+  const existed = before !== undefined
   if (members.length > 0) {
     ctx.db.put(key, ZsetValue.of(ctx.keyspace.rows, members, zsetLimits(ctx)))
+    notifyOverwrite(ctx, key, before, 'zset')
     ctx.notify('z', event, key)
   } else if (existed) {
     ctx.db.remove(key)
