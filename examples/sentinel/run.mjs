@@ -14,7 +14,7 @@ import { fileURLToPath } from 'node:url'
 import { Redis } from 'ioredis'
 
 const JOBS = Number(process.argv[2] ?? 10_000)
-const BATCH = Math.min(100, Math.ceil(JOBS / 10))
+const BATCH = Math.min(1000, Math.ceil(JOBS / 10))
 const HOST = '127.0.0.1'
 const MILLRACE = fileURLToPath(new URL('../../dist/millrace.js', import.meta.url))
 if (!Number.isInteger(JOBS) || JOBS < 2) fail('usage: node examples/sentinel/run.mjs [JOBS], with at least 2 jobs')
@@ -50,6 +50,8 @@ console.log(`primary ${servers[0]}, replicas ${servers.slice(1).join(' ')}, sent
 
 const redis = viaSentinel()
 await redis.xgroup('CREATE', 'jobs', 'workers', '0', 'MKSTREAM')
+// The stream must remember a whole batch, for as long as it may be repeated.
+await redis.call('XCFGSET', 'jobs', 'IDMP-MAXSIZE', BATCH, 'IDMP-DURATION', 3600)
 for (const name of ['ann', 'bob', 'cat']) void work(name)
 
 let killed
@@ -66,7 +68,7 @@ for (let first = 0; first < JOBS; first += BATCH) {
   await adding
 }
 await until(async () => (await redis.scard('done')) === JOBS)
-console.log(`${JOBS} of ${JOBS} jobs done`)
+console.log(`${JOBS} of ${JOBS} jobs done, from ${await redis.xlen('jobs')} entries`)
 
 startServer(killed)
 await until(async () => (await isInSync(killed)) && (await admin.get(killed).scard('done')) === JOBS)

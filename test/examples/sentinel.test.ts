@@ -10,7 +10,14 @@ import { ROOT } from '../support/sources.js'
 t.setTimeout(600_000)
 const skip = findRedisServer() === undefined && 'needs redis-server'
 
-t.test('every job is done across a failover, and the old primary rejoins', { skip, timeout: 600_000 }, async t => {
-  const { stdout } = await promisify(execFile)(process.execPath, [join(ROOT, 'examples/sentinel/run.mjs'), '500'])
-  t.match(stdout, /killed primary[^]*Sentinel promoted[^]*500 of 500 jobs done[^]*back as a replica/)
-})
+t.test(
+  'every job is added once and done across a failover, and the old primary rejoins',
+  { skip, timeout: 600_000 },
+  async t => {
+    const { stdout } = await promisify(execFile)(process.execPath, [join(ROOT, 'examples/sentinel/run.mjs'), '1500'])
+    t.match(
+      stdout,
+      /killed primary[^]*Sentinel promoted[^]*1500 of 1500 jobs done, from 1500 entries[^]*back as a replica/,
+    )
+  },
+)

@@ -5,9 +5,9 @@ import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
 import { GROUP_OPTIONS, policyArguments, statusOf, STREAM_OPTIONS } from './policies.js'
-import type { GroupPolicy, GroupStatus, StreamPolicy, StreamStatus } from './policies.js'
+import type { GroupPolicy, GroupStatus, IdempotenceWindow, StreamPolicy, StreamStatus } from './policies.js'
 
-export type { GroupPolicy, GroupStatus, RedisClient, StreamPolicy, StreamStatus }
+export type { GroupPolicy, GroupStatus, IdempotenceWindow, RedisClient, StreamPolicy, StreamStatus }
 
 /** A delay, or a time as a Date or in Unix ms. */
 export type DueTime = { inMs: number; at?: never } | { at: Date | number; inMs?: never }
@@ -20,8 +20,12 @@ export interface ScheduledEntry {
 
 export type NackOptions = { mode?: 'fail' | 'silent'; delayMs?: number } | { mode: 'fatal'; delayMs?: never }
 
-/** Options that are left out stay as they are; `null` clears one. */
-export async function setStreamPolicy(redis: RedisClient, key: string, policy: Partial<StreamPolicy>): Promise<void> {
+/** Options that are left out stay as they are; `null` clears one, except those of the window. */
+export async function setStreamPolicy(
+  redis: RedisClient,
+  key: string,
+  policy: Partial<StreamPolicy & IdempotenceWindow>,
+): Promise<void> {
   await Connection.borrow(redis).textWithKey('XCFGSET', key, policyArguments(policy, STREAM_OPTIONS))
 }
 

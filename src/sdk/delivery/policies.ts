@@ -14,9 +14,15 @@ export interface StreamPolicy {
   fsync: 'always' | null
 }
 
-export interface StreamStatus extends StreamPolicy {
+/** How far back `XADD … IDMP` recognizes a resend. A change makes the stream forget the IDs that it knows. */
+export interface IdempotenceWindow {
+  /** Seconds. */
   idmpDuration: number
+  /** IDs per producer: at least as many as it sends without a reply. */
   idmpMaxsize: number
+}
+
+export interface StreamStatus extends StreamPolicy, IdempotenceWindow {
   bytes: number
   backlog: number
   slowestGroup: string | null
@@ -59,13 +65,15 @@ export interface GroupStatus extends GroupPolicy {
   consumersExpired: number
 }
 
-export const STREAM_OPTIONS: readonly (keyof StreamPolicy)[] = [
+export const STREAM_OPTIONS: readonly (keyof (StreamPolicy & IdempotenceWindow))[] = [
   'maxAgeMs',
   'maxLen',
   'maxBytes',
   'drop',
   'maxBacklog',
   'fsync',
+  'idmpDuration',
+  'idmpMaxsize',
 ]
 export const GROUP_OPTIONS: readonly (keyof GroupPolicy)[] = [
   'ackWaitMs',
@@ -79,11 +87,14 @@ export const GROUP_OPTIONS: readonly (keyof GroupPolicy)[] = [
 ]
 
 function keywordOf(option: string): string {
-  return option.replace(/Ms$/, '').toUpperCase()
+  return option.replace(/Ms$/, '').replace(/^idmp/, 'idmp-').toUpperCase()
 }
 
 /** @throws UsageError */
-export function policyArguments(policy: Partial<StreamPolicy & GroupPolicy>, options: readonly string[]): Argument[] {
+export function policyArguments(
+  policy: Partial<StreamPolicy & IdempotenceWindow & GroupPolicy>,
+  options: readonly string[],
+): Argument[] {
   return Object.entries(policy).flatMap(([option, value]) => {
     if (!options.includes(option)) throw new UsageError(`unknown option '${option}'; expected ${options.join(', ')}`)
     if (value === undefined) return []
