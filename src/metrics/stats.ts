@@ -1,14 +1,25 @@
 // Counters of INFO. Plain numbers, changed in place by the executor and the connections; CONFIG RESETSTAT clears them.
 // Redis' names stand in commands/info.
 
-import type { CommandStat, Stats } from '../commands/table/server.js'
+import { performance } from 'node:perf_hooks'
+import type { CommandStat, RateName, Stats } from '../commands/table/server.js'
 import { LatencyHistogram } from './latency-histogram.js'
+import { Rates } from './rates.js'
 
 export class ServerStats implements Stats {
   connectionsReceived = 0
   commandsProcessed = 0
   netInputBytes = 0
   netOutputBytes = 0
+  netReads = 0
+  netWrites = 0
+  netRequests = 0
+  netBatches = 0
+  queryLimitDisconnections = 0
+  outputLimitDisconnections = 0
+  cycleExpiredKeys = 0
+  cycleExpiredFields = 0
+  expireCycleMs = 0
   rejectedConnections = 0
   expiredKeys = 0
   expiredFields = 0
@@ -21,6 +32,15 @@ export class ServerStats implements Stats {
   /** Counters of INFO delivery. */
   readonly delivery = new Map<string, number>()
   readonly errors = new Map<string, number>()
+  readonly rates = new Rates<RateName>(() => ({
+    commands: this.commandsProcessed,
+    inputBytes: this.netInputBytes,
+    outputBytes: this.netOutputBytes,
+    loopCycles: this.loopCycles,
+    loopUs: this.loopUs,
+  }))
+  #loopCyclesAtReset = 0
+  #loopUsAtReset = 0
   /** As `commands`, by TableRow.index, so that the hot path hashes no name. */
   #byIndex: (RowStat | undefined)[] = []
   /** Look-ups are counted where they happen, in the keyspace. */
@@ -31,6 +51,15 @@ export class ServerStats implements Stats {
   }
   get keyspaceMisses(): number {
     return this.#lookups.misses
+  }
+
+  /** 0 before Node 20.18. */
+  get loopCycles(): number {
+    const timing = performance.nodeTiming as { uvMetricsInfo?: { loopCount: number } }
+    return (timing.uvMetricsInfo?.loopCount ?? 0) - this.#loopCyclesAtReset
+  }
+  get loopUs(): number {
+    return Math.round(performance.eventLoopUtilization().active * 1000) - this.#loopUsAtReset
   }
 
   countLookupsOf(lookups: { hits: number; misses: number }): void {
@@ -63,6 +92,15 @@ export class ServerStats implements Stats {
     this.commandsProcessed = 0
     this.netInputBytes = 0
     this.netOutputBytes = 0
+    this.netReads = 0
+    this.netWrites = 0
+    this.netRequests = 0
+    this.netBatches = 0
+    this.queryLimitDisconnections = 0
+    this.outputLimitDisconnections = 0
+    this.cycleExpiredKeys = 0
+    this.cycleExpiredFields = 0
+    this.expireCycleMs = 0
     this.rejectedConnections = 0
     this.expiredKeys = 0
     this.expiredFields = 0
@@ -77,6 +115,9 @@ export class ServerStats implements Stats {
     this.errors.clear()
     this.delivery.clear()
     this.#byIndex = []
+    this.#loopCyclesAtReset += this.loopCycles
+    this.#loopUsAtReset += this.loopUs
+    this.rates.reset()
   }
 }
 
@@ -87,5 +128,14 @@ export class RowStat implements CommandStat {
   usec = 0
   rejectedCalls = 0
   failedCalls = 0
+  slowCalls = 0
+  slowUsec = 0
+  slowUsecMax = 0
   readonly histogram = new LatencyHistogram()
+
+  countSlow(us: number): void {
+    this.slowCalls++
+    this.slowUsec += us
+    this.slowUsecMax = Math.max(this.slowUsecMax, us)
+  }
 }

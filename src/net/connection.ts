@@ -7,6 +7,7 @@
 
 import { constants } from 'node:os'
 import { isAllocationFailure } from '../base/allocation.js'
+import type { Traffic } from '../commands/table/server.js'
 import type { ClientHandler, ParserLimits, Transport } from '../exec/clients/transport.js'
 import { Watch, type Reactor, type SocketUser } from '../native/reactor.js'
 import { receiveNow } from '../native/socket-now.js'
@@ -20,6 +21,11 @@ import { OutputQueue } from './output-queue.js'
 export interface NetCounters {
   netInputBytes: number
   netOutputBytes: number
+  netReads: number
+  netWrites: number
+  netRequests: number
+  netBatches: number
+  queryLimitDisconnections: number
   connectionsReceived: number
   rejectedConnections: number
 }
@@ -51,6 +57,7 @@ export class Connection implements Transport, SocketUser, Sender {
   /** Second of the host in which something was last received or sent. */
   lastActiveSecond: number
   closed = false
+  readonly traffic: Traffic = { inputBytes: 0, outputBytes: 0, reads: 0, requests: 0, batches: 0 }
 
   readonly #host: ConnectionHost
   readonly #parser: RequestParser
@@ -110,11 +117,18 @@ export class Connection implements Transport, SocketUser, Sender {
 
   send(chunks: Buffer[]): void {
     if (this.#slot < 0 || this.#endsAfterSend || chunks.length === 0) return
-    this.lastActiveSecond = this.#host.second
     let bytes = 0
     for (let i = 0; i < chunks.length; i++) bytes += chunks[i].length
-    this.#host.counters.netOutputBytes += bytes
+    this.#countOutput(bytes)
     this.#queue(chunks, bytes)
+  }
+
+  #countOutput(bytes: number): void {
+    const { counters, second } = this.#host
+    this.lastActiveSecond = second
+    this.traffic.outputBytes += bytes
+    counters.netOutputBytes += bytes
+    counters.netWrites++
   }
 
   #queue(chunks: Buffer[], bytes: number): void {
@@ -127,8 +141,7 @@ export class Connection implements Transport, SocketUser, Sender {
     if (this.#slot < 0 || this.#endsAfterSend || this.#output.bytes > 0) return 0
     // What is wrong, send() meets as well.
     const sent = post(this, bytes, view, from, to) ? to - from : Math.max(sendRange(this.fd, bytes, from, to), 0)
-    this.lastActiveSecond = this.#host.second
-    this.#host.counters.netOutputBytes += sent
+    this.#countOutput(sent)
     return sent
   }
 
@@ -198,7 +211,11 @@ export class Connection implements Transport, SocketUser, Sender {
   received(bytes: Buffer, from: number, to: number): void {
     if (this.#ending) return
     this.lastActiveSecond = this.#host.second
-    this.#host.counters.netInputBytes += to - from
+    const { counters } = this.#host
+    counters.netInputBytes += to - from
+    counters.netReads++
+    this.traffic.inputBytes += to - from
+    this.traffic.reads++
     try {
       this.#parser.feed(bytes, from, to)
     } catch (error) {
@@ -211,8 +228,10 @@ export class Connection implements Transport, SocketUser, Sender {
       return this.#noMemory(error)
     }
     const buffered = this.#parser.bufferedBytes
-    if (buffered > this.#queryBytesMax) this.destroy()
-    else if (buffered > 0) this.#handler.onPartialInput?.()
+    if (buffered > this.#queryBytesMax) {
+      counters.queryLimitDisconnections++
+      this.destroy()
+    } else if (buffered > 0) this.#handler.onPartialInput?.()
   }
 
   /** For what it has sent there is no room: this client goes, the others stay. */
@@ -237,13 +256,20 @@ export class Connection implements Transport, SocketUser, Sender {
     if (this.#parsing) return
     this.#parsing = true
     const parser = this.#parser
+    const { traffic } = this
+    const before = traffic.requests
     while (!this.#stopped && !this.#ending) {
       const request = this.#nextRequest()
       if (request === undefined) break
+      if (traffic.requests++ === before) traffic.batches++
       this.#resumed = false
       if (this.#handler.onRequest(request) === 'stop') this.#stopped = !this.#resumed
     }
     this.#parsing = false
+    if (traffic.requests > before) {
+      this.#host.counters.netRequests += traffic.requests - before
+      this.#host.counters.netBatches++
+    }
     if (parser.fault !== undefined && !this.#stopped && !this.#ending) {
       this.#ending = true
       this.#watch()

@@ -61,6 +61,7 @@ export class MemoryControl {
   readonly #packing: PackingCycle
   readonly #idle: IdleMemory
   readonly #breakdown: MemoryBreakdown
+  #peak = { bytes: -1, atMs: 0 }
 
   constructor(host: MemoryControlHost) {
     this.#host = host
@@ -202,11 +203,20 @@ export class MemoryControl {
     return maxmemory === 0 ? bytes : Math.min(bytes, Math.ceil(maxmemory / 2))
   }
 
+  /** Dates the peak of used memory, if there is a new one. */
+  notePeak(): void {
+    const bytes = this.guard.peakBytes
+    if (bytes !== this.#peak.bytes) this.#peak = { bytes, atMs: this.#host.clock.nowMs() }
+  }
+
   infoFields(): Record<string, number> {
     const { guard } = this
+    const { usedBytes } = guard
+    this.notePeak()
     return {
-      used_memory: guard.usedBytes,
+      used_memory: usedBytes,
       used_memory_peak: guard.peakBytes,
+      used_memory_peak_time: Math.floor(this.#peak.atMs / 1000),
       total_eviction_exceeded_time: guard.exceededTotalMs,
       current_eviction_exceeded_time: guard.exceededNowMs,
     }

@@ -167,7 +167,10 @@ export class MillraceServer implements Server {
       onStoreDisabled: reason => this.#shutdown.storeDisabled(reason),
       executor: () => this.#executor,
     })
-    this.#outputLimits = new OutputLimits(values.clientOutputBufferLimit, message => log.warning(message))
+    this.#outputLimits = new OutputLimits(values.clientOutputBufferLimit, message => {
+      this.stats.outputLimitDisconnections++
+      log.warning(message)
+    })
     this.#damages = new Damages(this.table, log, what => this.#dataset.integrity.report(what))
     this.#executor = this.#newExecutor()
     const parts = this.#replicationParts()
@@ -219,6 +222,9 @@ export class MillraceServer implements Server {
   }
   get blockedKeyCount(): number {
     return this.#executor.runner.blocked.keyCount
+  }
+  get watchedKeyCount(): number {
+    return this.#executor.runner.watched.size
   }
 
   infoFields(): Readonly<Record<string, string | number>> {
@@ -377,13 +383,25 @@ export class MillraceServer implements Server {
 
   #newExpireCycle(): ExpireCycle {
     const executor = this.#executor
+    const { stats } = this
     const cycle = new ExpireCycle({
       clock: this.clock,
       keyspace: () => this.#dataset.keyspace,
-      background: work => executor.runner.background(work),
+      background: work => {
+        const { expiredKeys, expiredFields } = stats
+        executor.runner.background(work)
+        stats.cycleExpiredKeys += stats.expiredKeys - expiredKeys
+        stats.cycleExpiredFields += stats.expiredFields - expiredFields
+      },
       congested: () => this.#dataset.store.congested || executor.held || executor.loading,
       mayExpire: () => this.activeExpire && this.#mayWrite && !this.replication.holdsExpiry,
-      took: ms => this.#took('expire-cycle', ms),
+      took: ms => {
+        this.#took('expire-cycle', ms)
+        stats.expireCycleMs += ms
+        // Sampled here, because another timer would wake an idle server more often.
+        stats.rates.sample(this.clock.monotonicUs())
+        this.#memory.notePeak()
+      },
     })
     cycle.roundsPerSecond = this.config.values.hz
     cycle.effort = this.config.values.activeExpireEffort

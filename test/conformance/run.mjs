@@ -42,6 +42,8 @@ async function startServer(dir) {
   const args = [join(root, 'dist/millrace.js'), '--port', '0', '--dir', dir, '--enable-debug-command', 'local']
   // The suite asks for Redis' null where a lag cannot be estimated.
   args.push('--stream-exact-lag', 'no')
+  // It also counts the fields of XINFO STREAM.
+  args.push('--reported-redis-version', '7.2.4')
   if (process.env.PACKED_BOUND) args.push('--packed-max-bytes', process.env.PACKED_BOUND)
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   let text = ''

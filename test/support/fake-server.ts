@@ -134,6 +134,7 @@ export class FakeServer {
       loading: false,
       blockedCount: 2,
       blockedKeyCount: 1,
+      watchedKeyCount: 0,
       longReplies: { count: 0, started: 0, pinnedBytes: 0 },
       activeExpire: true,
       sessions: () => [me, ...others],

@@ -11,7 +11,7 @@ import type { TableRow } from '../table/table.js'
 export type AclContext = 'toplevel' | 'multi' | 'lua'
 
 export interface AclLogEntry {
-  readonly reason: 'command' | 'key' | 'channel' | 'auth'
+  readonly reason: 'command' | 'key' | 'channel' | 'auth' | 'tls-cert'
   readonly context: AclContext
   /** The command, key or channel; for 'auth' the command that gave the password. */
   readonly object: string
@@ -35,6 +35,8 @@ export interface CountedDenial {
 }
 
 export class AclLog {
+  /** For INFO. ACL LOG RESET leaves them alone. */
+  denials = noDenials()
   /** Newest first. */
   #entries: CountedDenial[] = []
   #nextId = 0
@@ -49,6 +51,7 @@ export class AclLog {
   }
 
   add(entry: AclLogEntry): void {
+    this.denials[entry.reason]++
     const same = this.#entries.slice(0, LOOKED_AT_MAX).findIndex(each => isSame(each.entry, entry))
     const before = same < 0 ? undefined : this.#entries.splice(same, 1)[0]
     if (before === undefined) this.#entries.unshift({ entry, count: 1, id: this.#nextId++, createdMs: entry.atMs })
@@ -60,6 +63,14 @@ export class AclLog {
   reset(): void {
     this.#entries = []
   }
+
+  resetStats(): void {
+    this.denials = noDenials()
+  }
+}
+
+function noDenials(): Record<AclLogEntry['reason'], number> {
+  return { command: 0, key: 0, channel: 0, auth: 0, 'tls-cert': 0 }
 }
 
 function isSame(a: AclLogEntry, b: AclLogEntry): boolean {

@@ -66,8 +66,6 @@ export class AclSelector {
   #startsFromAll = false
   /** Whether each command or category is allowed, in the order of the rules. */
   #rules = new Map<string, boolean>()
-  /** A rule names a command that this server lacks. Any later rule may overrule it, so none is redundant. */
-  #hasForeignRules = false
 
   constructor(catalog: AclCatalog, allChannels: boolean) {
     this.#catalog = catalog
@@ -84,7 +82,6 @@ export class AclSelector {
     copy.#keys = new Map(this.#keys)
     copy.#channels = new Set(this.#channels)
     copy.#startsFromAll = this.#startsFromAll
-    copy.#hasForeignRules = this.#hasForeignRules
     copy.#rules = new Map(this.#rules)
     return copy
   }
@@ -248,7 +245,6 @@ export class AclSelector {
     this.#startsFromAll = allow
     this.#firstArguments.clear()
     this.#rules.clear()
-    this.#hasForeignRules = false
   }
 
   #isForeign(name: string): boolean {
@@ -261,58 +257,46 @@ export class AclSelector {
 
   /** Kept for ACL SAVE, so that the rule holds wherever the command exists. */
   #foreign(name: string, allow: boolean): void {
-    this.#hasForeignRules = true
     this.#note(name.toLowerCase(), allow)
   }
 
   #category(name: string, allow: boolean): void {
     const rows = this.#catalog.category(name)
     if (rows === undefined) throw new AclFault(aclFaults.unknown)
-    const changed = this.#setRows(rows, allow)
-    // A category that is empty in this version need not be so in the next.
-    if (changed || (rows.length === 0 && allow !== this.#startsFromAll)) this.#note(`@${name.toLowerCase()}`, allow)
+    this.#setRows(`@${name.toLowerCase()}`, rows, allow)
   }
 
   #allow(name: string): void {
     const bar = name.lastIndexOf('|')
     const row = this.#catalog.row(bar < 0 ? name : name.slice(0, bar))
     if (row === undefined) throw new AclFault(aclFaults.unknown)
-    if (bar < 0) {
-      if (this.#setRows(this.#catalog.family(row), true)) this.#note(row.name, true)
-      return
-    }
+    if (bar < 0) return this.#setRows(row.name, this.#catalog.family(row), true)
     const sub = name.slice(bar + 1)
     if (row.argsAt > 1) throw new AclFault(aclFaults.subcommand)
     if (sub === '') throw new AclFault(aclFaults.syntax)
     if (row.children !== undefined) {
       const child = this.#catalog.row(name)
       if (child === undefined) throw new AclFault(aclFaults.unknown)
-      if (this.#setRows([child], true)) this.#note(child.name, true)
-    } else if (this.#allowed[row.index] === 0) {
-      const words = this.#firstArguments.get(row.index) ?? new Set<string>()
-      if (words.has(lowerAscii(sub))) return
-      words.add(lowerAscii(sub))
-      this.#firstArguments.set(row.index, words)
-      this.#note(`${row.name}|${sub}`, true)
+      return this.#setRows(child.name, [child], true)
     }
+    const words = this.#firstArguments.get(row.index) ?? new Set<string>()
+    this.#firstArguments.set(row.index, words.add(lowerAscii(sub)))
+    this.#note(`${row.name}|${lowerAscii(sub)}`, true)
   }
 
   #deny(name: string): void {
     const row = this.#catalog.row(name)
     if (row === undefined) throw new AclFault(aclFaults.unknown)
-    if (this.#setRows(this.#catalog.family(row), false)) this.#note(row.name, false)
+    this.#setRows(row.name, this.#catalog.family(row), false)
   }
 
-  /** Returns whether the rule may have changed anything. */
-  #setRows(rows: readonly TableRow[], allow: boolean): boolean {
-    let changed = false
+  #setRows(about: string, rows: readonly TableRow[], allow: boolean): void {
     for (const { index } of rows) {
-      if ((this.#allowed[index] === 1) !== allow || this.#firstArguments.delete(index)) changed = true
       this.#firstArguments.delete(index)
       this.#allowed[index] = allow ? 1 : 0
     }
-    if (changed && !allow) this.allCommands = false
-    return changed || this.#hasForeignRules
+    if (rows.length > 0 && !allow) this.allCommands = false
+    this.#note(about, allow)
   }
 
   #note(about: string, allow: boolean): void {

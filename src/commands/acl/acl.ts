@@ -21,6 +21,7 @@ import type { Session } from '../table/server.js'
 import { defineCommand, Flag } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
+const ALL_NODES = ['request_policy:all_nodes', 'response_policy:all_succeeded']
 const OPEN = Flag.NoScript | Flag.Loading | Flag.Stale
 const ADMIN = OPEN | Flag.Admin
 const COMMON = { categories: [], keys: [], group: 'server' } as const
@@ -271,6 +272,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   defineCommand({
     ...COMMON,
     name: 'acl|deluser',
+    tips: ALL_NODES,
     arity: -3,
     flags: ADMIN,
     since: '6.0.0',
@@ -357,6 +359,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   defineCommand({
     ...COMMON,
     name: 'acl|save',
+    tips: ALL_NODES,
     arity: 2,
     flags: ADMIN,
     since: '6.0.0',
@@ -368,6 +371,7 @@ const subcommands: readonly CommandSpec<never>[] = [
   defineCommand({
     ...COMMON,
     name: 'acl|setuser',
+    tips: ALL_NODES,
     arity: -3,
     flags: ADMIN,
     since: '6.0.0',

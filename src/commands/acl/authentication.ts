@@ -47,11 +47,17 @@ function authenticate(ctx: CommandContext, { user, password }: Credentials): voi
 }
 
 /** Logs a new client in as the first enabled user that its verified certificate names, if there is one. */
-export function authenticateByCertificate({ users }: Server, session: Session, names: readonly string[]): void {
+export function authenticateByCertificate(server: Server, session: Session, names: readonly string[]): void {
+  const { users, clock } = server
   const account = names.map(name => users.get(name)).find(user => user?.enabled)
-  if (account === undefined) return
-  session.account = account
-  session.authenticated = true
+  if (account !== undefined) {
+    session.account = account
+    session.authenticated = true
+  } else if (names.length > 0) {
+    const [username] = names
+    const clientInfo = clientLine(server, session, 0)
+    users.log.add({ reason: 'tls-cert', context: 'toplevel', object: '', username, clientInfo, atMs: clock.nowMs() })
+  }
 }
 
 /** @throws ReplyError when the name could not stand in a line of CLIENT LIST. */

@@ -14,6 +14,8 @@ import { helpRow } from '../shared/help.js'
 import { defineCommand } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 
+const ALL_NODES = ['request_policy:all_nodes', 'response_policy:all_succeeded']
+
 const nothing = (): undefined => undefined
 
 function onOff(args: Args): boolean {
@@ -55,11 +57,14 @@ function sizeOf(request: Request): number {
   return request.to - request.from
 }
 
+function tooManyArguments({ request }: Args): ReplyError {
+  return new ReplyError(
+    `ERR unknown subcommand or wrong number of arguments for '${request.text(1)}'. Try CLIENT HELP.`,
+  )
+}
+
 function parsePause(args: Args): { timeoutMs: number; mode: 'write' | 'all' } {
-  if (args.remaining > 2) {
-    const given = args.request.text(1)
-    throw new ReplyError(`ERR unknown subcommand or wrong number of arguments for '${given}'. Try CLIENT HELP.`)
-  }
+  if (args.remaining > 2) throw tooManyArguments(args)
   const timeoutMs = args.integer('ERR timeout is not an integer or out of range')
   if (timeoutMs < 0) throw new ReplyError('ERR timeout is negative')
   if (args.remaining === 0 || args.take('ALL')) return { timeoutMs, mode: 'all' }
@@ -68,7 +73,7 @@ function parsePause(args: Args): { timeoutMs: number; mode: 'write' | 'all' } {
 }
 
 function parseUnblock(args: Args): { id: number; how: 'timeout' | 'error' } {
-  if (args.remaining > 2) throw new ReplyError(replyErrors.syntax)
+  if (args.remaining > 2) throw tooManyArguments(args)
   const id = args.integer()
   if (args.remaining === 0 || args.take('TIMEOUT')) return { id, how: 'timeout' }
   if (args.take('ERROR')) return { id, how: 'error' }
@@ -149,6 +154,7 @@ const rows: readonly CommandSpec<never>[] = [
     arity: 3,
     since: '2.6.9',
     summary: 'Names the connection; an empty name clears it.',
+    tips: ALL_NODES,
     parse(args) {
       const name = args.text()
       checkName(name)
@@ -163,6 +169,7 @@ const rows: readonly CommandSpec<never>[] = [
     arity: 4,
     since: '7.2.0',
     summary: 'Notes name or version of the client library for CLIENT LIST.',
+    tips: ALL_NODES,
     parse: parseSetInfo,
     run({ reply, session }, { library, value }) {
       if (library === 'lib-name') session.libName = value

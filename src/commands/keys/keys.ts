@@ -144,7 +144,7 @@ const randomkey = defineCommand({
   since: '1.0.0',
   summary: 'A key of the selected database, each with the same chance.',
   complexity: 'O(1)',
-  tips: ['request_policy:all_shards', 'nondeterministic_output'],
+  tips: ['request_policy:all_shards', 'response_policy:special', 'nondeterministic_output'],
   parse: () => undefined,
   run(ctx) {
     const entry = ctx.db.random(() => randomInt(RANDOM_RANGE) / RANDOM_RANGE)

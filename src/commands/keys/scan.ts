@@ -72,7 +72,7 @@ const scan = defineCommand({
   since: '2.8.0',
   summary: 'Iterates over the keys of the selected database a few at a time.',
   complexity: 'O(1) for each call, O(N) for a whole pass',
-  tips: ['nondeterministic_output', 'request_policy:special'],
+  tips: ['nondeterministic_output', 'request_policy:special', 'response_policy:special'],
   parse(args: Args) {
     const cursor = parseCursor(args.text())
     return { cursor, ...parseScanOptions(args, 'TYPE') }

@@ -141,6 +141,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     run({ reply, server }) {
       server.stats.reset()
       server.replication.resetStats()
+      server.users.log.resetStats()
       server.loopDelay?.reset()
       reply.ok()
     },

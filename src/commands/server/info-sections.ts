@@ -1,16 +1,19 @@
 // The sections of INFO: Redis' field names, in its order, with what is true here. Fields of things that do not exist
 // here (forks, defragmentation) keep the value that tools take for "none".
 
+import { readFileSync } from 'node:fs'
 import { arch, release, totalmem, type as systemName } from 'node:os'
 import { MILLRACE_VERSION } from '../../base/version.js'
 import { clientCounts } from './info-clients.js'
 import { humanBytes, memoryFigures } from './memory-figures.js'
 import { systemdSocket } from '../../config/supervision.js'
-import type { Server } from '../table/server.js'
+import type { CommandStat, Server } from '../table/server.js'
 
 export type Fields = Record<string, string | number>
 
 const DAY_S = 86400
+/** The unit of processor times in /proc. */
+const CLOCK_TICK_US = 10_000
 /** Redis' clock of access times: seconds in 24 bits. */
 const LRU_CLOCK_MASK = 0xffffff
 
@@ -44,6 +47,18 @@ export function serverFields(server: Server): Fields {
     executable: process.argv[1] ?? process.execPath,
     config_file: config.file ?? '',
     io_threads_active: 0,
+    ...listenerFields(server),
+  }
+}
+
+/** Numbered by transport, as in Redis. */
+function listenerFields({ config, tcpPort }: Server): Fields {
+  const { bind, port, tlsPort, unixsocket } = config.values
+  const addresses = bind.map(address => `,bind=${address}`).join('')
+  return {
+    ...(bind.length > 0 && (port !== 0 || tlsPort === 0) && { listener0: `name=tcp${addresses},port=${tcpPort}` }),
+    ...(unixsocket !== '' && { listener1: `name=unix,bind=${unixsocket}` }),
+    ...(bind.length > 0 && tlsPort !== 0 && { listener2: `name=tls${addresses},port=${tlsPort}` }),
   }
 }
 
@@ -57,8 +72,13 @@ export function clientsFields(server: Server): Fields {
     client_recent_max_output_buffer: counts.outputBytesMax,
     blocked_clients: server.blockedCount,
     tracking_clients: server.tracking.clientCount,
-    clients_in_timeout_table: server.blockedCount,
+    pubsub_clients: counts.subscribers,
+    watching_clients: counts.watching,
+    clients_in_timeout_table: counts.timed,
+    active_clients: counts.active,
+    total_watched_keys: server.watchedKeyCount,
     total_blocking_keys: server.blockedKeyCount,
+    total_blocking_keys_on_nokey: counts.groupReadKeys,
     long_replies_running: server.longReplies.count,
     long_replies_started: server.longReplies.started,
     long_replies_pinned_bytes: server.longReplies.pinnedBytes,
@@ -77,6 +97,7 @@ export function memoryFields(server: Server): Fields {
     used_memory_rss_human: humanBytes(rss),
     used_memory_peak: peak,
     used_memory_peak_human: humanBytes(peak),
+    used_memory_peak_time: 0,
     used_memory_peak_perc: percent(used, peak),
     used_memory_overhead: stats['overhead.total'],
     used_memory_startup: startup,
@@ -85,6 +106,7 @@ export function memoryFields(server: Server): Fields {
     allocator_allocated: stats['allocator.allocated'],
     allocator_active: stats['allocator.active'],
     allocator_resident: stats['allocator.resident'],
+    allocator_muzzy: 0,
     total_system_memory: totalmem(),
     total_system_memory_human: humanBytes(totalmem()),
     used_memory_lua: 0,
@@ -114,11 +136,18 @@ export function memoryFields(server: Server): Fields {
     mem_not_counted_for_evict: 0,
     mem_replication_backlog: 0,
     mem_total_replication_buffers: 0,
+    mem_replica_full_sync_buffer: 0,
     mem_clients_slaves: 0,
     mem_clients_normal: stats['clients.normal'],
+    mem_clients_normal_shared: 0,
+    mem_clients_normal_unshared: stats['clients.normal.unshared'],
+    mem_cluster_slot_migration_output_buffer: 0,
+    mem_cluster_slot_migration_input_buffer: 0,
+    mem_cluster_slot_migration_input_buffer_peak: 0,
     mem_cluster_links: server.cluster?.relay.links.reduce((sum, link) => sum + link.queuedBytes, 0) ?? 0,
     mem_aof_buffer: 0,
     mem_allocator: 'v8',
+    mem_overhead_db_hashtable_rehashing: 0,
     active_defrag_running: 0,
     lazyfree_pending_objects: server.keyspace.lazyFreePending,
     lazyfreed_objects: 0,
@@ -129,6 +158,7 @@ export function memoryFields(server: Server): Fields {
 export function persistenceFields(server: Server): Fields {
   const { durability, loading } = server
   const seconds = durability.lastCheckpointSeconds
+  const { fileBytes, journalBytes } = durability.figures()
   return {
     loading: loading ? 1 : 0,
     async_loading: 0,
@@ -145,6 +175,7 @@ export function persistenceFields(server: Server): Fields {
     rdb_last_bgsave_time_sec: Math.round(seconds),
     rdb_current_bgsave_time_sec: -1,
     rdb_saves: 0,
+    rdb_saves_consecutive_failures: 0,
     rdb_last_cow_size: 0,
     rdb_last_load_keys_expired: 0,
     rdb_last_load_keys_loaded: 0,
@@ -160,6 +191,12 @@ export function persistenceFields(server: Server): Fields {
     aof_last_cow_size: 0,
     module_fork_in_progress: 0,
     module_fork_last_cow_size: 0,
+    aof_current_size: fileBytes + journalBytes,
+    aof_base_size: fileBytes,
+    aof_pending_rewrite: 0,
+    aof_buffer_length: 0,
+    aof_pending_bio_fsync: 0,
+    aof_delayed_fsync: 0,
     ...server.loadingFields?.(),
   }
 }
@@ -199,18 +236,25 @@ export function capacityFields({ memory, durability }: Server): Fields {
   }
 }
 
+/** One thread serves all clients. */
+export function threadsFields(server: Server): Fields {
+  const { netReads, netWrites } = server.stats
+  return { io_thread_0: `clients=${Array.from(server.sessions()).length},reads=${netReads},writes=${netWrites}` }
+}
+
 export function statsFields(server: Server): Fields {
   const { stats } = server
+  const { rates } = stats
   return {
     total_connections_received: stats.connectionsReceived,
     total_commands_processed: stats.commandsProcessed,
-    instantaneous_ops_per_sec: 0,
+    instantaneous_ops_per_sec: Math.round(rates.perSecond('commands')),
     total_net_input_bytes: stats.netInputBytes,
     total_net_output_bytes: stats.netOutputBytes,
     total_net_repl_input_bytes: 0,
     total_net_repl_output_bytes: 0,
-    instantaneous_input_kbps: '0.00',
-    instantaneous_output_kbps: '0.00',
+    instantaneous_input_kbps: (rates.perSecond('inputBytes') / 1024).toFixed(2),
+    instantaneous_output_kbps: (rates.perSecond('outputBytes') / 1024).toFixed(2),
     instantaneous_input_repl_kbps: '0.00',
     instantaneous_output_repl_kbps: '0.00',
     rejected_connections: stats.rejectedConnections,
@@ -218,10 +262,12 @@ export function statsFields(server: Server): Fields {
     sync_partial_ok: 0,
     sync_partial_err: 0,
     expired_keys: stats.expiredKeys,
+    expired_keys_active: stats.cycleExpiredKeys,
     expired_subkeys: stats.expiredFields,
+    expired_subkeys_active: stats.cycleExpiredFields,
     expired_stale_perc: '0.00',
     expired_time_cap_reached_count: 0,
-    expire_cycle_cpu_milliseconds: 0,
+    expire_cycle_cpu_milliseconds: Math.floor(stats.expireCycleMs),
     evicted_keys: stats.evictedKeys,
     evicted_clients: stats.evictedClients,
     evicted_scripts: 0,
@@ -248,13 +294,53 @@ export function statsFields(server: Server): Fields {
     unexpected_error_replies: stats.unexpectedErrorReplies,
     total_error_replies: stats.totalErrorReplies,
     dump_payload_sanitizations: 0,
-    total_reads_processed: 0,
-    total_writes_processed: 0,
+    total_reads_processed: stats.netReads,
+    total_writes_processed: stats.netWrites,
     io_threaded_reads_processed: 0,
     io_threaded_writes_processed: 0,
+    io_threaded_total_prefetch_batches: 0,
+    io_threaded_total_prefetch_entries: 0,
+    client_query_buffer_limit_disconnections: stats.queryLimitDisconnections,
+    client_output_buffer_limit_disconnections: stats.outputLimitDisconnections,
     reply_buffer_shrinks: 0,
     reply_buffer_expands: 0,
+    ...workFields(server),
+    ...denialFields(server),
     ...loopFields(server),
+  }
+}
+
+function workFields({ stats }: Server): Fields {
+  const commands = [...stats.commands.values()]
+  const sum = (name: keyof CommandStat): number => commands.reduce((total, stat) => total + stat[name], 0)
+  const slowestUs = commands.reduce((max, stat) => Math.max(max, stat.slowUsecMax), 0)
+  const cycleRate = stats.rates.perSecond('loopCycles')
+  return {
+    eventloop_cycles: stats.loopCycles,
+    eventloop_duration_sum: stats.loopUs,
+    eventloop_duration_cmd_sum: Math.round(sum('usec')),
+    instantaneous_eventloop_cycles_per_sec: Math.round(cycleRate),
+    instantaneous_eventloop_duration_usec:
+      cycleRate === 0 ? 0 : Math.round(stats.rates.perSecond('loopUs') / cycleRate),
+    eventloop_cycles_with_clients_processing: 0,
+    total_client_processing_events: stats.netReads,
+    avg_pipeline_length_sum: stats.netRequests,
+    avg_pipeline_length_cnt: stats.netBatches,
+    avg_pipeline_length: (stats.netRequests / Math.max(stats.netBatches, 1)).toFixed(2),
+    slowlog_commands_count: sum('slowCalls'),
+    slowlog_commands_time_ms_max: (slowestUs / 1000).toFixed(2),
+    slowlog_commands_time_ms_sum: (sum('slowUsec') / 1000).toFixed(2),
+  }
+}
+
+function denialFields({ users }: Server): Fields {
+  const { denials } = users.log
+  return {
+    acl_access_denied_auth: denials.auth,
+    acl_access_denied_cmd: denials.command,
+    acl_access_denied_key: denials.key,
+    acl_access_denied_channel: denials.channel,
+    acl_access_denied_tls_cert: denials['tls-cert'],
   }
 }
 
@@ -282,11 +368,29 @@ export function replicationFields(server: Server): Fields {
 
 export function cpuFields(): Fields {
   const { user, system } = process.cpuUsage()
+  const thread = threadCpuUsage()
   const seconds = (us: number) => (us / 1e6).toFixed(6)
   return {
     used_cpu_sys: seconds(system),
     used_cpu_user: seconds(user),
     used_cpu_sys_children: '0.000000',
     used_cpu_user_children: '0.000000',
+    used_cpu_sys_main_thread: seconds(thread.system),
+    used_cpu_user_main_thread: seconds(thread.user),
+  }
+}
+
+/** Zeros when /proc cannot be read, as with no file descriptor left. Node 20 has no process.threadCpuUsage(). */
+function threadCpuUsage(): NodeJS.CpuUsage {
+  try {
+    const stat = readFileSync('/proc/thread-self/stat', 'latin1')
+    // Fields 14 and 15. The second is the thread's name in parentheses, which may contain spaces.
+    const [user, system] = stat
+      .slice(stat.lastIndexOf(')') + 2)
+      .split(' ')
+      .slice(11, 13)
+    return { user: Number(user) * CLOCK_TICK_US, system: Number(system) * CLOCK_TICK_US }
+  } catch {
+    return { user: 0, system: 0 }
   }
 }

@@ -12,9 +12,10 @@ import {
   serverFields,
   statsFields,
   storageFields,
+  threadsFields,
 } from './info-sections.js'
 import type { Fields } from './info-sections.js'
-import type { Server } from '../table/server.js'
+import type { CommandStat, Server } from '../table/server.js'
 import { defineCommand, Flag } from '../table/spec.js'
 
 /** In the order in which they are printed; `usual`: without being asked for. */
@@ -26,6 +27,7 @@ const SECTIONS: readonly { name: string; usual: boolean; fields(server: Server):
   { name: 'Storage', usual: true, fields: storageFields },
   { name: 'Capacity', usual: false, fields: capacityFields },
   { name: 'Delivery', usual: true, fields: deliveryFields },
+  { name: 'Threads', usual: true, fields: threadsFields },
   { name: 'Stats', usual: true, fields: statsFields },
   { name: 'Replication', usual: true, fields: replicationFields },
   { name: 'CPU', usual: true, fields: cpuFields },
@@ -39,14 +41,21 @@ const SECTIONS: readonly { name: string; usual: boolean; fields(server: Server):
 
 function commandFields({ stats }: Server): Fields {
   const fields: Fields = {}
-  for (const [name, { calls, usec, rejectedCalls, failedCalls }] of stats.commands) {
+  for (const [name, stat] of stats.commands) {
+    const { calls, usec, rejectedCalls, failedCalls } = stat
     if (calls === 0 && rejectedCalls === 0 && failedCalls === 0) continue
     const perCall = calls === 0 ? 0 : usec / calls
     fields[`cmdstat_${name}`] =
       `calls=${calls},usec=${Math.round(usec)},usec_per_call=${perCall.toFixed(2)},` +
-      `rejected_calls=${rejectedCalls},failed_calls=${failedCalls}`
+      `rejected_calls=${rejectedCalls},failed_calls=${failedCalls}${slowFigures(stat)}`
   }
   return fields
+}
+
+function slowFigures({ slowCalls, slowUsec, slowUsecMax }: CommandStat): string {
+  if (slowCalls === 0) return ''
+  const ms = (us: number): string => (us / 1000).toFixed(2)
+  return `,slowlog_count=${slowCalls},slowlog_time_ms_sum=${ms(slowUsec)},slowlog_time_ms_max=${ms(slowUsecMax)}`
 }
 
 function errorFields({ stats }: Server): Fields {
@@ -70,7 +79,9 @@ function keyspaceFields({ keyspace }: Server): Fields {
   const fields: Fields = {}
   for (const db of keyspace.databases) {
     if (db.size === 0) continue
-    fields[`db${db.index}`] = `keys=${db.size},expires=${db.expiringCount},avg_ttl=${Math.floor(db.averageTtlMs())}`
+    fields[`db${db.index}`] =
+      `keys=${db.size},expires=${db.expiringCount},avg_ttl=${Math.floor(db.averageTtlMs())},` +
+      `subexpiry=${db.expiringFieldsCount}`
   }
   return fields
 }

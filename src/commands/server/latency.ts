@@ -130,7 +130,7 @@ const subcommands: readonly CommandSpec<never>[] = [
     since: '2.8.13',
     summary: 'Clears the samples of the named events, or all.',
     complexity: 'O(1)',
-    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+    tips: ['request_policy:all_nodes', 'response_policy:agg_sum'],
     parse: (args: Args) => args.texts(),
     run: ({ reply, server }, events) => reply.integer(server.latency.reset(events)),
   }),

@@ -28,7 +28,11 @@ export function memoryFigures(server: Server): MemoryFigures {
   peaks.set(server, seen)
   const keys = server.keyspace.databases.reduce((sum, db) => sum + db.size, 0)
   let clients = 0
-  for (const session of server.sessions()) clients += session.memoryBytes
+  let output = 0
+  for (const session of server.sessions()) {
+    clients += session.memoryBytes
+    output += session.outputBytes
+  }
   const dataset = Math.max(0, used - Math.min(seen.startup, used) - clients)
   const breakdown = server.memory?.breakdown() ?? {}
   const resident = breakdown.used_memory_anon ?? rss
@@ -37,13 +41,20 @@ export function memoryFigures(server: Server): MemoryFigures {
     'total.allocated': used,
     'startup.allocated': seen.startup,
     'replication.backlog': 0,
+    'replica.fullsync.buffer': 0,
     'clients.slaves': 0,
     'clients.normal': clients,
+    'clients.normal.shared': 0,
+    'clients.normal.unshared': output,
     'cluster.links': 0,
     'aof.buffer': 0,
     'lua.caches': Number(fields.used_memory_vm_eval ?? 0) + Number(fields.used_memory_scripts_eval ?? 0),
     'functions.caches': Number(fields.used_memory_functions ?? 0),
+    'script.VMs': Number(fields.used_memory_vm_total ?? 0),
+    'overhead.db.hashtable.lut': 0,
+    'overhead.db.hashtable.rehashing': 0,
     'overhead.total': used - dataset,
+    'db.dict.rehashing.count': 0,
     'keys.count': keys,
     'keys.bytes-per-key': keys === 0 ? 0 : Math.floor(dataset / keys),
     'dataset.bytes': dataset,
@@ -52,6 +63,7 @@ export function memoryFigures(server: Server): MemoryFigures {
     'allocator.allocated': heapUsed + external,
     'allocator.active': heapTotal + external,
     'allocator.resident': resident,
+    'allocator.muzzy': 0,
     'allocator-fragmentation.ratio': (heapTotal + external) / (heapUsed + external),
     'allocator-fragmentation.bytes': heapTotal - heapUsed,
     'allocator-rss.ratio': resident / (heapTotal + external),

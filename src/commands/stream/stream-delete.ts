@@ -133,7 +133,7 @@ export const xackdel = defineCommand<AckDeleteOptions>({
   arity: -6,
   flags: Flag.Write | Flag.Fast,
   categories: ['stream'],
-  keys: keysAt(['RW', 'delete'], 1),
+  keys: keysAt(['RW', 'update', 'delete'], 1),
   group: 'stream',
   since: '8.2.0',
   summary: 'Acknowledges entries for a group and deletes them, or only those that no other group needs any more.',

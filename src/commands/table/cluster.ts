@@ -8,6 +8,7 @@ import type { TableRow } from './table.js'
 export interface RoutedSession extends Session {
   readonly multi?: {
     readonly commands: readonly { readonly row: TableRow; readonly request: Request }[]
+    readonly bytes: number
     readonly flags: number
     readonly aborted: boolean
   }

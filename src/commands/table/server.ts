@@ -6,10 +6,21 @@ import type { Keyspace } from '../../keyspace/keyspace.js'
 import type { AclUser } from '../acl/acl-user.js'
 import type { AclUsers } from '../acl/acl-users.js'
 import type { Cluster } from './cluster.js'
+import type { Wait } from './context.js'
 import type { Replication } from './replication.js'
 import type { SlotMoves } from './slot-moves.js'
 import type { Scripts } from './scripts.js'
 import type { CommandTable } from './table.js'
+
+/** Totals of one connection. */
+export interface Traffic {
+  inputBytes: number
+  outputBytes: number
+  reads: number
+  requests: number
+  /** Runs of requests that were parsed together. */
+  batches: number
+}
 
 /** One client connection, or an internal caller. */
 export interface Session {
@@ -23,6 +34,11 @@ export interface Session {
   readonly localAddress: string
   /** File descriptor of the socket, for CLIENT LIST. */
   readonly fd?: number
+  readonly transport?: { readonly traffic?: Traffic }
+  /** Set while it waits for keys. */
+  readonly waiter?: { readonly database: number; readonly wait: Wait } | undefined
+  /** Set from MULTI to EXEC. */
+  readonly multi?: { readonly bytes: number } | undefined
   /** A watched key has changed, so that EXEC would fail. */
   readonly watchBroken?: boolean
   /** Stands for a running script. */
@@ -85,7 +101,13 @@ export interface CommandStat {
   usec: number
   rejectedCalls: number
   failedCalls: number
+  /** Calls that went into the slow log. */
+  slowCalls: number
+  slowUsec: number
+  slowUsecMax: number
 }
+
+export type RateName = 'commands' | 'inputBytes' | 'outputBytes' | 'loopCycles' | 'loopUs'
 
 /** Counters of INFO, reset by CONFIG RESETSTAT. */
 export interface Stats {
@@ -93,7 +115,18 @@ export interface Stats {
   commandsProcessed: number
   netInputBytes: number
   netOutputBytes: number
+  netReads: number
+  netWrites: number
+  /** Sums of Traffic.requests and Traffic.batches. */
+  netRequests: number
+  netBatches: number
   rejectedConnections: number
+  queryLimitDisconnections: number
+  outputLimitDisconnections: number
+  /** The share of the expire cycle in `expiredKeys` and `expiredFields`, and the time that it took. */
+  cycleExpiredKeys: number
+  cycleExpiredFields: number
+  expireCycleMs: number
   expiredKeys: number
   /** Fields of hashes. */
   expiredFields: number
@@ -107,6 +140,10 @@ export interface Stats {
   readonly commands: Map<string, CommandStat>
   /** By error code ('ERR', 'WRONGTYPE'). */
   readonly errors: Map<string, number>
+  /** Iterations of the event loop, and the time that it was not idle. */
+  readonly loopCycles: number
+  readonly loopUs: number
+  readonly rates: { perSecond(name: RateName): number }
   reset(): void
 }
 
@@ -315,6 +352,7 @@ export interface Server {
   unpause(): void
   /** Number of keys somebody is blocked on, and the like, for INFO clients. */
   readonly blockedKeyCount: number
+  readonly watchedKeyCount: number
   /**
    * SHUTDOWN. Replies are finished first. `save` false skips the final checkpoint: the journal still holds everything.
    */
