@@ -23,7 +23,7 @@ for (const protocol of [2, 3] as const) {
     const read = await redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 's', '>')
     t.match(JSON.stringify(read), `["${id}",["f","v"]]`)
     t.equal(await redis.xack('s', 'g', id!), 1)
-    t.match(await redis.info('server'), /redis_version:7\.2\.4[\s\S]*millrace_version:/)
+    t.match(await redis.info('server'), /redis_version:8\.8\.0[\s\S]*millrace_version:/)
   })
 
   t.test(`node-redis, RESP${protocol}`, async t => {

@@ -37,11 +37,14 @@ t.test('output limits keep the classes that are not named', async t => {
 })
 
 t.test('notification letters are spelled out inside and short outside', async t => {
-  t.equal(eventLetters.parse(['KEA'], ''), 'g$lshzxetdKE')
-  t.equal(eventLetters.format('g$lshzxetdKE'), 'AKE')
+  t.equal(eventLetters.parse(['KEA'], ''), 'g$lshzxetdaKE')
+  t.equal(eventLetters.format('g$lshzxetdaKE'), 'AKE')
   t.equal(eventLetters.format(eventLetters.parse(['g$lszxetmdKEn'], '')), 'g$lszxetdnKEm')
-  t.equal(eventLetters.parse(['AKEn'], ''), eventLetters.parse([eventLetters.format('g$lshzxetdnKE')], ''))
-  t.throws(() => eventLetters.parse(['KEZ'], ''), { message: "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." })
+  t.equal(eventLetters.format(eventLetters.parse(['VITSconmEKh'], '')), 'hnocKEmSTIV')
+  t.equal(eventLetters.parse(['AKEn'], ''), eventLetters.parse([eventLetters.format('g$lshzxetdanKE')], ''))
+  t.throws(() => eventLetters.parse(['KEZ'], ''), {
+    message: "Invalid event class character. Use 'Ag$lshzxeKEtmdnocaSTIV'.",
+  })
 })
 
 t.test('percentiles print as short as they can', async t => {

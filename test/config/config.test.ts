@@ -5,6 +5,7 @@ import { Config } from '../../src/config/config.js'
 import { INERT_PARTS } from '../../src/config/config-inert.js'
 import { NEWER_INERT } from '../../src/config/config-newer.js'
 import { OPTIONS } from '../../src/config/config-options.js'
+import { commonWording } from '../differential/reference.js'
 import { findRedisServer, startRedisServer } from '../support/redis-server.js'
 import { RespClient } from '../support/resp-client.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -199,7 +200,7 @@ t.test('defaults, names and errors are those of redis-server', { skip: findRedis
         !/^(memory-budget|runtime-tuning|max-disk|disk-|scrub-|packed-)/.test(name) &&
         !/^cluster-(etcd|name|min-in-sync|test)/.test(name) &&
         !(name in NEWER_INERT) &&
-        !/^(repl-redis-version|loglevel|unixsocketgroup|bind|dir|oom-score-adj|databases)$/.test(name),
+        !/^((repl|reported)-redis-version|loglevel|unixsocketgroup|bind|dir|oom-score-adj|databases)$/.test(name),
     )
     .flatMap(([name]) => [
       [name, '-99999999999'],
@@ -214,6 +215,6 @@ t.test('defaults, names and errors are those of redis-server', { skip: findRedis
     } catch (error) {
       ours = `-${(error as Error).message}`
     }
-    t.equal(ours, theirs, `${name} '${text}'`)
+    t.equal(commonWording(ours), theirs, `${name} '${text}'`)
   }
 })

@@ -43,15 +43,15 @@ t.test('what is unsafe to ignore is refused', async t => {
 
 t.test('one line names the directives without effect, and CONFIG REWRITE keeps them', async t => {
   const ignored = ['locale-collate ""', 'activedefrag yes', 'loadmodule lib/rejson.so', 'ts-num-threads 3']
-  const text = `${ignored.join('\n')}\nnotify-keyspace-events Exo\nappendonly yes\n`
+  const text = `${ignored.join('\n')}\nshutdown-on-sigint safe nosave\nappendonly yes\n`
   const { client, lines, file } = await start(t, tempDir(t), `\ufeffhz 11\n${text}`)
   t.same(
     lines.flatMap(line => /no effect: (.*)/.exec(line)?.[1] ?? []),
-    ['locale-collate, activedefrag, loadmodule, ts-num-threads, notify-keyspace-events (in part)'],
+    ['locale-collate, activedefrag, loadmodule, ts-num-threads, shutdown-on-sigint (in part)'],
   )
   t.same(await client.lines(['CONFIG SET hz 12', 'CONFIG REWRITE']), [OK, OK])
   t.ok(readFileSync(file, 'utf8').startsWith(`hz 12\n${text}`))
-  t.equal(Config.fromCommandLine([file]).values.notifyKeyspaceEvents, 'xE')
+  t.match(Config.fromCommandLine([file]).get('shutdown-on-sigint'), /nosave/)
 })
 
 t.test("a first start refuses a directory with another program's files", async t => {

@@ -24,6 +24,25 @@ async function startWorker(t: Test, redis: Redis, options: Partial<WorkerOptions
   return worker
 }
 
+t.test('a pipeline can be sent again if the stream remembers all of it', async t => {
+  const { port, pass } = await groupRig(t, '', '')
+  const redis = connect(t, port)
+  const send = (count: number) =>
+    Promise.all(Array.from({ length: count }, (_, n) => redis.call('XADD', 's', 'IDMP', `of-${count}`, n, '*', 'n', n)))
+  await send(101)
+  await send(101)
+  t.equal(await redis.xlen('s'), 202, 'the default is one short')
+
+  const window = { idmpMaxsize: 1000, idmpDuration: 600 }
+  await delivery.setStreamPolicy(redis, 's', window)
+  const ids = await send(1000)
+  pass(500_000)
+  await delivery.setStreamPolicy(redis, 's', window)
+  t.same(await send(1000), ids)
+  t.hasStrict(await delivery.getStreamPolicy(redis, 's'), window)
+  await t.rejects(delivery.setStreamPolicy(redis, 's', { idmpMaxsize: 10_001 }), /IDMP-MAXSIZE/)
+})
+
 for (const options of [
   { protocol: 2 },
   { keyPrefix: 'app:', protocol: 3, replyMapping: 'resp3', stringNumbers: true },

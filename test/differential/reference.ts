@@ -27,6 +27,7 @@ const REWORDED: readonly (readonly [RegExp, string])[] = [
   [/HELLO AUTH </g, 'HELLO <proto> AUTH <'],
   [/, with args beginning with: \r/g, '\r'],
   [/Unbalanced \S+ list of streams[^\r]*/g, 'Unbalanced list of streams'],
+  [/(Use 'Ag\$lshzxeKEtmdn)ocaSTIV/g, '$1'],
   [/timeout is out of range/g, 'timeout is negative'],
 ]
 

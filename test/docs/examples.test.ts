@@ -54,6 +54,10 @@ t.test('the server accepts every command on the streams page', async t => {
   for (const example of examples) t.notMatch(redisCli(`DEL jobs\n${setup}${example}`), '(error)', example.split(' ')[0])
 })
 
+t.test('the producer on the streams page adds each entry once', async t => {
+  t.equal((await runProgramOf('docs/streams.md', [String(server.port)])).stdout, '5000\n')
+})
+
 t.test('the embedded server keeps its data between runs', async t => {
   const dir = tempDir(t)
   t.equal((await runProgramOf('docs/embedding.md', [dir])).stdout, '1\n')

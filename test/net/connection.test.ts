@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import type { ClientHandler, Transport } from '../../src/exec/clients/transport.js'
+import { ServerStats } from '../../src/metrics/stats.js'
 import { Listener, type ListenerOptions } from '../../src/net/listener.js'
 import { ReplyWriter } from '../../src/resp/reply-writer.js'
 import type { Request } from '../../src/resp/request.js'
@@ -48,7 +49,7 @@ const LIMITS = { bulkBytesMax: 2 ** 29, queryBytesMax: 100_000, unauthenticated:
 const PLACE: ListenerOptions = { port: 0, bind: ['127.0.0.1'], unixPath: '', unixMode: 0, backlog: 16 }
 
 async function start(t: Test, options: Partial<ListenerOptions> = {}) {
-  const counters = { netInputBytes: 0, netOutputBytes: 0, connectionsReceived: 0, rejectedConnections: 0 }
+  const counters = new ServerStats()
   const handlers: EchoHandler[] = []
   const policy = { clientsMax: 100, keepAliveS: 300, idleS: 0, localOnly: true, parserLimits: LIMITS }
   const listener = new Listener(

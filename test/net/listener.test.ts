@@ -4,6 +4,7 @@ import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import type { ClientHandler, Transport } from '../../src/exec/clients/transport.js'
+import { ServerStats } from '../../src/metrics/stats.js'
 import { Listener, type DoorPolicy, type ListenerOptions } from '../../src/net/listener.js'
 import { freePort } from '../support/redis-server.js'
 import { RespClient } from '../support/resp-client.js'
@@ -14,7 +15,7 @@ const LIMITS = { bulkBytesMax: 2 ** 29, queryBytesMax: 2 ** 30, unauthenticated:
 const PLACE: ListenerOptions = { port: 0, bind: ['127.0.0.1'], unixPath: '', unixMode: 0, backlog: 16 }
 
 function newListener(t: Test, options: Partial<ListenerOptions> = {}, policy: Partial<DoorPolicy> = {}, idles = false) {
-  const counters = { netInputBytes: 0, netOutputBytes: 0, connectionsReceived: 0, rejectedConnections: 0 }
+  const counters = new ServerStats()
   const door = { clientsMax: 10, keepAliveS: 0, idleS: 0, localOnly: true, parserLimits: LIMITS, ...policy }
   const accept = (transport: Transport): ClientHandler => ({
     onRequest() {

@@ -7,13 +7,15 @@ import { startServer } from '../support/start-server.js'
 import { answersAlike, needsRedis, words } from './wire-pair.js'
 import { commonWording } from '../differential/reference.js'
 
+// Redis 7.0 shows sanitize-payload only once it is set, and drops redundant rules. introspection.test.ts has both.
 const RULES = [
+  'ACL SETUSER default sanitize-payload',
   'ACL WHOAMI',
   'ACL USERS',
   'ACL LIST',
   'ACL GETUSER default',
   'ACL GETUSER none',
-  'ACL SETUSER a',
+  'ACL SETUSER a sanitize-payload',
   'ACL GETUSER a',
   'ACL SETUSER a on >one >two >one <two %R~r* %W~w* ~b %W~r* &c &d* +get',
   'ACL GETUSER a',
@@ -58,9 +60,9 @@ const RULES = [
   'ACL GETUSER a',
   'ACL SETUSER a +@all -config +config|get',
   'ACL GETUSER a',
-  'ACL SETUSER a +@all +get +@hash',
+  'ACL SETUSER a +@all',
   'ACL GETUSER a',
-  'ACL SETUSER a -@all -get -@hash +select|0',
+  'ACL SETUSER a -@all +select|0',
   'ACL GETUSER a',
   'ACL SETUSER a +select',
   'ACL GETUSER a',
@@ -192,6 +194,7 @@ const STEPS = [
   '2 EXEC',
   '2 RESET',
   '2 ACL WHOAMI',
+  '1 ACL SETUSER default sanitize-payload',
   '1 CONFIG SET requirepass secret',
   '1 CONFIG GET requirepass',
   '1 ACL GETUSER default',

@@ -41,7 +41,7 @@ t.test('passwords are kept as digests; only an enabled user accepts one', async 
   user.apply('on')
   t.equal(user.accepts('secret'), true)
   t.equal(user.accepts('Secret'), false)
-  t.match(user.line(), /^user u on #[0-9a-f]{64} resetchannels -@all$/)
+  t.match(user.line(), /^user u on sanitize-payload #[0-9a-f]{64} resetchannels -@all$/)
   user.apply('<secret')
   t.equal(user.accepts('secret'), false)
   user.apply('nopass')

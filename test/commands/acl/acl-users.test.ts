@@ -20,7 +20,7 @@ const lines = (users: AclUsers) => users.all.map(user => user.line())
 t.test('the default user is open to all until it has a password', async t => {
   const config = new Config()
   const users = new AclUsers(table, config)
-  t.same(lines(users), ['user default on nopass ~* &* +@all'])
+  t.same(lines(users), ['user default on nopass sanitize-payload ~* &* +@all'])
   t.equal(users.passwordRequired, false)
   let told = 0
   users.onDefaultChange = () => told++
@@ -40,7 +40,7 @@ t.test('the default user is open to all until it has a password', async t => {
 t.test('user lines of the configuration', async t => {
   const users = usersOf('--user', 'a', 'on', 'nopass', '(~k', '+get)', '--user', 'default', 'on', '+@all')
   t.same(lines(users), [
-    'user a on nopass resetchannels -@all (~k resetchannels -@all +get)',
+    'user a on nopass sanitize-payload resetchannels -@all (~k resetchannels -@all +get)',
     'user default on sanitize-payload resetchannels +@all',
   ])
   const refused = (...argv: string[]) => t.throws(() => usersOf(...argv), UsageError, argv.join(' '))

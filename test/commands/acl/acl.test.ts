@@ -15,7 +15,7 @@ t.test('ACL SETUSER applies all rules or none', async t => {
   const { users, ask } = setUp()
   t.equal(ask('ACL SETUSER u on +ping ~k'), '+OK\r\n')
   t.equal(ask('ACL SETUSER u off nonsense'), "-ERR Error in ACL SETUSER modifier 'nonsense': Syntax error\r\n")
-  t.equal(users.get('u')!.line(), 'user u on ~k resetchannels -@all +ping')
+  t.equal(users.get('u')!.line(), 'user u on sanitize-payload ~k resetchannels -@all +ping')
   ask('ACL SETUSER v nonsense')
   t.equal(users.get('v'), undefined)
   t.equal(ask('ACL USERS'), '*2\r\n$7\r\ndefault\r\n$1\r\nu\r\n')

@@ -48,7 +48,7 @@ t.test('HELLO tells server, version, protocol and connection', async t => {
   const server = new FakeServer()
   t.equal(
     server.ask('HELLO'),
-    '*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.2.4\r\n$5\r\nproto\r\n:2\r\n$2\r\nid\r\n:1\r\n' +
+    '*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n8.8.0\r\n$5\r\nproto\r\n:2\r\n$2\r\nid\r\n:1\r\n' +
       '$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n',
   )
 })

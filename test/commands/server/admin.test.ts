@@ -33,5 +33,5 @@ t.test('TIME tells seconds and microseconds of the clock', async t => {
 })
 
 t.test('LOLWUT tells the versions', async t => {
-  t.match(new FakeServer().ask('LOLWUT', 'VERSION', '5'), /Millrace \d+\.\d+\.\d+\. Redis ver\. 7\.2\.4\n/)
+  t.match(new FakeServer().ask('LOLWUT', 'VERSION', '5'), /Millrace \d+\.\d+\.\d+\. Redis ver\. 8\.8\.0\n/)
 })

@@ -107,7 +107,7 @@ t.test('the defaults are those of the configuration at the first use', async t =
     ['stream-idmp-duration', '7'],
     ['stream-idmp-maxsize', '9'],
   ])
-  t.same(figures(streams), {}, 'a stream without idempotence says nothing of it, as in Redis 7')
+  t.match(figures(streams), { 'idmp-duration': 7, 'idmp-maxsize': 9, 'pids-tracked': 0 })
   streams.ask('XADD s IDMP p 1 * f v')
   t.match(figures(streams), { 'idmp-duration': 7, 'idmp-maxsize': 9, 'pids-tracked': 1 })
   t.match(figures(streams, 'u'), { 'idmp-duration': 100, 'idmp-maxsize': 100 })
@@ -164,7 +164,7 @@ t.test('errors of XCFGSET', async t => {
   for (const tail of ['INVALID', 'IDMP-DURATION', 'IDMP-MAXSIZE', 'IDMP-DURATION 5 IDMP-MAXSIZE']) {
     t.equal(streams.ask(`XCFGSET s ${tail}`), '-ERR syntax error')
   }
-  t.same(figures(streams), {}, 'nothing was set')
+  t.match(figures(streams), { 'idmp-duration': 100, 'idmp-maxsize': 100 }, 'nothing was set')
 })
 
 t.test('XIDMPRECORD notes the ID of an entry that is there', async t => {

@@ -95,6 +95,7 @@ t.test('TLS', NEEDS_OPENSSL, async t => {
     await set('tls-auth-clients-user', 'CN')
     t.equal(await reply({}, 'ACL WHOAMI'), '$5\r\nalice\r\n')
     t.match(await reply(identity('server')), /^-NOAUTH/)
+    t.match(await admin.lines(['ACL LOG', 'INFO stats']), [/reason\r\n\$8\r\ntls-cert\r/, /denied_tls_cert:1\r/])
     await set('tls-auth-clients', 'no')
     t.match(await reply(identity('stranger')), /^-NOAUTH/)
     await admin.lines(['CONFIG SET tls-auth-clients yes', 'ACL SETUSER alice off'])
