@@ -124,7 +124,7 @@ const restore = defineCommand({
     if (ttl instanceof ReplyError) throw ttl
     const payload = ctx.request.bytes(PAYLOAD_AT)
     const value = restoredValue(ctx, payload)
-    const before = ctx.db.peek(key)?.type
+    const before = ctx.db.held(key)?.type
     const removed = ctx.db.remove(key)
     const expireAtMs = expireAtMsOf(ttl, absolute, ctx.nowMs)
     ctx.reply.ok()
