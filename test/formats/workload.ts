@@ -82,7 +82,10 @@ export async function streamOf(client: Redis, key: string, exact = false): Promi
       pick(consumer, exact ? 'name seen-time active-time pending' : 'name pending'),
     ),
   ])
-  return [pick(info, 'last-generated-id max-deleted-entry-id entries-added entries iids-added iids-duplicates'), groups]
+  // The releases that wrote the fixtures had these counters only for streams that use idempotence.
+  const [added, duplicates] = pick(info, 'iids-added iids-duplicates')
+  const counters = added === 0 && duplicates === 0 ? ['absent', 'absent'] : [added, duplicates]
+  return [[...pick(info, 'last-generated-id max-deleted-entry-id entries-added entries'), ...counters], groups]
 }
 
 async function valueOf(client: Redis, key: string): Promise<unknown> {

@@ -1,4 +1,4 @@
-// What clients and monitoring tools read about the server: its version, and the fields of INFO, CLIENT, ACL and COMMAND.
+// What clients and monitoring tools read: the server's version, and the fields of INFO, CLIENT, ACL and COMMAND.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'

@@ -14,8 +14,11 @@ type PendingRow = [id: string, owner: string, idleMs: number, deliveries: number
 export async function* compareStreams(pair: ServerPair, key: string, ignoreDeliveryCounts: boolean): Checks {
   const infos = (await pair.both(['XINFO', 'STREAM', key])).map(fieldsOf)
   for (const name of ['length', 'last-generated-id', 'entries-added']) yield compareField(pair, infos, name)
-  for (const name of ['max-deleted-entry-id', 'idmp-duration', 'idmp-maxsize'])
-    yield minor(compareField(pair, infos, name))
+  yield minor(compareField(pair, infos, 'max-deleted-entry-id'))
+  // Until a stream uses idempotence, its limits may be just the defaults of its server.
+  if (infos.some(info => Number(info['iids-added']) > 0)) {
+    for (const name of ['idmp-duration', 'idmp-maxsize']) yield minor(compareField(pair, infos, name))
+  }
   for (let from: string | undefined = '-'; from !== undefined;) {
     const pages: [string, string[]][][] = await pair.both<[string, string[]][]>([
       'XRANGE',

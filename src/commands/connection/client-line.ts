@@ -61,8 +61,8 @@ export function clientLine(server: Server, session: Session, requestBytes: numbe
     `name=${session.name} age=${seconds(session.createdAtMs)} idle=${seconds(session.lastInteractionMs)} ` +
     `flags=${flagsOf(session)} db=${session.databaseIndex} sub=${session.subscriptions} ` +
     `psub=${session.patternSubscriptions} ssub=${session.shardSubscriptions} multi=${session.multiCount} ` +
-    `watch=${session.watchCount} qbuf=${session.queryBufferBytes + requestBytes} qbuf-free=${session.queryBufferFreeBytes} ` +
-    `argv-mem=${requestBytes} multi-mem=${session.multi?.bytes ?? 0} ` +
+    `watch=${session.watchCount} qbuf=${session.queryBufferBytes + requestBytes} ` +
+    `qbuf-free=${session.queryBufferFreeBytes} argv-mem=${requestBytes} multi-mem=${session.multi?.bytes ?? 0} ` +
     `rbs=${REPLY_BUFFER_BYTES} rbp=${REPLY_BUFFER_BYTES} obl=0 ` +
     `oll=${session.outputChunks} omem=${session.outputBytes} omem-shared=0 omem-unshared=${session.outputBytes} ` +
     `tot-mem=${session.memoryBytes} events=${session.outputBytes > 0 ? 'rw' : 'r'} ` +
