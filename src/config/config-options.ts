@@ -423,8 +423,8 @@ const dataTypes = {
     aliases: ['list-max-ziplist-size'],
   }),
   'set-max-intset-entries': option(count(), 512, 'Maximum members of an intset-encoded set.'),
-  'set-max-listpack-entries': option(count(), 128, 'No effect. A set stays packed up to 256 members.', INERT),
-  'set-max-listpack-value': option(memory(), 64, 'No effect. See packed-max-bytes.', INERT),
+  'set-max-listpack-entries': option(count(), 128, 'Maximum members of a packed set that SSCAN returns in one call.'),
+  'set-max-listpack-value': option(memory(), 64, 'Maximum member size in such a set.'),
   'hll-sparse-max-bytes': option(memory(), 3000, 'Maximum size of a HyperLogLog in the sparse encoding.'),
   'zset-max-listpack-entries': option(count(), 128, 'Maximum members of a listpack-encoded sorted set.', {
     aliases: ['zset-max-ziplist-entries'],

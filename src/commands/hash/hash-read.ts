@@ -122,7 +122,10 @@ const hscan = defineCommand({
   complexity: 'O(log N) for each call, O(N) for a whole pass',
   tips: ['nondeterministic_output'],
   parse: parseHashScan,
-  run: (ctx, scan) => replyScan(ctx, hashAt(ctx, scan.key), scan, true),
+  run(ctx, scan) {
+    const hash = hashAt(ctx, scan.key)
+    replyScan(ctx, hash, scan, true, () => hash?.encoding !== 'hashtable')
+  },
 })
 
 export const hashReaders: readonly CommandSpec<never>[] = [

@@ -142,7 +142,13 @@ const sscan = defineCommand({
   complexity: 'O(log N) for each call, O(N) for a whole pass',
   tips: ['nondeterministic_output'],
   parse: parseFieldsScan,
-  run: (ctx, scan) => replyScan(ctx, setAt(ctx, scan.key), scan, false),
+  run(ctx, scan) {
+    const set = setAt(ctx, scan.key)
+    const { setMaxListpackEntries, setMaxListpackValue } = ctx.server.config.values
+    const fitsListpack = (members: readonly string[]): boolean =>
+      members.length <= setMaxListpackEntries && members.every(member => member.length <= setMaxListpackValue)
+    replyScan(ctx, set, scan, false, members => set?.encoding === 'intset' || fitsListpack(members))
+  },
 })
 
 export const setReaders: readonly CommandSpec<never>[] = [scard, sismember, smismember, smembers, srandmember, sscan]

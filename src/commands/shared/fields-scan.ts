@@ -9,6 +9,7 @@ import { WorkingMemory, STRING_BYTES } from '../../base/working-memory.js'
 import { parseCursor, parseScanOptions } from '../keys/scan.js'
 import type { ScanOptions } from '../keys/scan.js'
 import { attempt, granted } from '../stream/stream-arguments.js'
+import { scanStep } from './scan-step.js'
 import { replyContent } from '../string/string-store.js'
 
 export interface FieldsScan {
@@ -31,12 +32,17 @@ export function parseHashScan(args: Args): FieldsScan {
   return { key, cursor, options: attempt(args, a => parseScanOptions(a, 'NOVALUES')) }
 }
 
-/** @param value undefined when there is no such key. @param hasValues true for a hash */
+/**
+ * @param value undefined when there is no such key
+ * @param hasValues true for a hash
+ * @param isCompact see scanStep()
+ */
 export function replyScan(
   ctx: CommandContext,
   value: Pick<FieldsValue, 'scan'> | undefined,
   scan: FieldsScan,
   hasValues: boolean,
+  isCompact: (names: readonly string[]) => boolean,
 ): void {
   const { reply } = ctx
   reply.array(2)
@@ -50,7 +56,7 @@ export function replyScan(
   const fields: string[] = []
   const values: (string | Buffer)[] = []
   const budget = new WorkingMemory()
-  const next = value.scan(scan.cursor, count, (field, content) => {
+  const next = scanStep(value, scan.cursor, count, isCompact, (field, content) => {
     if (pattern !== undefined && !globMatch(pattern, field)) return
     budget.charge(STRING_BYTES + field.length + (withValues ? 3 * STRING_BYTES + content.length : 0))
     fields.push(field)

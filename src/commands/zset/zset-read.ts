@@ -6,6 +6,7 @@ import { formatDouble } from '../../base/numbers.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Args } from '../table/args.js'
 import { parseFieldsScan } from '../shared/fields-scan.js'
+import { scanStep } from '../shared/scan-step.js'
 import { parseKeyAndMembers } from '../set/set-change.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
@@ -117,7 +118,8 @@ const zscan = defineCommand({
     }
     const { count, pattern } = granted(scan.options)
     const texts: string[] = []
-    const next = zset.scan(scan.cursor, count, (member, score) => {
+    const isCompact = (): boolean => zset.encoding === 'listpack'
+    const next = scanStep(zset, scan.cursor, count, isCompact, (member, score) => {
       if (pattern !== undefined && !globMatch(pattern, member)) return
       texts.push(member, formatDouble(score))
     })

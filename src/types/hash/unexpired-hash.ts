@@ -5,7 +5,7 @@ import type { HashValue } from './hash-value.js'
 
 export type ReadableHash = Pick<
   HashValue,
-  'compact' | 'count' | 'contentBytes' | 'get' | 'has' | 'expiryOf' | 'each' | 'scan' | 'longRead'
+  'compact' | 'count' | 'encoding' | 'contentBytes' | 'get' | 'has' | 'expiryOf' | 'each' | 'scan' | 'longRead'
 >
 type Visit = (field: string, value: Content) => void
 
@@ -21,6 +21,7 @@ export function unexpired(hash: HashValue, nowMs: number): ReadableHash {
     }
   return {
     compact: undefined,
+    encoding: hash.encoding,
     contentBytes: hash.contentBytes,
     get count() {
       return hash.count - hash.dueFields(nowMs, Infinity).length

@@ -73,3 +73,55 @@ t.test('cursors fit a double: clients keep them as numbers', async t => {
     t.ok(Number.isSafeInteger(Number(cursor)))
   } while (cursor !== '0')
 })
+
+const names = (count: number, prefix = 'm'): string[] => Array.from({ length: count }, (_, i) => `${prefix}${i}`)
+const LONG = 'x'.repeat(64)
+const ADDERS = {
+  SSCAN: (members: string[]) => ['SADD', 'k', ...members],
+  HSCAN: (members: string[]) => ['HSET', 'k', ...members.flatMap(member => [member, '1'])],
+  ZSCAN: (members: string[]) => ['ZADD', 'k', ...members.flatMap(member => ['1', member])],
+}
+const allTypes = (): FakeContext => new FakeContext([...hashCommands, ...setCommands, ...zsetCommands])
+
+t.test('COUNT divides a packed collection exactly when Redis would have a hash table', async t => {
+  for (const [command, members, calls] of [
+    ['SSCAN', names(128), 1],
+    ['SSCAN', names(129), 3],
+    ['SSCAN', names(200, ''), 1],
+    ['SSCAN', names(72, LONG), 2],
+    ['HSCAN', names(200), 1],
+    ['HSCAN', names(72, LONG), 2],
+    ['ZSCAN', names(128), 1],
+    ['ZSCAN', names(129), 3],
+  ] as const) {
+    const ctx = allTypes()
+    ctx.ask(...ADDERS[command](members))
+    const pass = passOf(ctx, command, 'COUNT', '50')
+    const given = pass.given.filter((_, i) => command === 'SSCAN' || i % 2 === 0)
+    t.same([pass.calls, given.sort()], [calls, members.sort()], `${command} of ${members.length}`)
+  }
+})
+
+t.test('a pass misses nothing when items go, or when the collection outgrows its packed form', async t => {
+  for (const command of ['SSCAN', 'HSCAN', 'ZSCAN'] as const) {
+    for (const change of ['remove', 'grow']) {
+      const ctx = allTypes()
+      const members = names(72, LONG)
+      ctx.ask(...ADDERS[command](members))
+      let [cursor, ...given] = bulks(ctx.ask(command, 'k', '0', 'COUNT', '10'))
+      t.not(cursor, '0')
+      if (change === 'grow') ctx.ask(...ADDERS[command](names(600)))
+      else ctx.ask({ SSCAN: 'SREM', HSCAN: 'HDEL', ZSCAN: 'ZREM' }[command], 'k', ...given)
+      while (cursor !== '0') {
+        const [next, ...items] = bulks(ctx.ask(command, 'k', cursor, 'COUNT', '10'))
+        cursor = next
+        given = given.concat(items)
+      }
+      t.same(
+        members.filter(member => !given.includes(member)),
+        [],
+        `${command}, ${change}`,
+      )
+    }
+  }
+})
