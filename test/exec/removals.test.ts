@@ -41,7 +41,7 @@ t.test('expired fields are an HDEL, and the key goes with its last', t => {
   t.same(told, [
     ['effect', 3, ['HDEL', 'h', 'a', 'b']],
     ['touched', 'h', db],
-    ['notify', 'h', 'hexpired', 'h', db],
+    ['notify', 'h', 'hexpired', 'h', db, ['a', 'b']],
     ['notify', 'g', 'del', 'h', db],
     ['close'],
   ])
