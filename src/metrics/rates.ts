@@ -1,6 +1,6 @@
 // The `instantaneous_` fields of INFO: how fast counters have grown over their latest samples.
 
-const SAMPLES = 16
+const WINDOW_US = 1_600_000
 
 export class Rates<Name extends string> {
   readonly #read: () => Record<Name, number>
@@ -12,7 +12,8 @@ export class Rates<Name extends string> {
 
   /** @param nowUs monotonic */
   sample(nowUs: number): void {
-    if (this.#samples.push({ atUs: nowUs, values: this.#read() }) > SAMPLES) this.#samples.shift()
+    this.#samples.push({ atUs: nowUs, values: this.#read() })
+    while (this.#samples.length > 2 && nowUs - this.#samples[0].atUs > WINDOW_US) this.#samples.shift()
   }
 
   perSecond(name: Name): number {

@@ -9,7 +9,7 @@ t.test('a rate covers the latest samples, however far apart they are', async t =
   count = 50
   rates.sample(500_000)
   t.equal(rates.perSecond('count'), 100)
-  for (let i = 1; i <= 15; i++) rates.sample(i * 1_000_000)
+  rates.sample(2_000_000)
   t.equal(rates.perSecond('count'), 0, 'the first sample has left')
   count = 0
   rates.reset()

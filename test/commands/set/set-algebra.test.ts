@@ -19,7 +19,7 @@ t.test('stored results replace whatever was there, and an empty one removes it',
   t.equal(ctx.ask('SINTERSTORE', 'to', 'a', 'b'), ':2\r\n')
   t.same(ctx.effects, ['SINTERSTORE to a b'])
   t.same(ctx.touches, ['to'])
-  t.same(ctx.notices, ['sinterstore to'])
+  t.same(ctx.notices, ['overwritten to', 'type_changed to', 'sinterstore to'])
   t.equal(ctx.ask('TYPE', 'to'), '+set\r\n')
   t.equal(ctx.ask('SDIFFSTORE', 'to', 'a', 'a'), ':0\r\n')
   t.same(ctx.notices, ['del to'])

@@ -103,15 +103,15 @@ t.test('relative expiries are journaled as absolute ones, everything else as it 
   const at = ctx.nowMs + 10_000
   for (const [args, effect, notices] of [
     [['SET', 'k', 'v'], 'SET k v', ['set k']],
-    [['SET', 'k', 'v', 'EX', 10], `SET k v PXAT ${at}`, ['set k', 'expire k']],
-    [['SET', 'k', 'w', 'XX', 'GET', 'PX', 10_000], `SET k w PXAT ${at}`, ['set k', 'expire k']],
-    [['SET', 'k', 'v', 'PXAT', at], `SET k v PXAT ${at}`, ['set k', 'expire k']],
-    [['SET', 'k', 'v', 'KEEPTTL'], 'SET k v KEEPTTL', ['set k']],
-    [['SETEX', 'k', 10, 'v'], `SET k v PXAT ${at}`, ['set k', 'expire k']],
-    [['PSETEX', 'k', 10_000, 'v'], `SET k v PXAT ${at}`, ['set k', 'expire k']],
-    [['GETSET', 'k', 'v'], 'GETSET k v', ['set k']],
+    [['SET', 'k', 'v', 'EX', 10], `SET k v PXAT ${at}`, ['overwritten k', 'set k', 'expire k']],
+    [['SET', 'k', 'w', 'XX', 'GET', 'PX', 10_000], `SET k w PXAT ${at}`, ['overwritten k', 'set k', 'expire k']],
+    [['SET', 'k', 'v', 'PXAT', at], `SET k v PXAT ${at}`, ['overwritten k', 'set k', 'expire k']],
+    [['SET', 'k', 'v', 'KEEPTTL'], 'SET k v KEEPTTL', ['overwritten k', 'set k']],
+    [['SETEX', 'k', 10, 'v'], `SET k v PXAT ${at}`, ['overwritten k', 'set k', 'expire k']],
+    [['PSETEX', 'k', 10_000, 'v'], `SET k v PXAT ${at}`, ['overwritten k', 'set k', 'expire k']],
+    [['GETSET', 'k', 'v'], 'GETSET k v', ['overwritten k', 'set k']],
     [['SETNX', 'n', 'v'], 'SETNX n v', ['set n']],
-    [['MSET', 'k', '1', 'l', '2'], 'MSET k 1 l 2', ['set k', 'set l']],
+    [['MSET', 'k', '1', 'l', '2'], 'MSET k 1 l 2', ['overwritten k', 'set k', 'set l']],
   ] as const) {
     ctx.ask(...args)
     t.same(ctx.effects, [effect])
