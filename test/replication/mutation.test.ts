@@ -70,15 +70,15 @@ const COMMANDS = [
   'STAGED 1 1 2 SET k ',
   'XNODELIMITS 10 100',
   'ZADD z 1 m',
-].map(line => encodeCommand(line.split(' ')))
+].map(line => line.split(' '))
 
 /** One record for each command, with valid checksums over whatever `alter` makes of its effects. */
-function journalStream(commands: readonly Buffer[], alter = (body: Buffer) => body): Buffer {
+function journalStream(commands: readonly string[][], alter = (body: Buffer) => body): Buffer {
   const { nextSequence, epoch } = journal()
   const frames = commands.map((command, i) => {
     const records = new RecordBuffer()
     records.begin(nextSequence + i, 1)
-    records.add(0, command, 0, command.length)
+    records.add(0, command)
     records.end()
     const bytes = Buffer.concat([
       records.bytes.subarray(0, RECORD.EFFECTS),
@@ -108,7 +108,7 @@ t.test('damaged frames: only the records before the damage are applied', async t
   const seen = new Set<string>()
   for (let i = 0; i < MUTATIONS; i++) {
     await replica.say('SET k a')
-    const stream = journalStream([...'bcde'].map(letter => encodeCommand(['APPEND', 'k', letter])))
+    const stream = journalStream([...'bcde'].map(letter => ['APPEND', 'k', letter]))
     await feed(i === 0 ? stream : mutated(stream))
     seen.add(await replica.say('GET k'))
   }
@@ -125,7 +125,7 @@ t.test('malformed effects under valid checksums', async t => {
     await feed(journalStream(COMMANDS, body => (i > 0 && rng.chance(0.2) ? mutated(body) : body)))
     if (i === 0) t.equal(await replica.say('DBSIZE', 'GET k'), '4 abc')
   }
-  t.match(await feed(journalStream([encodeCommand(['SHUTDOWN'])])), /unsupported command 'SHUTDOWN'/)
+  t.match(await feed(journalStream([['SHUTDOWN']])), /unsupported command 'SHUTDOWN'/)
   t.ok(await reopens())
 })
 

@@ -14,9 +14,10 @@ const FIELDS = 'FIELDS numfields field [field ...]'
 const WEIGHTED = `numkeys ${KEYS} [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX | COUNT>]`
 const UNIT = '<M | KM | FT | MI>'
 const RADIUS = `radius ${UNIT} [WITHCOORD] [WITHDIST] [WITHHASH] [COUNT count [ANY]] [ASC | DESC]`
+const VERTEX = 'longitude latitude'
 const GEO_SEARCH =
-  `[FROMMEMBER member | FROMLONLAT longitude latitude] <BYRADIUS radius ${UNIT} | BYBOX width height ${UNIT} | ` +
-  'BYPOLYGON num-vertices:integer longitude latitude [longitude latitude ...]> [ASC | DESC] [COUNT count [ANY]]'
+  `<<FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius ${UNIT} | BYBOX width height ${UNIT}> | ` +
+  `BYPOLYGON num-vertices:integer ${VERTEX} ${VERTEX} ${VERTEX} [${VERTEX} ...]> [ASC | DESC] [COUNT count [ANY]]`
 const REFERENCES = '[KEEPREF | DELREF | ACKED]'
 const IDS = 'IDS numids id [id ...]'
 const TRIM = '<MAXLEN | MINID> [= | ~] threshold [LIMIT count]'

@@ -36,7 +36,9 @@ t.test('a node that lost its tail is not elected, however long it is alone', { .
 t.test('the only copy serves without its tail only by force', { ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { args })
   const [node] = cluster.nodes
-  const ids = await add(cluster, 'q', 200)
+  // Without a pipeline, each entry has a record of its own.
+  const ids: string[] = []
+  while (ids.length < 200) ids.push(...(await add(cluster, 'q', 1)))
   await node.kill()
   cutJournal(node)
   // The evidence outlasts a further restart.

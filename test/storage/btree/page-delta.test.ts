@@ -192,14 +192,19 @@ t.test('new fields in evicted pages are written as small records, and few pages 
 
 t.test('a delta that is missing, short or garbled is corruption, never an older page', async t => {
   const { rows, hash } = filledHash()
-  hash.set('0-of-many', 'new')
-  rows.flushAndEvict()
+  // The hash function is seeded at random, and a page that is nearly full or empty takes no delta.
+  let field = ''
+  for (let i = 0; i < 100 && deltasIn(rows).length === 0; i++) {
+    hash.set((field = `${i}-of-many`), 'new')
+    rows.flushAndEvict()
+  }
+  t.equal(deltasIn(rows).length, 1)
   const read = rows.read.bind(rows)
   const garbled = (value: Buffer) => Buffer.concat([value.subarray(0, 12), Buffer.alloc(value.length - 12, 1)])
   for (const corrupt of [() => undefined, (value: Buffer) => value.subarray(0, -1), garbled]) {
     rows.read = (table, key) => (key.length > 10 ? corrupt(read(table, key)!) : read(table, key))
-    t.throws(() => hash.get('0-of-many'), { name: 'CorruptionError' })
+    t.throws(() => hash.get(field), { name: 'CorruptionError' })
   }
   rows.read = read
-  t.equal(hash.get('0-of-many')?.toString(), 'new')
+  t.equal(hash.get(field)?.toString(), 'new')
 })
