@@ -23,6 +23,8 @@ export interface PackingHost {
 type Task = Generator<readonly RowRef[] | undefined, void, undefined>
 
 const IDLE_MS = 100
+/** Of PackedBound. Below IDLE_MS, since a timer may fire a little early. */
+const PROMOTION_INTERVAL_US = 90_000
 const SLICE_US = 1000
 /** The cleaner has to keep up with writers. The conversion is in no hurry. */
 const CLEANER_PAUSE_MS = 0
@@ -40,6 +42,7 @@ export class PackingCycle {
   #isFetching = false
   /** What moved in a round counts only after a checkpoint, so the next round waits for one. */
   #cleanedAt = -1
+  #intervalEndUs = 0
   #timer: NodeJS.Timeout | undefined
 
   constructor(host: PackingHost) {
@@ -59,11 +62,11 @@ export class PackingCycle {
   /** Values above a lower bound get rows of their own when they next grow. */
   setBytesMax(bytes: number): void {
     const { packed } = this.#host.store()
-    if (bytes > packed.bytesMax) {
+    if (bytes > packed.bound.configured) {
       packed.table.converted = this.#hasPacked = false
       this.#packer = undefined
     }
-    packed.bytesMax = bytes
+    packed.bound.configured = bytes
   }
 
   #runIn(ms: number): void {
@@ -72,6 +75,11 @@ export class PackingCycle {
   }
 
   #run(): void {
+    const nowUs = this.#host.clock.monotonicUs()
+    if (nowUs >= this.#intervalEndUs) {
+      this.#intervalEndUs = nowUs + PROMOTION_INTERVAL_US
+      this.#store?.packed.bound.beginInterval()
+    }
     const task = this.#host.mayRun() ? this.#dueTask() : undefined
     if (task === undefined) return this.#runIn(this.#store?.waitsForCleaner === true ? 1 : IDLE_MS)
     const pauseMs = task === this.#cleaner ? CLEANER_PAUSE_MS : PACKER_PAUSE_MS
@@ -93,7 +101,8 @@ export class PackingCycle {
     if (store.closed || !store.lastCheckpointOk) return undefined
     if (store.cleanedCheckpoints !== this.#cleanedAt) this.#cleaner ??= this.#clean(store)
     if (this.#cleaner !== undefined) return this.#cleaner
-    const { table, bytesMax } = store.packed
+    const { table, bound } = store.packed
+    const bytesMax = bound.configured
     if (bytesMax === 0) table.converted = false
     if (bytesMax === 0 || table.converted || this.#hasPacked) return undefined
     if (store.congested || store.growthRefusal(0) !== undefined) return undefined

@@ -33,7 +33,7 @@ export function openStore(
     cacheBytesMax: limits.cacheBytes,
   })
   store.limitMemory(limits)
-  store.packed.bytesMax = values.packedMaxBytes
+  store.packed.bound.configured = values.packedMaxBytes
   store.triggers.intervalMs = values.checkpointInterval * 1000
   store.triggers.dirtyBytes = dirtyBytesMax
   store.triggers.journalBytes = values.journalMaxBytes

@@ -181,6 +181,7 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
     this.didChange(contents)
     this.rows.touchNew(this)
     owner?.promoted()
+    if (owner !== undefined) this.rows.packed?.bound.countPromotion()
     return this
   }
 

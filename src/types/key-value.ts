@@ -1,6 +1,7 @@
 // What every value of a key has in common.
 
 import type { Inspection } from '../storage/btree/inspection.js'
+import { PackedBound } from '../storage/packed/packed-bound.js'
 import type { PackedRecord } from '../storage/packed/packed-record.js'
 import type { Rows } from '../storage/rows.js'
 import type { StoreObject } from '../storage/row.js'
@@ -72,9 +73,15 @@ export interface TypeSpec {
   dropUnloaded?(rows: Rows, objectId: number): void
 }
 
+const NOTHING_PACKED = new PackedBound()
+
+export function packedBound(rows?: Rows): PackedBound {
+  return rows?.packed?.bound ?? NOTHING_PACKED
+}
+
 /** The longest record that a value may have and be packed; 0 when none is. */
 export function packedBytesMax(rows: Rows): number {
-  return rows.packed?.bytesMax ?? 0
+  return packedBound(rows).bytes
 }
 
 /** The packed copy of a value that no key has yet, if it is small; it replaces the value. */

@@ -34,6 +34,48 @@ t.test('each type is packed up to the bound and paged beyond it, across restarts
   }
 })
 
+t.test('values that outgrow a limit together are promoted a few at a time', async t => {
+  const reference = await startNode(t, { packedMaxBytes: 0 })
+  for (const [type, textBytes, items] of [
+    ['stream', 500, 70],
+    ['stream', 1, 270],
+    ['zset', 100, 270],
+    ['list', 500, 70],
+  ] as const) {
+    const node = await startNode(t, { packedMaxBytes: 32 << 10 })
+    const keys = times(50, k => `key${k}`)
+    // One transaction, so that no interval ends within it.
+    const grow = (from: number, to: number) => {
+      const rounds = times(to - from, i => GROW[type](from + i, 'x'.repeat(textBytes)))
+      return ['MULTI', ...rounds.flatMap(line => keys.map(key => line.replace(type, key))), 'EXEC']
+    }
+    const packedCount = () => keys.filter(key => isPacked(node, key)).length
+    await reference.say('FLUSHALL')
+    for (const [from, to, packed] of [
+      [0, items, 18],
+      [items, 2 * items, 0],
+    ]) {
+      t.equal(await node.say(...grow(from, to)), await reference.say(...grow(from, to)))
+      t.equal(packedCount(), packed, `${type} of ${to}`)
+      t.equal(await node.say('DEBUG DIGEST'), await reference.say('DEBUG DIGEST'))
+    }
+  }
+})
+
+t.test('the longest packed stream has room for all its entries to become pending', async t => {
+  const node = await startNode(t, { packedMaxBytes: 48 << 10 })
+  const ids = times(319, i => `${i + 1}-0`)
+  const burst = times(32, i => [`XADD k${i} 1-0 f v`, `XADD k${i} 2-0 f ${'x'.repeat(50_000)}`]).flat()
+  const forms = new Set()
+  for (let bytes = 80; bytes <= 105; bytes += 5) {
+    const fill = ['XGROUP CREATE s g 0 MKSTREAM', ...ids.map(id => `XADD s ${id} f ${'x'.repeat(bytes)}`)]
+    await node.say('FLUSHALL', 'MULTI', ...burst, ...fill, 'XREADGROUP GROUP g c STREAMS s >', 'EXEC')
+    forms.add(isPacked(node, 's'))
+    t.equal(await node.say('DEBUG RELOAD', 'XLEN s', `XACK s g ${ids.join(' ')}`), 'OK 319 319')
+  }
+  t.same([...forms], [true, false])
+})
+
 t.test('at the highest bound, no argument takes a record beyond its cell', async t => {
   const limits = { hashMaxListpackValue: 1 << 20, zsetMaxListpackValue: 1 << 20, setMaxIntsetEntries: 1 << 20 }
   const nodes = await Promise.all([0, 48 << 10].map(packedMaxBytes => startNode(t, { ...limits, packedMaxBytes })))

@@ -16,6 +16,7 @@ import { byteOf, CellArena, NO_CELL, wordOf } from './cell-arena.js'
 import type { Cell } from './cell-arena.js'
 import { Header, HEADER_BYTES, HEADER_WORDS, nameBytesIn, REFERENCED, sizesOf, storedBytesIn } from './cell-header.js'
 import { IntList } from './int-list.js'
+import { PackedBound } from './packed-bound.js'
 import { PackedCut } from './packed-cut.js'
 import type { CutParts } from './packed-cut.js'
 import { PackedRecord } from './packed-record.js'
@@ -57,8 +58,8 @@ const SHRUNK_BYTES_MIN = 512
 const STORED_SHARE_MIN = 0.8
 
 export class PackedStore implements CellKeeper, CutParts {
-  /** packed-max-bytes: a value that grows beyond it gets rows of its own. */
-  bytesMax = 0
+  /** A value that grows beyond it gets rows of its own. */
+  readonly bound = new PackedBound()
   /** Of either row of a block that has several records. */
   blockBytes = bytesFilling(BLOCK_PAGES)
   /** Blocks of one page fit anywhere, but waste a sixth or so. */

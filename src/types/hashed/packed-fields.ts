@@ -23,6 +23,7 @@ import {
   skipSized,
 } from '../compact-record.js'
 import type { BorrowedBytes } from '../compact-record.js'
+import { packedBound } from '../key-value.js'
 import type { FORM } from './fields.js'
 import type { Content, Fields } from './fields.js'
 
@@ -75,8 +76,10 @@ export class PackedFields implements Fields {
   }
 
   /** True when it stays compact with another `bytes` of name and value. */
-  hasRoom(bytes: number, packedBytesMax = 0): boolean {
-    return this.count < COUNT_MAX && this.record.length + bytes + FIELD_BYTES <= compactBytesMax(packedBytesMax)
+  hasRoom(bytes: number, bound = packedBound()): boolean {
+    return (
+      this.count < COUNT_MAX * bound.stretch && this.record.length + bytes + FIELD_BYTES <= compactBytesMax(bound.bytes)
+    )
   }
 
   /** Of the field's name and value; 0 when there is no such field. */

@@ -7,7 +7,7 @@ import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
 import type { TreeHome } from '../collection-value.js'
 import { sizedBytes } from '../compact-record.js'
-import { packedBytesMax } from '../key-value.js'
+import { packedBound } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import { LIST_FORM } from './list-contents.js'
 import type { ListContents, PieceVisitor } from './list-contents.js'
@@ -178,7 +178,7 @@ export class ListValue extends CollectionValue<ListContents> {
 
   /** `contents`, or the tree they must become to take an element of `length` bytes. */
   #withRoom(contents: ListContents, length: number): ListContents {
-    if (!(contents instanceof PackedList) || contents.hasRoom(length, packedBytesMax(this.rows))) return contents
+    if (!(contents instanceof PackedList) || contents.hasRoom(length, packedBound(this.rows))) return contents
     const { rows, object, touchHead } = this.home
     const tree = new ListTree(rows, object, touchHead)
     contents.visit(0, contents.count, false, (elements, from, to) => {

@@ -7,6 +7,7 @@ import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import { ElementPage } from '../../storage/pages/element-page.js'
 import { skipLength } from '../../storage/pages/length-prefix.js'
 import { COLLECTION, compactBytesMax, putSized, recordOf, sizedBytes, skipSized } from '../compact-record.js'
+import { packedBound } from '../key-value.js'
 import { LIST_FORM } from './list-contents.js'
 import type { Elements, ListContents, PieceVisitor } from './list-contents.js'
 
@@ -45,9 +46,9 @@ export class PackedList implements ListContents {
   }
 
   /** True when it stays compact with another element of `length` bytes. */
-  hasRoom(length: number, packedBytesMax = 0): boolean {
+  hasRoom(length: number, bound = packedBound()): boolean {
     const bytes = this.record.length - ELEMENTS_AT + sizedBytes(length)
-    return this.count < COUNT_MAX && bytes <= compactBytesMax(packedBytesMax)
+    return this.count < COUNT_MAX * bound.stretch && bytes <= compactBytesMax(bound.bytes)
   }
 
   at(index: number): Buffer {

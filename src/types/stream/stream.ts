@@ -439,6 +439,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 }
 
 function promote(packed: PackedStream): Stream {
+  packed.rows.packed?.bound.countPromotion()
   return copyToPages(packed, Stream.create(packed.rows))
 }
 

@@ -23,6 +23,7 @@ import {
   sizedText,
   skipSized,
 } from '../compact-record.js'
+import { packedBound } from '../key-value.js'
 import { ZSET_FORM } from './scored-members.js'
 import type { ScoredMembers, VisitMember } from './scored-members.js'
 
@@ -78,8 +79,11 @@ export class PackedScores implements ScoredMembers {
   }
 
   /** True when it stays compact with another member of `bytes`. */
-  hasRoom(bytes: number, packedBytesMax = 0): boolean {
-    return this.count < COUNT_MAX && this.record.length + bytes + MEMBER_BYTES <= compactBytesMax(packedBytesMax)
+  hasRoom(bytes: number, bound = packedBound()): boolean {
+    return (
+      this.count < COUNT_MAX * bound.stretch &&
+      this.record.length + bytes + MEMBER_BYTES <= compactBytesMax(bound.bytes)
+    )
   }
 
   scoreOf(member: string): number | undefined {

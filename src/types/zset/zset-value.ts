@@ -7,7 +7,7 @@ import type { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { CollectionValue } from '../collection-value.js'
 import type { TreeHome } from '../collection-value.js'
-import { packedBytesMax } from '../key-value.js'
+import { packedBound } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import type { LongRead } from '../long-read.js'
 import { MEMBER_BYTES, PackedScores } from './packed-scores.js'
@@ -151,7 +151,7 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
       if (packed.count < entriesMax && member.length <= memberBytesMax) return packed
       packed.form = ZSET_FORM.packed
     }
-    if (packed.hasRoom(member.length, packedBytesMax(this.rows))) return packed
+    if (packed.hasRoom(member.length, packedBound(this.rows))) return packed
     const { rows, object, touchHead } = this.home
     const tree = ScoreTree.create(rows, object, touchHead)
     packed.each(0, packed.count, (other, score) => tree.set(other, score, undefined))

@@ -9,7 +9,7 @@ import type { Inspection } from '../../../storage/btree/inspection.js'
 import { PackedRecord } from '../../../storage/packed/packed-record.js'
 import type { Rows } from '../../../storage/rows.js'
 import { PACKED_VALUE_BYTES } from '../../collection-value.js'
-import { packedBytesMax } from '../../key-value.js'
+import { packedBound } from '../../key-value.js'
 import type { KeyValue } from '../../key-value.js'
 import { addCounts } from '../count.js'
 import type { Count } from '../count.js'
@@ -127,8 +127,9 @@ export class PackedStream implements StreamValue, GroupsHome {
   /** Whether it stays packed for a command that adds an entry, a group or a consumer of about `bytes`. */
   hasRoom(bytes: number): boolean {
     const { record } = this
-    if (record.length + bytes > packedBytesMax(this.rows)) return false
-    if (this.length >= PACKED_LIMITS.entries || this.groupCount >= PACKED_LIMITS.groups) return false
+    const bound = packedBound(this.rows)
+    if (record.length + bytes > bound.bytes) return false
+    if (this.length >= PACKED_LIMITS.entries * bound.stretch || this.groupCount >= PACKED_LIMITS.groups) return false
     const { view } = record
     let consumers = 0
     let pending = 0
