@@ -374,7 +374,7 @@ const dataTypes = {
   'packed-max-bytes': option(
     memory(0, 48 * KIB),
     32 * KIB,
-    'A value of up to this size is stored as one packed record, and in a burst of growth a quarter more. 0 packs none. At most 48kb.',
+    'Values up to this size, or a quarter more in a burst, are packed records; 0 packs none. At most 48kb.',
   ),
   'string-row-max-bytes': option(
     memory(64, LONG_MAX),
