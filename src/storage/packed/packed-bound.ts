@@ -3,7 +3,7 @@
 
 /** What a block can hold. */
 const RECORD_BYTES_LIMIT = 48 * 1024
-/** A promotion at the default bound takes about 0.3 ms. */
+/** Few enough to leave most of an interval to clients. */
 const PROMOTIONS_PER_INTERVAL = 32
 const GRACE = 1.25
 
