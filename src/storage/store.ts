@@ -70,7 +70,7 @@ export class Store implements Rows {
   readonly arena: PageArena
   readonly packed: PackedStore
   readonly misses = new PageMisses()
-  readonly sink = new JournalSink()
+  readonly sink: JournalSink
   readonly disk: DiskSpace
   readonly archive: SegmentArchive
   readonly triggers: CheckpointTriggers
@@ -110,6 +110,7 @@ export class Store implements Rows {
     this.#folder = folder
     this.#environment = environment
     this.archive = new SegmentArchive(folder.journal, options.log)
+    this.sink = new JournalSink(this.archive)
     this.#ids = new ObjectIds(firstFreeId(environment), environment.countOf(Table.Retired))
     this.cache = new ClockCache(options.cacheBytesMax)
     this.arena = new PageArena(this.cache)

@@ -16,7 +16,7 @@ const dir = tempDir(t)
 mkdirSync(join(dir, 'journal'))
 
 function setUp() {
-  const sink = new JournalSink()
+  const sink = new JournalSink({ enabled: true })
   sink.opened = openJournal(tempDir(t))
   const stream = (new ChangeFeed(sink).listener = new CommandStream(new Spool(dir), {
     addReplica: () => undefined,

@@ -75,6 +75,18 @@ t.test('a change reaches blocked readers, WATCH, tracking and subscribers', asyn
   t.equal(await replica.say('MULTI', 'EXEC'), 'OK nil')
 })
 
+t.test('pipelined commands of one millisecond are separate steps on a replica', async t => {
+  const clock = new FakeClock(Date.now())
+  const frozen = await startInProcess(t, tempDir(t), { shutdownTimeout: 0 }, undefined, { clock })
+  const [writer, follower] = [await frozen.connect(), await startNode(t)]
+  await follower.say(`REPLICAOF 127.0.0.1 ${frozen.port}`)
+  await caughtUp(writer, follower.client)
+  const read = (await follower.connect()).text('XREAD', 'BLOCK', 0, 'STREAMS', 's', '0')
+  await until('it blocks', () => follower.server.blockedCount === 1)
+  await writer.lines(['XADD s MAXLEN 1 1-1 f v', 'XADD s MAXLEN 1 2-1 f w'])
+  t.equal(words(await read), 's 1-1 f v')
+})
+
 t.test('an expired key is hidden until the primary deletes it', async t => {
   await primary.say('DEBUG SET-ACTIVE-EXPIRE 0', 'SET brief v PX 1')
   await settle()

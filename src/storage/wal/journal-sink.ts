@@ -11,6 +11,9 @@ export class JournalSink implements EffectSink {
   observer: EffectObserver | undefined = undefined
   #nowMs = 0
 
+  /** @param backlog enabled while replicas may follow */
+  constructor(readonly backlog: { readonly enabled: boolean }) {}
+
   get journal(): Journal {
     assert(this.opened !== undefined, 'the journal is not open: replay() comes first')
     return this.opened
@@ -25,7 +28,8 @@ export class JournalSink implements EffectSink {
   }
 
   begin(nowMs: number, mayShare = false): void {
-    this.journal.begin(nowMs, mayShare)
+    // A replica applies a record as one step, so its blocked readers would miss what a later command takes back.
+    this.journal.begin(nowMs, mayShare && !this.backlog.enabled)
     if (this.observer !== undefined) this.#nowMs = nowMs
   }
 
