@@ -8,7 +8,7 @@ export interface Deferral {
   readonly type: TypeName
   /** Also on a paged value. A paged stream may have a policy, whose timers must be known from the start. */
   readonly inPages: boolean
-  /** The value may grow by the size of the effect. */
+  /** The value may grow by what follows the key in the effect. */
   readonly grows: boolean
 }
 

@@ -30,8 +30,8 @@ const EFFECTS_AT_ONCE = 256
 const OPENING_EFFECTS = { packed: 1, paged: 16 }
 /** What a paged value takes once it is changed, apart from the changes. */
 const PAGED_BYTES = 12 * 1024
-/** What a stored record takes in a cell, as a multiple. */
-const CELL_SHARE = 1.5
+/** What a cell takes beyond its stored record, as a share. */
+const CELL_SLACK = 0.5
 /** Of a key in DeferredKeys. */
 const KEY_BYTES = 40
 const KEYS_MAX = 1 << 22
@@ -44,7 +44,8 @@ export interface DeferredParts {
 
 export class DeferredReplay implements DeferredSizes {
   journalBytes = 0
-  dirtyBytes = 0
+  storedBytes = 0
+  overheadBytes = 0
   readonly #parts: DeferredParts
   readonly #replay: Replay
   readonly #lateReplay: Replay
@@ -87,7 +88,7 @@ export class DeferredReplay implements DeferredSizes {
     }
     this.#slots.clear()
     this.#effects = new DeferredEffects()
-    this.journalBytes = this.dirtyBytes = 0
+    this.journalBytes = this.storedBytes = this.overheadBytes = 0
   }
 
   /** The journal was read to its end. @param beforeCut called when all have run @throws CorruptionError */
@@ -125,7 +126,8 @@ export class DeferredReplay implements DeferredSizes {
     this.#effects.enter(segment, this.#replay.settings)
     chains.set(ref, this.#effects.append(chain, recordAt, at))
     this.journalBytes += end - at
-    this.dirtyBytes += LINK_BYTES + (deferral.grows ? end - at : 0)
+    this.overheadBytes += LINK_BYTES
+    if (deferral.grows) this.storedBytes += end - (from + length)
     return true
   }
 
@@ -141,7 +143,9 @@ export class DeferredReplay implements DeferredSizes {
     entry?.withhold(this.#catchUp)
     const { records } = slot.directory
     const isPacked = records.has(ref, Mark.Packed)
-    this.dirtyBytes += KEY_BYTES + (isPacked ? cleanBytesOf(slot, ref) : PAGED_BYTES)
+    const bytes = isPacked ? cleanBytesOf(slot, ref) : PAGED_BYTES
+    this.storedBytes += bytes
+    this.overheadBytes += KEY_BYTES + (isPacked ? bytes * CELL_SLACK : 0)
     return true
   }
 
@@ -224,8 +228,8 @@ function allows({ type, inPages }: Deferral, { directory: { records } }: Slot, r
   return typeByCode(records.typeCode(ref))!.name === type && (inPages || records.has(ref, Mark.Packed))
 }
 
-/** The memory of a packed record that is not dirty yet. */
+/** The size of a packed record that is not dirty yet. */
 function cleanBytesOf(slot: Slot, ref: RecordRef): number {
   const { block, length } = slot.packed.storedPlaceOf(ref)
-  return block === 0 ? 0 : length * CELL_SHARE
+  return block === 0 ? 0 : length
 }

@@ -5,7 +5,7 @@ import type { Log } from '../../base/log.js'
 import { Backlog } from './backlog.js'
 import type { BacklogHost } from './backlog.js'
 import { isTriggered } from './checkpoint-triggers.js'
-import type { CheckpointTriggers } from './checkpoint-triggers.js'
+import type { CheckpointTriggers, DirtySizes } from './checkpoint-triggers.js'
 import { Checkpoints } from './checkpoint.js'
 import type { CheckpointHost, CheckpointSink, ExtraRow } from './checkpoint.js'
 import type { DirtyRows } from './dirty-rows.js'
@@ -19,7 +19,7 @@ import type { StorePosition } from '../lmdb/store-position.js'
 import type { JournalSink } from '../wal/journal-sink.js'
 import type { ObjectIds } from './object-ids.js'
 import type { ReplayPoint } from '../wal/recovery.js'
-import { DirtyMemory } from './dirty-memory.js'
+import { CHECKPOINT_SHARE, DirtyMemory } from './dirty-memory.js'
 import { WriteThrottle } from './write-throttle.js'
 
 /** LMDB's errors for a page of its file that makes no sense. */
@@ -60,8 +60,10 @@ export interface CoordinatorParts extends CheckpointEvents {
 /** Of the effects that replay has read and not run yet. */
 export interface DeferredSizes {
   readonly journalBytes: number
-  /** What they will make dirty. */
-  readonly dirtyBytes: number
+  /** What they will make dirty, as a checkpoint stores it. */
+  readonly storedBytes: number
+  /** What that, and the list of the effects, takes in memory beyond `storedBytes`. */
+  readonly overheadBytes: number
 }
 
 const POLL_MS = 1000
@@ -218,18 +220,20 @@ export class CheckpointCoordinator {
     return this.#parts.packed.dirtyBytes === 0 ? journaledBytes : Math.min(journaledBytes, this.#loadedRowBytes)
   }
 
-  /** The dirty rows and packed records; those count as the pages that they fill. */
-  get #changes(): { count: number; bytes: number } {
+  get #changes(): DirtySizes {
     const { dirty, packed, pageBytes } = this.#parts
-    return { count: dirty.count + Math.ceil(packed.dirtyBytes / pageBytes), bytes: dirty.bytes + packed.dirtyBytes }
+    const count = dirty.count + Math.ceil(packed.dirtyBytes / pageBytes)
+    return { count, bytes: dirty.bytes + packed.dirtyBytes, rows: dirty.count, packed: packed.dirtyCount }
   }
 
   /** After a failure replay goes on without checkpoints: a full disk must not prevent startup. */
   isDueInReplay(point: ReplayPoint, deferred: DeferredSizes): boolean {
     const { disk } = this.#parts
     if (!this.checkpoints.lastOk) return false
-    const growth = this.#rowGrowth(point.bytes - this.#snapshotBytes - deferred.journalBytes) + deferred.dirtyBytes
-    if (this.memory.pinnedRatio(growth) >= 1 || (this.overflow >= 1 && this.#isDirty)) return true
+    const growth = this.#rowGrowth(point.bytes - this.#snapshotBytes - deferred.journalBytes) + deferred.storedBytes
+    // No writes arrive meanwhile, so replay may also fill the room that is kept for those during a checkpoint.
+    const pinned = this.memory.pinnedRatio(growth + deferred.overheadBytes) * CHECKPOINT_SHARE
+    if (pinned >= 1 || (this.overflow >= 1 && this.#isDirty)) return true
     return this.memory.transactionRatio(growth, disk.treeBytes) >= 1
   }
 

@@ -10,6 +10,15 @@ export interface CheckpointTriggers {
   replayRecords: number
 }
 
+export interface DirtySizes {
+  /** Rows; packed records count as the pages that they fill. */
+  readonly count: number
+  readonly bytes: number
+  /** Rows and packed records, each counted for itself. */
+  readonly rows: number
+  readonly packed: number
+}
+
 /** Writing a page into LMDB takes about as long as replaying ten records: then it costs a third of what it saves. */
 const RECORDS_PER_ROW = 30
 /** Large rows start a checkpoint at this share of what others do: until it is committed they are in memory twice. */
@@ -24,13 +33,19 @@ const CACHE_SHARE = 1 / 4
 const CACHE_FULL_SHARE = 1 / 2
 const CACHE_TRIGGER_BYTES_MIN = 16 << 20
 const CACHE_TRIGGER_ROW_BYTES = 2 * 1024
+/**
+ * Packed records are written whole, so a checkpoint of them in mid-burst adds to what the device takes. It waits for
+ * this many times the replay length, and until each record has had several commands.
+ */
+const PACKED_REPLAY_LENGTHS = 8
+const RECORDS_PER_PACKED = 4
 /** Between two checkpoints that only shorten the replay. */
 const REPLAY_PAUSE_MS = 1000
 
 /** @param records, recordBytes what the journal has beyond the `last` checkpoint */
 export function isTriggered(
   { dirtyBytes, journalBytes, replayRecords }: CheckpointTriggers,
-  dirty: { readonly count: number; readonly bytes: number },
+  dirty: DirtySizes,
   records: number,
   recordBytes: number,
   last: { readonly ageMs: number },
@@ -48,6 +63,8 @@ export function isTriggered(
     CACHE_TRIGGER_ROW_BYTES * dirty.count,
   )
   if (dirtyBytes > 0 && recordBytes >= dueBytes && cache.bytesUsed >= cache.bytesMax * CACHE_FULL_SHARE) return true
-  if (replayRecords === 0 || records < replayRecords || records < dirty.count * RECORDS_PER_ROW) return false
-  return last.ageMs >= REPLAY_PAUSE_MS
+  if (replayRecords === 0 || records < replayRecords || last.ageMs < REPLAY_PAUSE_MS) return false
+  if (records >= dirty.count * RECORDS_PER_ROW) return true
+  const worthRecords = dirty.rows * RECORDS_PER_ROW + dirty.packed * RECORDS_PER_PACKED
+  return records >= Math.max(replayRecords * PACKED_REPLAY_LENGTHS, worthRecords)
 }

@@ -23,7 +23,7 @@ const RECORD_OVERHEAD_BYTES = 400
 /** What small records may leave empty in their pages, per byte. */
 const PAGE_SLACK = 0.6
 /** Of the pinned memory, for one checkpoint. The rest is for the writes that arrive while it runs. */
-const CHECKPOINT_SHARE = 0.7
+export const CHECKPOINT_SHARE = 0.7
 
 export class DirtyMemory {
   limits: DirtyLimits = { pinnedBytes: Infinity, transactionBytes: Infinity }

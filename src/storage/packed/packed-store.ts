@@ -94,6 +94,11 @@ export class PackedStore implements CellKeeper, CutParts {
     return this.dirtyBytes > 0 || (this.#cut === undefined && this.table.hasChanges)
   }
 
+  /** Includes some records that were deleted again. */
+  get dirtyCount(): number {
+    return this.#dirty.length
+  }
+
   /** What the dirty records will probably take in blocks. */
   get dirtyStoredBytes(): number {
     return this.dirtyBytes * this.#storedShare

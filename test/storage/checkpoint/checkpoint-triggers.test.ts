@@ -2,7 +2,7 @@ import t from 'tap'
 import { isTriggered } from '../../../src/storage/checkpoint/checkpoint-triggers.js'
 
 const OFF = { intervalMs: 0, dirtyBytes: 0, journalBytes: 0, replayRecords: 0 }
-const rows = (count: number, bytes = 0) => ({ count, bytes })
+const rows = (count: number, bytes = 0) => ({ count, bytes, rows: count, packed: 0 })
 const OLD = { ageMs: 1000 }
 const MIB = 1 << 20
 const EMPTY = { bytesUsed: 0, bytesMax: 64 * MIB }
@@ -30,6 +30,12 @@ t.test('records start one when they are many for their rows, and not too often',
   t.notOk(isTriggered(triggers, rows(1), 5999, 1, OLD, EMPTY))
   t.notOk(isTriggered(triggers, rows(201), 6000, 1, OLD, EMPTY))
   t.notOk(isTriggered(triggers, rows(100), 6000, 1, { ageMs: 10 }, EMPTY))
+})
+
+t.test('packed records start one after eight replay lengths, once each has had four commands', async t => {
+  const isDue = (records: number, packed: number) =>
+    isTriggered({ ...OFF, replayRecords: 1000 }, { count: 500, bytes: 0, rows: 0, packed }, records, 1, OLD, EMPTY)
+  t.same([isDue(8000, 2000), isDue(7999, 1000), isDue(8000, 2001)], [true, false, false])
 })
 
 t.test('a quarter of a cache that is half full starts one, unless that is little or lies in many rows', async t => {
