@@ -100,7 +100,7 @@ export const streamCodec: ValueCodec = {
 export function streamVersion(stream: StreamValue, dialect: Dialect, isDump = false): number {
   let released = 0
   const count = (group: StreamGroup): void => {
-    released += group.releasedCount - (isDump ? (group.delivery?.index.heldCount ?? 0) : 0)
+    released += group.releasedCount - (isDump ? (group.delivery?.scheduler.heldCount ?? 0) : 0)
   }
   if (dialect.releasedEntries) visitGroups(stream, count)
   if (released > 0 || (dialect.marksBackLengths === true && hasBoundaryElement(stream))) return RDB_VERSION.RELEASED
@@ -196,7 +196,7 @@ export function entriesLeftOut(stream: StreamValue): string[] {
   if (stream.policy === undefined) return []
   const kinds = stream.policy.schedule.count > 0 ? ['scheduled entries'] : []
   let hasRedriven = false
-  visitGroups(stream, group => (hasRedriven ||= group.delivery?.index.hasPayloads === true))
+  visitGroups(stream, group => (hasRedriven ||= group.delivery?.scheduler.hasPayloads === true))
   if (hasRedriven) kinds.push('redriven entries')
   return kinds
 }

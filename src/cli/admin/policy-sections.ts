@@ -1,7 +1,8 @@
 // Policies in a stream file. Each section holds the arguments of XCFGSET or XCFGRESTORE commands, so that the server
 // validates and authorizes whatever `load-stream` sends.
 
-import { formatId } from '../../base/stream-id.js'
+import { GROUP_OPTIONS, policyArguments } from '../../base/policy-options.js'
+import { formatId, ID_MAX, nextId } from '../../base/stream-id.js'
 import { originsOf } from '../../commands/stream/delivery/dead-letters.js'
 import { COUNTERS } from '../../commands/stream/delivery/policy-outcome.js'
 import { QUEUE_NAMES } from '../../commands/stream/stream-config-restore.js'
@@ -9,15 +10,19 @@ import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
 import type { ByteReader } from '../../storage/pages/byte-reader.js'
 import { wordsOf } from '../../types/stream/delivery/entry-fields.js'
+import { PAUSED_UNTIL } from '../../types/stream/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
+import { optionsOf } from '../../types/stream/delivery/group-policy.js'
 import { PendingLists } from '../../types/stream/groups/pending-lists.js'
 import { tokenOf } from '../../types/stream/policy/schedule.js'
+import { HAS_INDEXED_GROUPS } from '../../types/stream/policy/stream-policy.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { SECTION } from './stream-file.js'
 import type { SectionKind, StreamFileWriter } from './stream-file.js'
 
 const SECTION_BYTES = 1 << 16
+const IDS_PER_COMMAND = 1000
 
 /** What follows the key. Strings are latin1. */
 type Arguments = readonly (Buffer | string | number)[]
@@ -43,12 +48,14 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
   for (const group of groups) write(SECTION.policyState, groupState(group, group.delivery!, lists))
   write(
     SECTION.policyState,
-    Object.entries(policy.state).map(([name, value]) => ['COUNTER', name, value]),
+    Object.entries(policy.state)
+      .filter(([name]) => name !== HAS_INDEXED_GROUPS)
+      .map(([name, value]) => ['COUNTER', name, value]),
   )
   const options = Object.entries(policy.settings).flat()
   if (options.length > 0) write(SECTION.streamOptions, [options])
   write(SECTION.policyState, scheduledEntries(policy))
-  write(SECTION.groupOptions, groups.filter(group => group.delivery!.hasPolicy).map(groupOptions))
+  write(SECTION.groupOptions, groups.filter(group => group.delivery!.hasPolicy).flatMap(groupOptions))
 }
 
 export function readPolicySection(body: ByteReader): Buffer[][] {
@@ -86,20 +93,28 @@ function* scheduledEntries(policy: StreamPolicy): Generator<Arguments> {
 
 function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: PendingLists): Generator<Arguments> {
   const prefix = ['GROUP', group.name]
-  for (const name of COUNTERS) yield [...prefix, 'COUNTER', name, delivery.record.counter(name)]
+  const { record } = delivery
+  for (const name of COUNTERS) if (record.counter(name) > 0) yield [...prefix, 'COUNTER', name, record.counter(name)]
+  if (record.counter(PAUSED_UNTIL) > 0) yield [...prefix, 'PAUSED-UNTIL', record.counter(PAUSED_UNTIL)]
   for (const origin of originsOf(delivery)) yield [...prefix, 'ORIGIN', origin]
   for (const { id } of lists.all(group).entries()) {
     const payload = delivery.payloadOf(id)
     if (payload !== undefined) yield [...prefix, 'REDRIVEN', formatId(id), ...wordsOf(payload)]
-    const hold = delivery.index.holdOf(id)
+    const hold = delivery.scheduler.holdOf(id)
     if (hold === undefined) continue
     yield [...prefix, 'HELD', formatId(id), QUEUE_NAMES[hold.queue], hold.dueMs, hold.consumer, hold.reason]
   }
+  const { backlog } = delivery.scheduler
+  if (backlog.indexedTo === undefined) return
+  let ids = backlog.idsFrom(backlog.floor, IDS_PER_COMMAND)
+  for (; ids.length === IDS_PER_COMMAND; ids = backlog.idsFrom(nextId(ids.at(-1)!) ?? ID_MAX, IDS_PER_COMMAND)) {
+    yield [...prefix, 'INDEXED', formatId(ids.at(-1)!), ...ids.map(formatId)]
+  }
+  yield [...prefix, 'INDEXED', formatId(backlog.reach), ...ids.map(formatId)]
 }
 
-/** Except for BACKOFF, a setting has the name of its option. */
-function groupOptions({ name, delivery }: StreamGroup): Arguments {
-  const { backoffMin, backoffMax = 0, ...others } = delivery!.policy
-  const backoff = backoffMin === undefined ? [] : ['BACKOFF', backoffMin, backoffMax]
-  return ['GROUP', name, ...Object.entries(others).flat(), ...backoff]
+function groupOptions({ name, delivery }: StreamGroup): Arguments[] {
+  const options = Object.entries(optionsOf(delivery!.policy)).filter(([, value]) => value !== null)
+  const weights = Array.from(delivery!.scheduler.tenants.weights(), pair => ['GROUP', name, 'WEIGHT', ...pair])
+  return [['GROUP', name, ...policyArguments(GROUP_OPTIONS, Object.fromEntries(options))], ...weights]
 }

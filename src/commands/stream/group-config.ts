@@ -1,115 +1,47 @@
 // The GROUP forms of XCFGSET and XCFGGET.
 
-import { quoting, ReplyError } from '../../base/errors.js'
-import type { Request } from '../../resp/request.js'
-import { Queue } from '../../types/stream/delivery/delivery-index.js'
-import { LOOK_AHEAD_DEFAULT } from '../../types/stream/delivery/group-policy.js'
-import type { GroupPolicy } from '../../types/stream/delivery/group-policy.js'
+import { ReplyError } from '../../base/errors.js'
+import { fieldsOfOption, GROUP_OPTIONS, optionsIn } from '../../base/policy-options.js'
+import type { FieldValue, GroupOptions } from '../../base/policy-options.js'
+import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
+import { LOOK_AHEAD_DEFAULT, needsIndex, optionsOf, policyOf } from '../../types/stream/delivery/group-policy.js'
+import { Queue } from '../../types/stream/scheduler/hold.js'
+import { Limit } from '../../types/stream/scheduler/tenant.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
-import { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import type { KeySpec } from '../table/spec.js'
 import { LAST_REFUSAL } from './delivery/dead-letters.js'
+import { advanceIndex, GATHERED_ENTRIES } from './delivery/indexing.js'
 import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
-import { reindexLanes } from './group-timer.js'
-import { attempt, groupAt, pagedGroup } from './stream-arguments.js'
+import { combine } from './group-options.js'
+import type { GroupConfig } from './group-options.js'
+import { reindexPending } from './group-timer.js'
+import { groupAt, pagedGroup } from './stream-arguments.js'
+import { writeFields } from './stream-policy.js'
 
-/** About 317 years: a due time still fits in 48 bits. */
-const NUMBER_MAX = 10 ** 13
-/** Names are stored in the group's record, which every checkpoint of a busy group writes. */
-const NAME_BYTES_MAX = 4096
-const GROUP_NAME_AT = 3
-
-const OPTIONS = [
-  ['ACKWAIT', 'ackWait'],
-  ['MAXDELIVER', 'maxDeliver'],
-  ['BACKOFF', 'backoffMin'],
-  ['DEADLETTER', 'deadLetter'],
-  ['MAXPENDING', 'maxPending'],
-  ['CONSUMERTTL', 'consumerTtl'],
-  ['ORDERBY', 'orderBy'],
-  ['LOOKAHEAD', 'lookAhead'],
-] as const
-
-export interface GroupConfig {
-  readonly group: string
-  /** An option that is cleared is present, and undefined. */
-  readonly changes: { -readonly [Name in keyof GroupPolicy]?: GroupPolicy[Name] | undefined }
-  /** The index of the argument that names the dead-letter stream. */
-  deadLetterAt?: number
-}
-
-/** @throws ReplyError */
-export function takePolicyNumber(a: Args, option: string, min: number): number {
-  const error = `ERR ${option} must be an integer from ${min} to ${NUMBER_MAX}`
-  const value = a.integer(error)
-  if (value < min || value > NUMBER_MAX) throw new ReplyError(error)
-  return value
-}
-
-/** The arguments after GROUP. @throws ReplyError */
-export function parseGroupConfig(a: Args): GroupConfig {
-  if (a.remaining < 2) throw new ReplyError('ERR GROUP needs the name of a group and at least one option')
-  const config: GroupConfig = { group: a.text(), changes: {} }
-  const { changes } = config
-  while (a.remaining > 0) {
-    const found = OPTIONS.find(([word]) => a.take(word))
-    if (found === undefined) throw new ReplyError(quoting`ERR unknown group option '${a.text()}'`)
-    const [option, name] = found
-    if (name in changes) throw new ReplyError(`ERR ${option} is given twice`)
-    if (a.remaining === 0) throw new ReplyError(`ERR ${option} needs a value, or NONE`)
-    if (name === 'backoffMin') Object.assign(changes, takeBackoff(a))
-    else if (a.take('NONE')) changes[name] = undefined
-    else if (name === 'deadLetter' || name === 'orderBy') {
-      if (a.request.lengths[a.at] > NAME_BYTES_MAX) {
-        throw new ReplyError(`ERR ${option} takes a name of at most ${NAME_BYTES_MAX} bytes`)
-      }
-      if (name === 'deadLetter') config.deadLetterAt = a.at
-      changes[name] = a.text()
-    } else changes[name] = takePolicyNumber(a, option, 1)
-  }
-  return config
-}
-
-function takeBackoff(a: Args): GroupConfig['changes'] {
-  if (a.take('NONE')) return { backoffMin: undefined, backoffMax: undefined }
-  if (a.remaining < 2) throw new ReplyError('ERR BACKOFF needs a minimum and a maximum, or NONE')
-  const backoffMin = takePolicyNumber(a, 'the BACKOFF minimum', 0)
-  const backoffMax = takePolicyNumber(a, 'the BACKOFF maximum', 0)
-  if (backoffMin > backoffMax) throw new ReplyError('ERR the BACKOFF minimum is greater than its maximum')
-  return { backoffMin, backoffMax }
-}
-
-/** Found by parsing, since a group or an ORDERBY field may be named DEADLETTER too. */
-export const DEAD_LETTER_KEY: KeySpec = {
-  flags: ['RW', 'insert'],
-  begin: { keyword: 'DEADLETTER', startFrom: GROUP_NAME_AT + 1 },
-  find: { lastKey: 0, step: 1, limit: 0 },
-  locate(request: Request) {
-    if (request.argc <= GROUP_NAME_AT || !request.is(GROUP_NAME_AT - 1, 'GROUP')) return []
-    const config = attempt(new Args(request, GROUP_NAME_AT), parseGroupConfig)
-    return config instanceof ReplyError || config.deadLetterAt === undefined ? [] : [config.deadLetterAt]
-  },
-}
+/** A backlog of this size is indexed before XCFGSET replies. */
+const INDEXED_AT_ONCE = 4096
+const WEIGHTS_LISTED_MAX = 1000
+/** The options that XCFGGET lists before the counters, since clients may know those by their position. */
+const LEADING_OPTIONS = 8
 
 /** Replies too. */
-export function setGroupConfig(ctx: CommandContext, key: string, { group, changes }: GroupConfig): void {
+export function setGroupConfig(ctx: CommandContext, key: string, config: GroupConfig): void {
+  const { deadLetter = null, pauseMs } = config.changes
   // Whoever chooses the target can read the stream's entries there.
-  if (changes.deadLetter !== undefined) requireKeyAccess(ctx, 'XCFGSET', key, 'R')
-  const target = { key, ...pagedGroup(ctx, key, group) }
-  const merged = { ...target.group.delivery?.policy, ...changes }
-  if (changes.deadLetter === key) throw new ReplyError('ERR DEADLETTER must name another stream')
-  if (merged.orderBy === undefined) {
-    if (changes.lookAhead !== undefined) throw new ReplyError('ERR LOOKAHEAD needs ORDERBY')
-    merged.lookAhead = undefined
-  }
-  const settings = Object.entries(merged).filter(([, value]) => value !== undefined)
-  if (settings.length > 0 || target.group.delivery !== undefined) {
+  if (deadLetter !== null) requireKeyAccess(ctx, 'XCFGSET', key, 'R')
+  const target = { key, ...pagedGroup(ctx, key, config.group) }
+  if (deadLetter === key) throw new ReplyError('ERR DEADLETTER must name another stream')
+  const policy = policyOf(combine(optionsOf(target.group.delivery?.policy ?? {}), config))
+  if (Object.keys(policy).length > 0 || target.group.delivery !== undefined || (pauseMs ?? 0) > 0) {
     PolicyOutcome.record(ctx, target, outcome => {
-      outcome.configure(Object.fromEntries(settings))
+      outcome.configure(policy)
+      if (pauseMs !== undefined) outcome.pauseUntil(pauseMs === null ? 0 : ctx.nowMs + pauseMs)
+      if (policy.fairBy !== undefined) for (const [value, weight] of config.weights) outcome.setWeight(value, weight)
+      else if (outcome.delivery.scheduler.tenants.weightedCount > 0) outcome.setWeight(null, null)
       // With few pending entries, deliveries do not pause at all.
-      reindexLanes(outcome)
+      reindexPending(outcome)
     })
+    advanceIndex(ctx, target, INDEXED_AT_ONCE)
     ctx.touched(key)
     ctx.notify('t', 'xcfgset', key)
   }
@@ -118,33 +50,47 @@ export function setGroupConfig(ctx: CommandContext, key: string, { group, change
 
 export function replyGroupConfig(ctx: CommandContext, key: string, name: string): void {
   const { group } = groupAt(ctx, key, name)
-  const { policy = {}, index, record, reindexFrom } = group.delivery ?? {}
-  const refused = index?.length(Queue.Dead) ?? 0
-  const fields: (readonly [string, number | string | undefined])[] = [
-    ['ackwait', policy.ackWait],
-    ['maxdeliver', policy.maxDeliver],
-    ['backoff-min', policy.backoffMin],
-    ['backoff-max', policy.backoffMax],
-    ['deadletter', policy.deadLetter],
-    ['maxpending', policy.maxPending],
-    ['consumerttl', policy.consumerTtl],
-    ['orderby', policy.orderBy],
-    ['lookahead', policy.orderBy === undefined ? undefined : (policy.lookAhead ?? LOOK_AHEAD_DEFAULT)],
+  const { delivery } = group
+  const { scheduler, record } = delivery ?? {}
+  const shown = shownOptions(delivery, ctx.nowMs)
+  const options = optionsIn(GROUP_OPTIONS).map(([option, spec]) => fieldsOfOption(spec, shown[option]))
+  const refused = scheduler?.length(Queue.Dead) ?? 0
+  const unindexed = delivery === undefined ? 0 : unindexedCount(delivery)
+  const isIndexing = (scheduler?.backlog.unroutedCount ?? 0) > 0 || unindexed > 2 * GATHERED_ENTRIES
+  const fields: (readonly [string, FieldValue | undefined])[] = [
+    ...options.slice(0, LEADING_OPTIONS).flat(),
     ['in-flight', group.pendingCount - group.releasedCount],
-    ['retrying', index?.length(Queue.Retry) ?? 0],
-    ['ready', index?.length(Queue.New) ?? 0],
-    ['lookahead-used', index?.blockedCount ?? 0],
-    ['reindexing', reindexFrom === undefined ? 0 : 1],
+    ['retrying', scheduler?.retryCount ?? 0],
+    ['ready', scheduler?.length(Queue.New) ?? 0],
+    ['lookahead-used', scheduler?.blockedCount ?? 0],
+    ['reindexing', Number(delivery?.reindexFrom !== undefined || isIndexing)],
     ['dead-letters-waiting', refused],
     [LAST_REFUSAL, refused === 0 ? undefined : record?.value(LAST_REFUSAL)],
     ...COUNTERS.map(counter => [counter, record?.counter(counter) ?? 0] as const),
+    ...options.slice(LEADING_OPTIONS).flat(),
+    ['weighted-tenants', scheduler?.tenants.weightedCount ?? 0],
+    ['tenants', shown.fairBy === null ? 0 : scheduler!.tenants.count],
+    ['indexed', scheduler === undefined ? 0 : scheduler.backlog.count - scheduler.backlog.unroutedCount],
+    ['unindexed', unindexed],
+    ['tenants-at-maxpendingper', scheduler?.tenants.limitedCount(Limit.InFlight) ?? 0],
+    ['tenants-at-rateper', scheduler?.tenants.limitedCount(Limit.Rate) ?? 0],
+    ['limited-by', delivery?.limitedBy(ctx.nowMs)],
   ]
-  const { reply } = ctx
-  reply.map(fields.length)
-  for (const [field, value] of fields) {
-    reply.latin1(field)
-    if (value === undefined) reply.nullBulk()
-    else if (typeof value === 'number') reply.integer(value)
-    else reply.latin1(value)
+  writeFields(ctx.reply, fields)
+}
+
+function unindexedCount({ policy, scheduler: { backlog } }: GroupDelivery): number {
+  return backlog.unroutedCount + (needsIndex(policy) ? backlog.tailCount : 0)
+}
+
+function shownOptions(delivery: GroupDelivery | undefined, nowMs: number): GroupOptions {
+  const policy = delivery?.policy ?? {}
+  const weights: [string, number][] = []
+  for (const pair of delivery?.scheduler.tenants.weights() ?? []) if (weights.push(pair) === WEIGHTS_LISTED_MAX) break
+  return {
+    ...optionsOf(policy),
+    lookAhead: policy.orderBy === undefined || needsIndex(policy) ? null : (policy.lookAhead ?? LOOK_AHEAD_DEFAULT),
+    weights: weights.length === 0 ? null : Object.fromEntries(weights),
+    pauseMs: delivery?.pausedForMs(nowMs) || null,
   }
 }

@@ -1,8 +1,8 @@
 // The background work of a group's delivery policy, in bounded batches: timeouts, idle consumers, dead letters that
-// were refused, held entries that were trimmed, and the lanes of pending entries after ORDERBY has changed.
+// were refused, held entries that were trimmed, the routes of pending entries after a change, and the index.
 
 import { formatId, ID_MAX, nextId } from '../../base/stream-id.js'
-import { Queue } from '../../types/stream/delivery/delivery-index.js'
+import { Queue } from '../../types/stream/scheduler/hold.js'
 import { REINDEX_FROM } from '../../types/stream/delivery/group-delivery.js'
 import { backoffMs } from '../../types/stream/delivery/group-policy.js'
 import type { ConsumerGroup, Pending, Stream } from '../../types/stream/stream-api.js'
@@ -12,6 +12,7 @@ import { releaseTrimmedBatch } from './delivery/deleted-entries.js'
 import { failuresThatFit, SPACE_POLL_MS } from './delivery/disk-limits.js'
 import { adopt, fail, failureOf } from './delivery/failures.js'
 import { expireConsumers } from './delivery/idle-consumers.js'
+import { advanceIndex, nextAdvanceMs, STEP_ENTRIES } from './delivery/indexing.js'
 import { PolicyOutcome } from './delivery/policy-outcome.js'
 import type { KeyedGroup } from './delivery/policy-outcome.js'
 import { BATCH_BYTES, BATCH_ENTRIES, batchOf } from './delivery/timer-batch.js'
@@ -21,20 +22,21 @@ const DEAD_LETTER_RETRY_MS = 1000
 /** Returns when to run again, in Unix ms. */
 export function runGroupTimer(ctx: CommandContext, key: string, stream: Stream, group: ConsumerGroup): number {
   const delivery = group.delivery!
-  const { index } = delivery
+  const { scheduler } = delivery
   const target = { key, stream, group }
-  PolicyOutcome.record(ctx, target, reindexLanes)
+  PolicyOutcome.record(ctx, target, reindexPending)
   PolicyOutcome.record(ctx, target, outcome => releaseTrimmedBatch(outcome, delivery.trimmedFrom))
   const timeoutsDueMs = expireDeliveries(ctx, target)
   if (delivery.consumersDueMs <= ctx.nowMs || delivery.consumerScan !== undefined) {
     delivery.consumersDueMs = expireConsumers(ctx, target)
   }
-  if (index.length(Queue.Dead) > 0 && delivery.deadLettersDueMs <= ctx.nowMs) {
+  if (scheduler.length(Queue.Dead) > 0 && delivery.deadLettersDueMs <= ctx.nowMs) {
     delivery.deadLettersDueMs = PolicyOutcome.record(ctx, target, retryDeadLetters)
   }
+  advanceIndex(ctx, target, STEP_ENTRIES)
   if ((delivery.reindexFrom ?? delivery.trimmedFrom) !== undefined) return ctx.nowMs
-  const deadLettersDueMs = index.length(Queue.Dead) > 0 ? delivery.deadLettersDueMs : Infinity
-  return Math.min(timeoutsDueMs, delivery.consumersDueMs, deadLettersDueMs)
+  const deadLettersDueMs = scheduler.length(Queue.Dead) > 0 ? delivery.deadLettersDueMs : Infinity
+  return Math.min(timeoutsDueMs, delivery.consumersDueMs, deadLettersDueMs, nextAdvanceMs(ctx, group))
 }
 
 /** Before a read, which should not wait for the timer to release entries. */
@@ -44,13 +46,14 @@ export function catchUpWithTimer(ctx: CommandContext, target: KeyedGroup): void 
   if (delivery.consumerScan?.waitsForRoom === true) delivery.record.wakeAt(ctx.nowMs)
 }
 
-export function reindexLanes(outcome: PolicyOutcome): void {
+export function reindexPending(outcome: PolicyOutcome): void {
   const { delivery, target } = outcome
   const from = delivery.reindexFrom
   if (from === undefined) return
   const rows = batchOf(target, target.group.pendingRange(from, ID_MAX))
   for (const { id } of rows) {
-    if (delivery.index.holdOf(id)?.queue !== Queue.Dead) outcome.setLane(id, delivery.laneFor(target.group.entry(id)))
+    const hold = delivery.scheduler.holdOf(id)
+    if (hold?.queue !== Queue.Dead) outcome.setRoute(id, delivery.routeFor(target.group.entry(id), hold !== undefined))
   }
   const after = rows.length === 0 ? undefined : nextId(rows[rows.length - 1].id)
   const [next] = after === undefined ? [] : target.group.pendingRange(after, ID_MAX)
@@ -96,12 +99,12 @@ function expireDeliveries(ctx: CommandContext, target: KeyedGroup): number {
 
 function retryDeadLetters(outcome: PolicyOutcome): number {
   const { ctx, delivery, target } = outcome
-  const { index, policy } = delivery
+  const { scheduler, policy } = delivery
   if ((policy.deadLetter ?? policy.maxDeliver) === undefined) return Infinity
   for (let entries = 0, bytes = 0; entries < BATCH_ENTRIES && bytes < BATCH_BYTES; entries++) {
-    const [id] = index.due(Queue.Dead, 0)
+    const [id] = scheduler.due(Queue.Dead, 0)
     if (id === undefined) break
-    const [row, hold, entry] = [target.group.pending(id), index.holdOf(id), target.group.entry(id)]
+    const [row, hold, entry] = [target.group.pending(id), scheduler.holdOf(id), target.group.entry(id)]
     if (row === undefined || hold === undefined || entry === undefined) outcome.ack(id, 'deleted')
     else if (deadLetter(outcome, { ...hold, id, deliveries: row.deliveries }, entry)) bytes += entry.bytesOf(1)
     else return ctx.nowMs + (lettersWaitForDisk(delivery) ? SPACE_POLL_MS : DEAD_LETTER_RETRY_MS)

@@ -14,6 +14,7 @@ import { xpending } from './stream-pending.js'
 import { xlen, xrange, xread, xrevrange } from './stream-read.js'
 import { xack, xreadgroup } from './stream-readgroup.js'
 import { xschedule, xscheduled, xunschedule } from './stream-schedule.js'
+import { xtenants } from './stream-tenants.js'
 import { xadd, xdel, xsetid, xtrim } from './stream-write.js'
 
 export const streamCommands: readonly CommandSpec<never>[] = [
@@ -41,6 +42,7 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xschedule,
   xscheduled,
   xsetid,
+  xtenants,
   xtrim,
   xunschedule,
 ]

@@ -1,11 +1,14 @@
 // XCFGRESTORE: sets one piece of a policy's state, for `millrace load-stream` and for the journal.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
+import { compareIds, formatId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
-import { Queue } from '../../types/stream/delivery/delivery-index.js'
+import { Queue } from '../../types/stream/scheduler/hold.js'
 import { encodeWords } from '../../types/stream/delivery/entry-fields.js'
+import { reachOf } from '../../types/stream/groups/unread.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
-import type { Pending } from '../../types/stream/stream-api.js'
+import { INDEXED_TO, UNROUTED_FROM } from '../../types/stream/scheduler/backlog.js'
+import type { ConsumerGroup, Pending } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -16,8 +19,12 @@ import { streamNeeded } from './stream-idempotence.js'
 import { ensureGroupPolicy, ensureStreamPolicy, STREAM_COUNTERS, takeInRange } from './stream-policy.js'
 import { putScheduled, takeScheduledFields, takeToken } from './stream-schedule.js'
 
-/** By the numbers of Queue. */
-export const QUEUE_NAMES = ['RETRY', 'NEW', 'DEAD'] as const
+export const QUEUE_NAMES: Readonly<Record<Queue, string>> = {
+  [Queue.Retry]: 'RETRY',
+  [Queue.New]: 'NEW',
+  [Queue.Dead]: 'DEAD',
+  [Queue.Due]: 'RETRY',
+}
 const ORIGIN_BYTES_MAX = 1 << 20
 
 type GroupRestore = (outcome: PolicyOutcome) => void
@@ -57,6 +64,11 @@ function parseGroupState(a: Args): Restore {
 function parseGroupPiece(a: Args): GroupRestore {
   if (a.take('HELD')) return parseHeld(a)
   if (a.take('REDRIVEN')) return parseRedriven(a)
+  if (a.take('INDEXED')) return parseIndexed(a)
+  if (a.take('PAUSED-UNTIL')) {
+    const untilMs = takeInRange(a, 'the end of the pause', 0, TIME_MS_MAX)
+    return outcome => outcome.pauseUntil(untilMs)
+  }
   if (a.take('ORIGIN')) {
     const origin = a.text()
     if (origin.length > ORIGIN_BYTES_MAX) throw new ReplyError(`ERR an origin has at most ${ORIGIN_BYTES_MAX} bytes`)
@@ -71,10 +83,34 @@ function parseGroupPiece(a: Args): GroupRestore {
 function parseHeld(a: Args): GroupRestore {
   const id = takeId(a)
   const queue = Object.values(Queue).find(number => a.take(QUEUE_NAMES[number]))
-  if (queue === undefined) throw new ReplyError(`ERR the queue must be one of ${QUEUE_NAMES.join(', ')}`)
+  if (queue === undefined) throw new ReplyError(`ERR the queue must be one of RETRY, NEW, DEAD`)
   const dueMs = takeInRange(a, 'the due time', 0, queue === Queue.Retry ? TIME_MS_MAX : 0)
   const hold = { queue, dueMs, consumer: a.text(), reason: a.text() }
-  return outcome => outcome.hold(id, pendingToRestore(outcome, id).deliveries, hold, undefined)
+  return outcome => outcome.hold(id, pendingToRestore(outcome, id).deliveries, hold, '')
+}
+
+/** The group has looked at the entries up to an ID, and has yet to deliver those listed. */
+function parseIndexed(a: Args): GroupRestore {
+  const lastId = takeId(a)
+  const ids = Array.from({ length: a.remaining }, () => takeId(a))
+  return outcome => {
+    const { stream, group } = outcome.target
+    requireNoPolicy(group)
+    const bounds = [reachOf(group), ...ids]
+    const ascends = ids.every((id, i) => compareIds(bounds[i], id) < 0 && group.pending(id) === undefined)
+    if (!ascends || compareIds(bounds[ids.length], lastId) > 0 || compareIds(lastId, stream.lastId) > 0) {
+      throw new ReplyError('ERR the IDs must ascend within the unread part of the stream, and not be pending')
+    }
+    outcome.setValue(INDEXED_TO, formatId(lastId))
+    if (ids.length > 0 && outcome.delivery.scheduler.backlog.unroutedFrom === undefined) {
+      outcome.setValue(UNROUTED_FROM, formatId(ids[0]))
+    }
+    outcome.addUnread(ids.map(id => ({ id, route: '' })))
+  }
+}
+
+function requireNoPolicy(group: ConsumerGroup): void {
+  if (group.delivery?.hasPolicy === true) throw new ReplyError("ERR restore entries before setting the group's policy")
 }
 
 function parseRedriven(a: Args): GroupRestore {
@@ -92,7 +128,7 @@ function parseRedriven(a: Args): GroupRestore {
 
 /** Setting ORDERBY afterwards puts the restored entries in order. @throws ReplyError */
 function pendingToRestore({ target: { group } }: PolicyOutcome, id: StreamId): Pending {
-  if (group.delivery?.hasPolicy === true) throw new ReplyError("ERR restore entries before setting the group's policy")
+  requireNoPolicy(group)
   const pending = group.pending(id)
   if (pending === undefined) throw new ReplyError('ERR the entry is not pending')
   return pending
@@ -110,6 +146,7 @@ export const xcfgrestore = defineCommand({
   complexity: 'O(log N)',
   syntax:
     'key [GROUP group] <COUNTER name count | SCHEDULED token field value [field value ...] | ORIGIN name | ' +
+    'INDEXED last-id [unread-id [unread-id ...]] | PAUSED-UNTIL until-ms:integer | ' +
     'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason | REDRIVEN id field value [field value ...]>',
   parse(a) {
     const options = { key: a.key(), restore: a.take('GROUP') ? parseGroupState(a) : parseStreamState(a) }

@@ -1,13 +1,15 @@
 // XCFGSET and XCFGGET: the settings of a stream, which are Redis' idempotence limits and the stream's policy.
 
 import { quoting, ReplyError, replyErrors } from '../../base/errors.js'
+import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../base/policy-options.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import { Stream } from '../../types/stream/stream-api.js'
 import type { IdempotenceLimits } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { DEAD_LETTER_KEY, parseGroupConfig, replyGroupConfig, setGroupConfig } from './group-config.js'
+import { replyGroupConfig, setGroupConfig } from './group-config.js'
+import { DEAD_LETTER_KEY, parseGroupConfig } from './group-options.js'
 import { attempt, granted, streamAt } from './stream-arguments.js'
 import { idempotenceDefaults, streamNeeded, takeIdempotenceLimit } from './stream-idempotence.js'
 import {
@@ -16,19 +18,18 @@ import {
   slowestGroup,
   STREAM_COUNTERS,
   takeInRange,
+  writeFields,
 } from './stream-policy.js'
 import { nextDueMs } from './stream-schedule.js'
 
-const OPTIONS = ['MAXAGE', 'MAXLEN', 'MAXBYTES', 'DROP', 'MAXBACKLOG', 'FSYNC'] as const
-const GROUP_OPTIONS = 'ACKWAIT MAXDELIVER BACKOFF DEADLETTER MAXPENDING CONSUMERTTL ORDERBY LOOKAHEAD'.split(' ')
+const OPTIONS = Object.values(STREAM_OPTIONS).map(({ keyword }) => keyword)
 
-type Option = (typeof OPTIONS)[number]
 /** Undefined: not set. */
 type Value = number | string | undefined
 
 interface StreamConfig {
   readonly idempotence: Partial<IdempotenceLimits>
-  readonly changes: Map<Option, Value>
+  readonly changes: Map<string, Value>
 }
 
 function parseStreamConfig(a: Args): StreamConfig {
@@ -45,14 +46,14 @@ function parseStreamConfig(a: Args): StreamConfig {
 }
 
 function unknownOption(a: Args, { changes }: StreamConfig): string {
-  const option = GROUP_OPTIONS.find(word => a.peekIs(word))
+  const option = Object.values(GROUP_OPTIONS).find(({ keyword }) => a.peekIs(keyword))?.keyword
   if (option !== undefined) return `ERR ${option} is a group option: use XCFGSET key GROUP group ${option}`
   if (a.peekIs('GROUP')) return 'ERR stream options and group options need separate commands'
   // A command with nothing of a policy in it gets Redis' reply.
   return changes.size === 0 ? replyErrors.syntax : quoting`ERR unknown or incomplete stream option '${a.text()}'`
 }
 
-function takeValue(a: Args, option: Option): Value {
+function takeValue(a: Args, option: string): Value {
   if (a.remaining === 0) throw new ReplyError(`ERR ${option} needs a value, or NONE`)
   if (a.take('NONE')) return undefined
   if (option === 'DROP') {
@@ -121,14 +122,7 @@ function replyStreamConfig(ctx: CommandContext, key: string): void {
     ['next-due', dueMs === Infinity ? undefined : dueMs],
     ...STREAM_COUNTERS.map(name => [name, policy?.counter(name) ?? 0] as const),
   ]
-  const { reply } = ctx
-  reply.map(fields.length)
-  for (const [name, value] of fields) {
-    reply.latin1(name)
-    if (value === undefined) reply.nullBulk()
-    else if (typeof value === 'number') reply.integer(value)
-    else reply.latin1(value)
-  }
+  writeFields(ctx.reply, fields)
 }
 
 export const xcfgset = defineCommand({
@@ -146,7 +140,10 @@ export const xcfgset = defineCommand({
     '[DROP <ACKED | ANY>] [MAXBACKLOG backlog:integer] [FSYNC <ALWAYS | NONE>] ' +
     '[GROUP group [ACKWAIT wait-ms:integer] [MAXDELIVER deliveries:integer] ' +
     '[BACKOFF min-ms:integer max-ms:integer] [DEADLETTER target:key] [MAXPENDING pending:integer] ' +
-    '[CONSUMERTTL ttl-ms:integer] [ORDERBY field] [LOOKAHEAD waiting:integer]]',
+    '[CONSUMERTTL ttl-ms:integer] [ORDERBY field] [LOOKAHEAD waiting:integer] [FAIRBY tenant-field] ' +
+    '[WEIGHT value turns:integer] [PRIORITYBY priority-field] [MAXPENDINGPER in-flight:integer] ' +
+    '[RATE rate:integer period-ms:integer] [RATEPER tenant-rate:integer tenant-period-ms:integer] ' +
+    '[FILTER filter-field numvalues:integer accepted [accepted ...]] [PAUSE pause-ms:integer]]',
   // Redis looks for the stream before it complains about the options.
   parse: a => ({ key: a.key(), config: a.take('GROUP') ? parseGroupConfig(a) : attempt(a, parseStreamConfig) }),
   run(ctx, { key, config }) {

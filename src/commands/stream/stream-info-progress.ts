@@ -1,7 +1,8 @@
 // How far a group has read, as XINFO GROUPS and XINFO STREAM FULL tell it. Used by: stream-info, stream-info-full.
 
 import type { Reply } from '../../resp/reply.js'
-import type { StreamGroup, Count } from '../../types/stream/stream-api.js'
+import { subtractCounts } from '../../types/stream/count.js'
+import type { ConsumerGroup, StreamGroup, Count } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 
 /** Of a consumer that was never active. */
@@ -21,7 +22,9 @@ export function factsOf({ nowMs, server }: CommandContext): InfoFacts {
 /** The lag of a group that was dropped in the middle of a long reply is null. */
 export function writeProgress(reply: Reply, group: StreamGroup, { exactLag }: InfoFacts): void {
   reply.latin1('entries-read')
-  writeCount(reply, exactLag ? group.position : group.entriesRead)
+  const isIndexed = !group.dropped && group.delivery?.isIndexed === true
+  if (isIndexed) writeCount(reply, subtractCounts((group as ConsumerGroup).stream.entriesAdded, group.lag()))
+  else writeCount(reply, exactLag ? group.position : group.entriesRead)
   reply.latin1('lag')
   if (group.dropped) reply.nullBulk()
   else writeCount(reply, exactLag ? group.lag() : group.estimatedLag())

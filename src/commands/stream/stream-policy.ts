@@ -1,6 +1,8 @@
 // What commands share about policies: their records, their counters and the MAXBACKLOG check.
 
 import { ReplyError } from '../../base/errors.js'
+import type { FieldValue } from '../../base/policy-options.js'
+import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
 import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
@@ -88,6 +90,21 @@ export function addToCounter(
 export function isPolicyEffect(request: Request): boolean {
   if (request.is(0, 'XCFGSET')) return !request.is(2, 'IDMP-DURATION') && !request.is(2, 'IDMP-MAXSIZE')
   return request.is(0, 'XSCHEDULE') || request.is(0, 'XUNSCHEDULE') || request.is(0, 'XCFGRESTORE')
+}
+
+/** As a map. Strings are latin1. */
+export function writeFields(reply: Reply, fields: readonly (readonly [string, FieldValue | undefined])[]): void {
+  const write = (value: FieldValue | undefined): void => {
+    if (value === undefined || value === null) reply.nullBulk()
+    else if (typeof value === 'number') reply.integer(value)
+    else if (typeof value === 'string') reply.latin1(value)
+    else {
+      reply.array(value.length)
+      value.forEach(write)
+    }
+  }
+  reply.map(fields.length)
+  for (const field of fields) field.forEach(write)
 }
 
 /** @throws ReplyError naming `what` */

@@ -36,6 +36,7 @@ export function preloadRead(found: FoundGroup, id: StreamId, options: ReadOption
     if (start === undefined || consumer === undefined || consumer.pendingCount === 0) return
     return void preloadEntriesOf(stream, group.pendingRange(start, ID_MAX, consumer), count)
   }
+  if (group.delivery?.isIndexed === true) return
   if (group.delivery !== undefined) preloadHeld(stream, group, options, nowMs)
   const idleMsMin = options.claimIdleMs
   if (idleMsMin !== undefined) {

@@ -265,7 +265,7 @@ function writeFound(reply: Reply, id: StreamId, bytes: Buffer | undefined, from:
 
 /** The entries of pending rows, to be sent as the client takes them; undefined when they are few. */
 function longHistory(ctx: CommandContext, { stream, group }: Target, rows: readonly Pending[]): LongReply | undefined {
-  if (!mayBeLong(ctx, stream, rows.length) || group.delivery?.index.hasPayloads === true) return undefined
+  if (!mayBeLong(ctx, stream, rows.length) || group.delivery?.scheduler.hasPayloads === true) return undefined
   const read = stream.longReadOf(rows.map(row => row.id))
   return new ReadReply(read, reply => (id, bytes, from, to) => writeFound(reply, id, bytes, from, to))
 }

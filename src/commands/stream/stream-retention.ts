@@ -40,8 +40,8 @@ export function runRetention(ctx: CommandContext, key: string, stream: Stream, p
 /** A redriven entry has its own copy, and one in flight holds its ORDERBY value until its delivery ends. */
 function staysPending({ delivery }: ConsumerGroup, id: StreamId): boolean {
   if (delivery === undefined) return false
-  const { index } = delivery
-  return index.payloadOf(id) !== undefined || (index.laneOf(id) !== undefined && index.holdOf(id) === undefined)
+  const { scheduler } = delivery
+  return scheduler.payloadOf(id) !== undefined || (scheduler.isOrdered(id) && scheduler.holdOf(id) === undefined)
 }
 
 function apply(ctx: CommandContext, key: string, stream: Stream, policy: StreamPolicy, step: RetentionStep): void {

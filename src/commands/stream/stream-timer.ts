@@ -3,6 +3,7 @@
 import type { Timer } from '../../types/stream/policy/timer-index.js'
 import type { Stream } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
+import { wakeIndexedGroups } from './delivery/indexing.js'
 import { runGroupTimer } from './group-timer.js'
 import { runRetention } from './stream-retention.js'
 import { addDueEntries } from './stream-schedule.js'
@@ -32,6 +33,8 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): number
   if (policy === undefined) return undefined
   return policy.fire(timer.dueMs, ctx.nowMs, () => {
     const scheduleMs = addDueEntries(ctx, key, stream, policy)
-    return Math.min(scheduleMs, runRetention(ctx, key, stream, policy))
+    const retentionMs = runRetention(ctx, key, stream, policy)
+    wakeIndexedGroups(ctx, stream)
+    return Math.min(scheduleMs, retentionMs)
   })
 }

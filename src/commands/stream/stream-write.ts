@@ -13,6 +13,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
+import { indexAdded } from './delivery/indexing.js'
 import {
   attempt,
   granted,
@@ -165,11 +166,12 @@ function runAdd(ctx: CommandContext, options: AddOptions): void {
   const stream = withRoom(ctx, key, streamToWrite(ctx, key), roomFor(ctx.request, options))
   if (stream === undefined && !options.makeStream) return ctx.reply.nullBulk()
   const id = newId(options, stream, ctx.nowMs)
-  append(ctx, options, stream, id)
+  const { policy } = append(ctx, options, stream, id)
   ctx.reply.streamId(id)
   journalAdd(ctx, options, id)
   ctx.touched(key)
   ctx.notify('t', 'xadd', key)
+  if (policy?.hasIndexedGroups === true) indexAdded(ctx, key, stream!)
 }
 
 function runAddWith(ctx: CommandContext, options: AddOptions): void {
@@ -194,9 +196,11 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   else journalAdd(ctx, options, id)
   ctx.touched(key)
   ctx.notify('t', 'xadd', key)
-  if (trimmed === undefined || trimmed.removed === 0) return
-  ctx.notify('t', 'xtrim', key)
-  held?.releaseTrimmed()
+  if (trimmed !== undefined && trimmed.removed > 0) {
+    ctx.notify('t', 'xtrim', key)
+    held?.releaseTrimmed()
+  }
+  if (stream.policy?.hasIndexedGroups === true) indexAdded(ctx, key, stream)
 }
 
 function journalTrimmedAdd(ctx: CommandContext, options: AddOptions, id: StreamId, trimmed: TrimOutcome): void {

@@ -3,7 +3,7 @@
 import { unlessDamaged } from '../../base/errors.js'
 import { formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
 import { PACKED } from '../../keyspace/key-entry.js'
-import { Queue } from '../../types/stream/delivery/delivery-index.js'
+import { Queue } from '../../types/stream/scheduler/hold.js'
 import { ConsumerGroup } from '../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { stepwise } from './stream-reader.js'
@@ -64,14 +64,14 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
   const atMs = reader.nowMs()
   const age = (sinceMs: number | undefined): number | null =>
     sinceMs === undefined ? null : Math.max(atMs - sinceMs, 0)
-  const { policy = {}, record, index } = group.delivery ?? {}
+  const { policy = {}, record, scheduler } = group.delivery ?? {}
   const lag = group.lag()
   const position =
     lag === 0 ? '' : [formatId(group.lastDeliveredId), Number(stream.entriesAdded) - lag, identityOf(group)].join()
   const [first] = group.pendingRange(ID_MIN, ID_MAX)
   const deadLettered = record?.counter('dead-lettered') ?? 0
   const letters = deadLettered - (record?.counter('redriven') ?? 0)
-  const active = group.pendingCount - group.releasedCount + (index?.length(Queue.Retry) ?? 0)
+  const active = group.pendingCount - group.releasedCount + (scheduler?.retryCount ?? 0)
   return {
     db,
     key,
@@ -95,7 +95,7 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
     redelivered: record?.counter('redelivered') ?? 0,
     deadLettered,
     deadLetters: letters > 0 ? Math.min(letters, lengthOf(reader, db, policy.deadLetter)) : 0,
-    refusedLetters: index?.length(Queue.Dead) ?? 0,
+    refusedLetters: scheduler?.length(Queue.Dead) ?? 0,
   }
 }
 
@@ -135,14 +135,14 @@ function lastReadMs({ executor }: StreamReader, at: OpenStream, group: StreamGro
 function countUnclaimed({ delivery, releasedCount }: StreamGroup): number {
   if (delivery === undefined) return releasedCount
   if (delivery.hasPolicy) return 0
-  return Object.values(Queue).reduce<number>((count, queue) => count - delivery.index.length(queue), releasedCount)
+  return Object.values(Queue).reduce<number>((count, queue) => count - delivery.scheduler.length(queue), releasedCount)
 }
 
 function countTrimmed(stream: StreamValue, group: StreamGroup): number {
   if (group.pendingCount === 0 || stream.entriesAdded === stream.length) return 0
   const end = stream.length === 0 ? ID_MAX : (previousId(stream.firstId) ?? ID_MIN)
   const { delivery } = group
-  if (delivery?.index.hasPayloads !== true) return group.countPending(ID_MIN, end)
+  if (delivery?.scheduler.hasPayloads !== true) return group.countPending(ID_MIN, end)
   // Redriven entries have their own copies, which must be read to tell. The result is then a lower bound.
   let [count, cost] = [0, 0]
   for (const { id } of group.pendingRange(ID_MIN, end)) {

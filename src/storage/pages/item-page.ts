@@ -207,6 +207,13 @@ export class ItemPage implements Page<Buffer> {
     return bytes.subarray(value, value + valueLength(bytes, at))
   }
 
+  /** The value as latin1. */
+  textAt(index: number): string {
+    const at = this.#offset(index)
+    const value = valueOffset(this.#bytes, at)
+    return this.#bytes.latin1Slice(value, value + valueLength(this.#bytes, at))
+  }
+
   /** With keyStart() and keyEnd(), reads keys without allocating. Valid until the page changes. */
   get bytes(): Buffer {
     return this.#bytes

@@ -56,7 +56,7 @@ export function preloadDelivery(
 }
 
 /** A group reads its backlog in order, so one fetch can serve its next deliveries too. */
-function readBacklog(stream: Stream, start: StreamId, count: number): EntryRun[] {
+export function readBacklog(stream: Stream, start: StreamId, count: number): EntryRun[] {
   try {
     return stream.runsFrom(start, count)
   } catch (error) {

@@ -2,15 +2,20 @@
 
 import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
+import { Allowance } from '../../../types/stream/scheduler/allowance.js'
 import type { GroupConsumer, Look, Pending } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { failExhausted, wakeLimitedReaders } from './failures.js'
+import { raiseLowWaterMark } from './low-water-mark.js'
 import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
 import type { AnyKeyedGroup, KeyedGroup } from './policy-outcome.js'
 
 export class ClaimRules {
   readonly #exhausted: Pending[] = []
   readonly #forced: StreamId[] = []
+  /** The claims that count against the limits. */
+  #charged: StreamId[] = []
+  #allowance: Allowance | undefined
 
   private constructor(
     private readonly ctx: CommandContext,
@@ -36,23 +41,32 @@ export class ClaimRules {
    */
   admits(id: StreamId, row: Pending | undefined, setsCount: boolean): boolean {
     if (row === undefined) {
-      if (this.delivery.policy.orderBy !== undefined) this.#forced.push(id)
+      if (this.delivery.policy.orderBy !== undefined || this.delivery.isIndexed) this.#forced.push(id)
       return true
     }
     if (!this.delivery.mayClaim(row, this.ctx.nowMs)) return false
-    if (this.justId || setsCount || !this.delivery.isExhausted(row.deliveries)) return true
+    if (this.justId || setsCount || !this.delivery.isExhausted(row.deliveries)) return this.#isAllowed(row)
     this.#exhausted.push(row)
     return false
   }
 
+  /** JUSTID only renews or transfers a delivery, unless the entry has no owner. */
+  #isAllowed({ id, owner }: Pending): boolean {
+    if (this.justId && owner !== undefined) return true
+    this.#allowance ??= new Allowance(this.delivery, this.ctx.nowMs)
+    if (!this.#allowance.takePending(id, owner === undefined)) return false
+    this.#charged.push(id)
+    return true
+  }
+
   /** An entry that is deleted in flight keeps its ORDERBY value busy, so its owner can still renew it. */
   renewsDeleted(row: Pending | undefined): boolean {
-    return this.justId && row?.owner === this.consumer && this.delivery.index.laneOf(row.id) !== undefined
+    return this.justId && row?.owner === this.consumer && this.delivery.scheduler.isOrdered(row.id)
   }
 
   /** For the same reason, others remove it only once it is idle. */
   keepsDeleted(id: StreamId, minIdleMs: number): boolean {
-    if (this.delivery.index.laneOf(id) === undefined) return false
+    if (!this.delivery.scheduler.isOrdered(id)) return false
     return this.target.group.pending(id)?.isIdle(this.ctx.nowMs, minIdleMs) === false
   }
 
@@ -60,6 +74,7 @@ export class ClaimRules {
     const admitted = claims.filter(({ row }) => this.admits(row.id, row, false))
     const last = this.justId ? -1 : admitted.findIndex(({ row }) => this.delivery.isLastAttempt(row.deliveries))
     const end = last < 0 ? admitted.length : Math.max(last, 1)
+    this.#charged = this.#charged.slice(0, end)
     return {
       claims: admitted.slice(0, end),
       deletedIds: deletedIds.filter(id => !this.keepsDeleted(id, minIdleMs)),
@@ -71,7 +86,10 @@ export class ClaimRules {
   finish(): void {
     const { ctx, target, delivery } = this
     PolicyOutcome.record(ctx, target, outcome => {
-      for (const id of this.#forced) outcome.setLane(id, delivery.laneFor(target.group.entry(id)))
+      for (const id of this.#forced) outcome.setRoute(id, delivery.routeFor(target.group.entry(id), false))
+      if (this.#forced.length > 0) raiseLowWaterMark(outcome)
+      if (delivery.policy.ratePer !== undefined) outcome.serve(this.#charged, false)
+      outcome.charge(this.#charged.length)
     })
     failExhausted(ctx, target, this.#exhausted)
     wakeLimitedReaders(ctx, target.key, target.group)

@@ -8,6 +8,7 @@ import { TRIMMED_FROM } from '../../../types/stream/delivery/group-delivery.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { ConsumerGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
+import { raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { BATCH_ENTRIES } from './timer-batch.js'
 
@@ -24,12 +25,12 @@ export class HeldEntries {
     this.#firstId = stream.firstId
   }
 
-  /** Before a command deletes entries. Undefined when no group holds any. @throws PageMiss */
+  /** Before a command deletes entries. Undefined when no group holds or indexes any. @throws PageMiss */
   static of(ctx: CommandContext, key: string, stream: StreamValue | undefined): HeldEntries | undefined {
     if (!(stream instanceof Stream) || stream.policy === undefined || ctx.replaying) return undefined
     // A corrupt group must not keep anybody from deleting.
     return unlessDamaged(() => {
-      const groups = holdingGroups(stream)
+      const groups = schedulingGroups(stream)
       return groups.length === 0 ? undefined : new HeldEntries(ctx, key, stream, groups)
     }, undefined)
   }
@@ -39,8 +40,11 @@ export class HeldEntries {
     this.#eachGroup(outcome => {
       const { delivery, target } = outcome
       for (const id of ids) {
-        if (delivery.index.holdOf(id) !== undefined && target.group.entry(id) === undefined) outcome.ack(id, 'deleted')
+        if (delivery.scheduler.holdOf(id) !== undefined && target.group.entry(id) === undefined)
+          outcome.ack(id, 'deleted')
       }
+      outcome.drop(ids.filter(id => delivery.scheduler.backlog.has(id) && !target.stream.has(id)))
+      raiseLowWaterMark(outcome)
     })
   }
 
@@ -66,13 +70,15 @@ export class HeldEntries {
   }
 }
 
-function holdingGroups(stream: Stream): ConsumerGroup[] {
+/** The groups that hold entries or are indexed. The stream must have a policy. @throws PageMiss */
+export function schedulingGroups(stream: Stream): ConsumerGroup[] {
   const policy = stream.policy!
   policy.holdingGroups ??= new Set(stream.groups().flatMap(group => (group.policy === undefined ? [] : group.name)))
   const groups: ConsumerGroup[] = []
   for (const name of policy.holdingGroups) {
     const group = stream.group(name)
-    if (group?.delivery !== undefined && group.delivery.index.heldCount > 0) groups.push(group)
+    if (group?.delivery !== undefined && (group.delivery.scheduler.heldCount > 0 || group.delivery.isIndexed))
+      groups.push(group)
     else policy.holdingGroups.delete(name)
   }
   return groups
@@ -84,7 +90,7 @@ export function releaseTrimmedBatch(outcome: PolicyOutcome, from: StreamId | und
   const { delivery, target } = outcome
   const { length, firstId } = target.stream
   const ids: StreamId[] = []
-  for (const id of delivery.index.heldFrom(from)) {
+  for (const id of delivery.scheduler.heldFrom(from)) {
     if ((length > 0 && compareIds(id, firstId) >= 0) || ids.push(id) > BATCH_ENTRIES) break
   }
   const next = ids.length > BATCH_ENTRIES ? ids.pop() : undefined

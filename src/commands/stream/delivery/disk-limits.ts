@@ -2,7 +2,7 @@
 // always runs. Work that needs some shrinks to a window, so every queue drains. See docs/disk-space.md.
 
 import { ReplyError } from '../../../base/errors.js'
-import { Queue } from '../../../types/stream/delivery/delivery-index.js'
+import { Queue } from '../../../types/stream/scheduler/hold.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import type { StreamGroup, Pending, Stream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -41,7 +41,7 @@ export function newEntriesMax(ctx: CommandContext, group: StreamGroup, options: 
   return Math.max(Math.floor(fitting), WINDOW - (group.consumer(options.consumer)?.pendingCount ?? 0), 0)
 }
 
-/** How many entries may wait behind busy ORDERBY values; Infinity unless the disk is full. */
+/** How many entries may wait behind busy ORDERBY values, or in an index; Infinity unless the disk is full. */
 export function lookAheadMax(ctx: CommandContext): number {
   const { full, roomBytes } = headroomOf(ctx)
   return full ? Math.max(Math.floor(roomBytes / HELD_BYTES), WINDOW) : Infinity
@@ -95,11 +95,11 @@ export function failuresThatFit(
 ): Pending[] {
   const { exhausted, overdrawn } = headroomOf(ctx)
   if (!exhausted) return rows
-  const { index } = delivery
-  const isWanted = index.firstDueMs(Queue.Retry) > ctx.nowMs
+  const { scheduler } = delivery
+  const isWanted = !scheduler.hasDueRetry(ctx.nowMs)
   const end = rows.findIndex(row => {
-    if (delivery.isExhausted(row.deliveries)) return overdrawn && index.length(Queue.Dead) >= WINDOW
-    return index.length(Queue.Retry) >= WINDOW && !(isWanted && retryAtMs(row) <= ctx.nowMs)
+    if (delivery.isExhausted(row.deliveries)) return overdrawn && scheduler.length(Queue.Dead) >= WINDOW
+    return scheduler.retryCount >= WINDOW && !(isWanted && retryAtMs(row) <= ctx.nowMs)
   })
   return end < 0 ? rows : rows.slice(0, end)
 }

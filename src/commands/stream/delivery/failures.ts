@@ -2,7 +2,7 @@
 
 import type { StreamId } from '../../../base/stream-id.js'
 import { COUNT_MAX } from '../../../types/stream/count.js'
-import { Queue } from '../../../types/stream/delivery/delivery-index.js'
+import { Queue } from '../../../types/stream/scheduler/hold.js'
 import { backoffMs } from '../../../types/stream/delivery/group-policy.js'
 import type { Count, Pending, StreamGroup } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -30,18 +30,23 @@ export function fail(outcome: PolicyOutcome, failure: Failure, failedMs: number,
   if (reason === 'fatal' || delivery?.isExhausted(deliveries) === true) {
     if (deadLetter(outcome, failure, entry)) return
     // It leaves its lane, so that a target that refuses does not stall the source.
-    outcome.hold(id, deliveries, { queue: Queue.Dead, dueMs: 0, consumer, reason }, undefined)
+    outcome.hold(id, deliveries, { queue: Queue.Dead, dueMs: 0, consumer, reason }, '')
     return outcome.count('dead-letter-failures')
   }
   const dueMs = failedMs + (delayMs ?? backoffMs(delivery?.policy ?? {}, id, Number(deliveries), failedMs))
-  outcome.hold(id, deliveries, { queue: Queue.Retry, dueMs, consumer: '', reason: '' }, delivery?.laneFor(entry))
+  outcome.hold(
+    id,
+    deliveries,
+    { queue: Queue.Retry, dueMs, consumer: '', reason: '' },
+    delivery?.routeFor(entry, true) ?? '',
+  )
 }
 
 /** Takes over an entry that was released before the policy was set, or that a tool has loaded. */
 export function adopt(outcome: PolicyOutcome, row: Pending): void {
-  const { index } = outcome.delivery
-  const hold = index.holdOf(row.id)
-  if (hold !== undefined) outcome.hold(row.id, row.deliveries, hold, index.laneOf(row.id))
+  const { scheduler } = outcome.delivery
+  const hold = scheduler.holdOf(row.id)
+  if (hold !== undefined) outcome.hold(row.id, row.deliveries, hold, scheduler.routeOf(row.id))
   else fail(outcome, failureOf(row, row.deliveries === COUNT_MAX ? 'fatal' : 'nack'), 0, 0)
 }
 
@@ -64,7 +69,7 @@ export function nackWithPolicy(ctx: CommandContext, target: KeyedGroup, nack: Po
     for (const id of nack.ids) {
       const row = group.pending(id)
       if (row === undefined && !(nack.force && stream.has(id))) continue
-      const queue = group.delivery?.index.holdOf(id)?.queue
+      const queue = group.delivery?.scheduler.holdOf(id)?.queue
       if (queue === Queue.Dead || (queue === Queue.New && !nack.fatal)) continue
       const deliveries = nack.deliveriesAfter(row?.deliveries)
       const reason = nack.fatal ? 'fatal' : 'nack'
@@ -83,7 +88,7 @@ export function failExhausted(ctx: CommandContext, target: KeyedGroup, rows: rea
     for (const { id } of rows) {
       // XCLAIM may name an ID twice.
       const row = target.group.pending(id)
-      if (row === undefined || outcome.delivery.index.holdOf(id)?.queue === Queue.Dead) continue
+      if (row === undefined || outcome.delivery.scheduler.holdOf(id)?.queue === Queue.Dead) continue
       fail(outcome, failureOf(row, 'max-deliveries'), ctx.nowMs)
     }
   })
@@ -94,6 +99,6 @@ export function wakeLimitedReaders(ctx: CommandContext, key: string, group: Stre
   const { delivery } = group
   if (delivery === undefined) return
   const { policy, record } = delivery
-  const isLimited = (policy.maxPending ?? policy.orderBy) !== undefined
+  const isLimited = (policy.maxPending ?? policy.orderBy ?? policy.maxPendingPer) !== undefined
   if (isLimited || (record.counter('redriven') > 0 && group.hasNew())) ctx.wake(key)
 }

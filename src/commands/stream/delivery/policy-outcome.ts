@@ -1,30 +1,26 @@
-// XGROUPSTATE, a journal-only command: what a delivery policy did to a group. Live commands and replay apply the same
-// list of changes, so replay makes no decisions. Layout: docs/format/delivery.md.
+// XGROUPSTATE, a journal-only command: the list of changes that a delivery policy made to a group.
 
 import { Packr } from 'msgpackr'
 import type { BulkValue } from '../../../base/bulk.js'
 import { ReplyError, replyErrors } from '../../../base/errors.js'
-import { formatId, getId, putId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import { formatId, getId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Request } from '../../../resp/request.js'
-import { decodeHold, encodeHold, Queue } from '../../../types/stream/delivery/delivery-index.js'
-import type { Hold } from '../../../types/stream/delivery/delivery-index.js'
-import { TRIMMED_FROM } from '../../../types/stream/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
-import type { ConsumerGroup, Count, Stream } from '../../../types/stream/stream-api.js'
+import { encodeHold } from '../../../types/stream/scheduler/hold.js'
+import type { Hold } from '../../../types/stream/scheduler/hold.js'
+import type { Route } from '../../../types/stream/scheduler/route.js'
+import type { Count } from '../../../types/stream/stream-api.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { pagedGroup } from '../stream-arguments.js'
 import type { FoundGroup } from '../stream-arguments.js'
-import { ensureGroupPolicy } from '../stream-policy.js'
+import { applyChange, encodeIds, encodeRouted } from './group-changes.js'
+import type { Change, KeyedGroup, RoutedEntry } from './group-changes.js'
 
-export interface KeyedGroup {
-  readonly key: string
-  readonly stream: Stream
-  readonly group: ConsumerGroup
-}
+export type { KeyedGroup }
 
 /** In either form of a stream. */
 export interface AnyKeyedGroup extends FoundGroup {
@@ -46,56 +42,15 @@ export const COUNTERS = [
   'deleted',
   'redriven',
   'consumers-expired',
+  'filtered',
 ] as const
 export type Counter = (typeof COUNTERS)[number]
 
-type Change =
-  | readonly [kind: 'policy', policy: GroupPolicy]
-  | readonly [kind: 'hold', id: Buffer, deliveries: Count, hold: Buffer, lane: Buffer | null]
-  | readonly [kind: 'lane', id: Buffer, lane: Buffer | null]
-  | readonly [kind: 'payload', id: Buffer, entry: Buffer]
-  | readonly [kind: 'ack', id: Buffer]
-  | readonly [kind: 'count', name: string, delta: number]
-  | readonly [kind: 'value', name: string, text: string | null]
-
 const packr = new Packr({ useRecords: false })
 /** Upper bounds, without names and payloads. */
-const CHANGE_BYTES = 128
+const CHANGE_BYTES = 176
 const FRAMING_BYTES = 1024
 const CHANGES_PER_EFFECT = 1024
-
-function apply(ctx: CommandContext, { key, stream, group }: KeyedGroup, change: Change): void {
-  if (group.policy === undefined) ensureGroupPolicy(ctx, key, stream, group)
-  const delivery = group.delivery!
-  const { index, record } = delivery
-  switch (change[0]) {
-    case 'policy':
-      return delivery.configure(change[1], group.pendingCount > 0, ctx.nowMs)
-    case 'hold': {
-      const [id, hold] = [getId(change[1], 0), decodeHold(change[3])]
-      group.hold(id, change[2])
-      index.set(id, hold, change[4] ?? undefined)
-      if (hold.queue === Queue.Dead) record.wakeAt(ctx.nowMs)
-      return
-    }
-    case 'lane': {
-      const id = getId(change[1], 0)
-      return index.set(id, index.holdOf(id), change[2] ?? undefined)
-    }
-    case 'payload':
-      return index.setPayload(getId(change[1], 0), change[2])
-    case 'ack':
-      if (!group.ack(getId(change[1], 0))) index.remove(getId(change[1], 0))
-      return
-    case 'count':
-      return record.count(change[1], change[2])
-    case 'value':
-      if (change[1] === TRIMMED_FROM) record.wakeAt(ctx.nowMs)
-      return record.setValue(change[1], change[2] ?? undefined)
-    default:
-      throw new ReplyError(replyErrors.syntax)
-  }
-}
 
 /** Applies changes to a group and journals them. Other effects on that group must not come in between. */
 export class PolicyOutcome {
@@ -141,26 +96,71 @@ export class PolicyOutcome {
   }
 
   /** Takes the entry from its owner, or makes it pending. */
-  hold(id: StreamId, deliveries: Count, hold: Hold, lane: Buffer | undefined): void {
+  hold(id: StreamId, deliveries: Count, hold: Hold, route: Route): void {
     const bytes = encodeHold(hold)
-    this.#add(['hold', idBytes(id), deliveries, bytes, lane ?? null], bytes.length)
+    this.#add(['hold', encodeIds([id]), deliveries, bytes, routeBytes(route)], bytes.length)
   }
 
-  setLane(id: StreamId, lane: Buffer | undefined): void {
-    this.#add(['lane', idBytes(id), lane ?? null], 0)
+  setRoute(id: StreamId, route: Route): void {
+    this.#add(['lane', encodeIds([id]), routeBytes(route)], 0)
   }
 
   setPayload(id: StreamId, entry: Buffer): void {
-    this.#add(['payload', idBytes(id), entry], entry.length)
+    this.#add(['payload', encodeIds([id]), entry], entry.length)
   }
 
   ack(id: StreamId, counter?: Counter): void {
-    this.#add(['ack', idBytes(id)], 0)
+    this.#add(['ack', encodeIds([id])], 0)
     if (counter !== undefined) this.count(counter)
   }
 
   setValue(name: string, text: string | undefined): void {
     this.#add(['value', name, text ?? null], 2 * (text?.length ?? 0))
+  }
+
+  pauseUntil(unixMs: number): void {
+    this.#add(['pause', unixMs], 0)
+  }
+
+  /** @param value null for all tenants @param weight null for the default */
+  setWeight(value: string | null, weight: number | null): void {
+    this.#add(['weight', value, weight], 2 * (value?.length ?? 0))
+  }
+
+  /** Puts entries into the backlog of an indexed group. */
+  addUnread(entries: readonly RoutedEntry[]): void {
+    const bytes = encodeRouted(entries)
+    if (entries.length > 0) this.#add(['unread', bytes], bytes.length)
+  }
+
+  /** Takes entries out of the backlog that will never be delivered. */
+  drop(ids: readonly StreamId[]): void {
+    if (ids.length > 0) this.#add(['drop', encodeIds(ids)], ids.length * STREAM_ID_BYTES)
+  }
+
+  /** Lets retries wait for their tenant's turn. */
+  makeDue(ids: readonly StreamId[]): void {
+    if (ids.length > 0) this.#add(['due', encodeIds(ids)], ids.length * STREAM_ID_BYTES)
+  }
+
+  /** Counts deliveries against their tenants, and takes the entries out of their sub-queues. */
+  serve(ids: readonly StreamId[], noAck: boolean): void {
+    if (ids.length > 0) this.#add(['serve', encodeIds(ids), noAck], ids.length * STREAM_ID_BYTES)
+  }
+
+  /** Counts deliveries against RATE. */
+  charge(deliveries: number): void {
+    if (deliveries > 0 && this.delivery.policy.rate !== undefined) this.#add(['charge', deliveries], 0)
+  }
+
+  /** Applies the time and the present limits to tenants. */
+  refresh(keys: readonly string[]): void {
+    if (keys.length > 0) this.#add(['refresh', keys], keys.length * CHANGE_BYTES)
+  }
+
+  /** Raises the last delivered ID of an indexed group. */
+  pass(id: StreamId, entriesRead: Count | undefined): void {
+    this.#add(['pass', encodeIds([id]), entriesRead ?? null], 0)
   }
 
   /** To be called after the change that it counts, since a command may be retried until its first change. */
@@ -174,7 +174,7 @@ export class PolicyOutcome {
     // The context adds up all reservations, so they grow geometrically.
     if (neededBytes > this.#reservedBytes) this.#reserveChanges(neededBytes + this.#unwrittenBytes)
     this.ctx.keyspace.rows.misses.disarm()
-    apply(this.ctx, this.target, change)
+    applyChange(this.ctx, this.target, change)
     this.#changes.push(change)
     this.#unwrittenBytes = neededBytes
   }
@@ -183,7 +183,7 @@ export class PolicyOutcome {
     const { ctx, target } = this
     for (const [name, delta] of this.#counts) {
       const change = ['count', name, delta] as const
-      apply(ctx, target, change)
+      applyChange(ctx, target, change)
       ctx.server.timers?.count(name, delta)
       this.#changes.push(change)
     }
@@ -197,10 +197,8 @@ export class PolicyOutcome {
   }
 }
 
-function idBytes(id: StreamId): Buffer {
-  const bytes = Buffer.allocUnsafe(STREAM_ID_BYTES)
-  putId(bytes, 0, id)
-  return bytes
+function routeBytes(route: Route): Buffer | null {
+  return route === '' ? null : Buffer.from(route, 'latin1')
 }
 
 interface GroupState {
@@ -229,16 +227,20 @@ export const xgroupstate = defineCommand<GroupState>({
   parse: parseGroupState,
   run(ctx, { key, group, changes }) {
     const target = { key, ...pagedGroup(ctx, key, group) }
-    for (const change of changes) apply(ctx, target, change)
+    for (const change of changes) applyChange(ctx, target, change)
     target.group.settlePending()
   },
 })
 
-/** The changes to the PEL, as commands that Redis 8.8 accepts. */
+/** The changes to the PEL and the last delivered ID, as commands that Redis 8.8 accepts. */
 export function groupStateAsCommands(request: Request): BulkValue[][] {
   const { key, group, changes } = parseGroupState(new Args(request, 1))
   return changes.flatMap(change => {
     if (change[0] === 'ack') return [['XACK', key, group, formatId(getId(change[1], 0))]]
+    if (change[0] === 'pass') {
+      const read = change[2] === null || change[2] < 0 ? -1 : change[2]
+      return [['XGROUP', 'SETID', key, group, formatId(getId(change[1], 0)), 'ENTRIESREAD', read]]
+    }
     if (change[0] !== 'hold') return []
     return [['XNACK', key, group, 'FAIL', 'IDS', 1, formatId(getId(change[1], 0)), 'RETRYCOUNT', change[2], 'FORCE']]
   })

@@ -1,57 +1,67 @@
 // `XREADGROUP … >` on a group with a delivery policy: carries out a read plan, and tells blocked readers when to look.
 
 import { oneMore } from '../../../types/stream/count.js'
-import { HOLD_NEW, Queue } from '../../../types/stream/delivery/delivery-index.js'
-import { preloadEntries, preloadPending } from '../../../types/stream/preload.js'
+import { HOLD_NEW, Queue } from '../../../types/stream/scheduler/hold.js'
+import { Allowance } from '../../../types/stream/scheduler/allowance.js'
+import { laneOf } from '../../../types/stream/scheduler/route.js'
+import { Section } from '../../../types/stream/scheduler/scheduler.js'
+import { mayBeCold, preloadEntries, preloadLimit, preloadPending } from '../../../types/stream/preload.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Consumer, ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import { catchUpWithTimer } from '../group-timer.js'
+import { catchUpWithTimer, reindexPending } from '../group-timer.js'
 import { DeliveriesReply } from '../stream-claim-read.js'
 import { ClaimOutcome, deliverInBatches, journalDelivery } from '../stream-outcomes.js'
 import type { ReadBudget } from '../stream-read-budget.js'
+import { ID_NEW } from '../stream-read-options.js'
 import type { ReadOptions } from '../stream-read-options.js'
 import { EntriesReply } from '../stream-read.js'
 import type { StreamReply } from '../stream-read.js'
 import { nextRoomMs } from './disk-limits.js'
 import { failExhausted } from './failures.js'
+import { advanceIndex, nextAdvanceMs, STEP_ENTRIES } from './indexing.js'
+import { raiseLowWaterMark } from './low-water-mark.js'
 import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
 import type { KeyedGroup } from './policy-outcome.js'
-import { hasPendingAhead, pendingRoom, ReadPlan } from './read-plan.js'
+import { bypassesIndex, hasPendingAhead, nextTurns, ReadPlan } from './read-plan.js'
 import { takeTurns } from './read-turns.js'
 import type { ReadTarget } from './read-turns.js'
 
 /** An upper bound for what one entry adds to the journal. */
-const ENTRY_JOURNAL_BYTES = 320
+const ENTRY_JOURNAL_BYTES = 384
 const PRELOAD_MAX = 1000
 const CLEANUPS_MAX = 1000
+/** A read that finds nothing takes so many further steps of indexing. */
+const INDEX_STEPS_MAX = 16
 
 /** False when the policy has no say in this read, which then takes the ordinary path. */
 export function needsPlan(group: ConsumerGroup, options: ReadOptions, nowMs: number): boolean {
   const { delivery } = group
   if (delivery === undefined) return false
-  const { policy, index } = delivery
-  if (policy.orderBy !== undefined || policy.maxDeliver === 1 || index.hasLanes) return true
-  if (options.claimIdleMs !== undefined || hasPendingAhead(group)) return delivery.hasPolicy || index.heldCount > 0
-  if (index.heldCount > 0 && (index.length(Queue.New) > 0 || index.firstDueMs(Queue.Retry) <= nowMs)) return true
-  return pendingRoom(group, delivery, options.noAck) < options.count
+  const { policy, scheduler } = delivery
+  if (policy.orderBy !== undefined || policy.maxDeliver === 1 || scheduler.hasRoutes) return true
+  if (delivery.isIndexed || delivery.tokensLeft(nowMs) < Infinity) return true
+  if (options.claimIdleMs !== undefined || hasPendingAhead(group)) return delivery.hasPolicy || scheduler.heldCount > 0
+  if (scheduler.heldCount > 0 && (scheduler.length(Queue.New) > 0 || scheduler.hasDueRetry(nowMs))) return true
+  return !options.noAck && delivery.pendingRoom < options.count
 }
 
 /** Fetches the pages of the held entries that are due. */
 export function preloadHeld(stream: Stream, group: ConsumerGroup, options: ReadOptions, nowMs: number): void {
-  const { index } = group.delivery!
-  if (index.heldCount === 0) return
+  const { scheduler } = group.delivery!
+  if (scheduler.heldCount === 0) return
   const ids: StreamId[] = []
-  for (const queue of [Queue.Retry, Queue.New]) {
-    for (const id of index.due(queue, nowMs)) if (ids.push(id) >= Math.min(options.count, PRELOAD_MAX)) break
+  for (const queue of [Queue.Due, Queue.Retry, Queue.New]) {
+    for (const id of scheduler.due(queue, nowMs)) if (ids.push(id) >= Math.min(options.count, PRELOAD_MAX)) break
   }
   preloadPending(group, ids, group.consumer(options.consumer))
   preloadEntries(stream, ids)
-  group.rows.misses.gather(ids.length, i => void index.holdOf(ids[i]))
+  group.rows.misses.gather(ids.length, i => void scheduler.holdOf(ids[i]))
 }
 
 /**
- * Before a read in which some group has a policy: applies the timeouts that the timer has not reached yet.
+ * Before a read in which some group has a policy: applies the timeouts and does the indexing that the timer has not
+ * reached yet.
  * @returns the streams to serve
  */
 export function prepareTargets<T extends ReadTarget>(
@@ -59,21 +69,54 @@ export function prepareTargets<T extends ReadTarget>(
   options: ReadOptions,
   targets: readonly T[],
 ): readonly T[] {
-  for (const target of targets) if (hasDelivery(target)) catchUpWithTimer(ctx, target)
+  for (const target of targets) {
+    if (!hasDelivery(target)) continue
+    catchUpWithTimer(ctx, target)
+    if (target.id !== ID_NEW || !target.group.delivery!.isIndexed) continue
+    if (targets.length === 1 && bypassesIndex(ctx, target.group, options)) continue
+    catchUpWithIndex(ctx, target, Math.min(Math.max(options.count, STEP_ENTRIES), PRELOAD_MAX))
+    preloadTurns(ctx, target, options)
+  }
   return targets.length === 1 || options.noAck ? targets : takeTurns(ctx, options, targets)
+}
+
+function catchUpWithIndex(ctx: CommandContext, target: KeyedGroup, max: number): void {
+  const delivery = target.group.delivery!
+  for (let step = 0; step < INDEX_STEPS_MAX; step++) {
+    if (delivery.reindexFrom !== undefined) PolicyOutcome.record(ctx, target, reindexPending)
+    else if (nextAdvanceMs(ctx, target.group) > ctx.nowMs) return
+    advanceIndex(ctx, target, max)
+    if (delivery.reindexFrom === undefined && delivery.scheduler.tenants.readyCount > 0) return
+  }
+}
+
+function preloadTurns(ctx: CommandContext, { stream, group }: KeyedGroup, options: ReadOptions): void {
+  const { misses } = stream.rows
+  if (!misses.armed || !mayBeCold(stream)) return
+  const delivery = group.delivery!
+  const { taken } = nextTurns(ctx, group, options, new Allowance(delivery, ctx.nowMs, options.noAck))
+  misses.gather(preloadLimit(stream, taken.length), i => {
+    const { id, section } = taken[i]
+    stream.has(id)
+    if (section === Section.Unread) delivery.scheduler.backlog.has(id)
+  })
 }
 
 /** Whether a read would deliver something, or get closer to it. */
 export function canProgress(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions): boolean {
-  return !ReadPlan.probe(ctx, group, options).isEmpty
+  if (group.delivery!.tokensLeft(ctx.nowMs) < 1) return false
+  const needsStep = group.delivery!.reindexFrom === undefined && nextAdvanceMs(ctx, group) <= ctx.nowMs
+  return needsStep || !ReadPlan.probe(ctx, group, options).isEmpty
 }
 
 /** Milliseconds until a blocked reader should look again without being woken; Infinity for never. */
 export function nextLookMs(ctx: CommandContext, group: ConsumerGroup | undefined, options: ReadOptions): number {
   const delivery = group?.delivery
   if (group === undefined || delivery === undefined || delivery.reindexFrom !== undefined) return Infinity
+  const tokenMs = delivery.nextTokenMs(ctx.nowMs)
+  if (tokenMs > 0) return tokenMs
   if (needsPlan(group, options, ctx.nowMs) && canProgress(ctx, group, options)) return 1
-  return Math.min(Math.max(delivery.index.firstDueMs(Queue.Retry) - ctx.nowMs, 1), nextRoomMs(ctx, group))
+  return Math.min(Math.max(delivery.scheduler.firstDueMs(Queue.Retry) - ctx.nowMs, 1), nextRoomMs(ctx, group))
 }
 
 /** Undefined when there is nothing to deliver. */
@@ -90,7 +133,7 @@ export function readWithPolicy(
     if (plan.isEmpty) break
     carryOut(ctx, options, target, consumer, plan)
     if (plan.count > 0) return replyOf(target.key, plan, options, ctx.nowMs)
-    cleanups += plan.deleted.length + plan.exhausted.length + plan.advance
+    cleanups += plan.cleanups
   }
   return undefined
 }
@@ -105,20 +148,24 @@ function carryOut(
   const { key, group } = target
   const { nowMs } = ctx
   // All at once: entries that the group has moved past must become pending.
-  const entries = plan.advance + plan.pending.length + plan.deleted.length
+  const entries = plan.count + plan.cleanups
   const nameBytes = key.length + group.name.length + consumer.name.length
-  ctx.reserveEffects(entries * ENTRY_JOURNAL_BYTES + Math.ceil(4 + entries / 512) * (nameBytes + 1024))
+  ctx.reserveEffects(entries * ENTRY_JOURNAL_BYTES + Math.ceil(6 + entries / 512) * (nameBytes + 1024))
   const claims = new ClaimOutcome(ctx, key, options, plan.count)
-  const skips = plan.advance > plan.fresh.length
-  if (plan.advance > 0) {
+  const fresh = plan.usesIndex ? [] : plan.deliveries.filter(({ row }) => row === undefined)
+  const skips = plan.advance > fresh.length
+  if (plan.usesIndex) {
+    const ids = plan.deliveries.map(({ id }) => id)
+    PolicyOutcome.record(ctx, target, outcome => outcome.serve(ids, options.noAck))
+  } else if (plan.advance > 0) {
     const read = { group: group.name, consumer: consumer.name, noAck: options.noAck || skips }
     deliverInBatches(group, consumer, plan.advance, nowMs, read.noAck)
     journalDelivery(ctx, key, read, group, plan.advance)
   }
-  const assigned = plan.pending.map(({ row }) => ({ id: row.id, deliveries: oneMore(row.deliveries) }))
-  if (skips) for (const { id } of plan.fresh) assigned.push({ id, deliveries: 1 })
   if (!options.noAck && plan.count > 0) {
-    for (const { id, deliveries } of assigned) {
+    const assigned = plan.usesIndex || skips ? plan.deliveries : plan.deliveries.filter(({ row }) => row !== undefined)
+    for (const { id, row } of assigned) {
+      const deliveries = oneMore(row?.deliveries ?? 0)
       group.setPending(id, consumer, nowMs, deliveries)
       claims.assigned(id, deliveries)
     }
@@ -127,17 +174,26 @@ function carryOut(
     claims.journal(nowMs, true)
   }
   PolicyOutcome.record(ctx, target, outcome => {
-    if (options.noAck) for (const { row } of plan.pending) outcome.ack(row.id)
-    else for (const { id, lane } of plan.fresh) if (lane !== undefined) outcome.setLane(id, lane)
-    for (const { id, lane } of plan.blocked) outcome.hold(id, 0, HOLD_NEW, lane)
+    for (const { id, row } of plan.deliveries) if (options.noAck && row !== undefined) outcome.ack(id)
+    for (const { id, route } of fresh) if (!options.noAck && laneOf(route) !== '') outcome.setRoute(id, route)
+    for (const { id, route } of plan.blocked) outcome.hold(id, 0, HOLD_NEW, route)
     for (const id of plan.deleted) outcome.ack(id, 'deleted')
-    outcome.count('redelivered', plan.retries)
+    outcome.drop(plan.dropped)
+    outcome.charge(plan.count)
+    if (plan.usesIndex) raiseLowWaterMark(outcome)
+    outcome.count('redelivered', plan.deliveries.filter(({ isRetry }) => isRetry).length)
+    outcome.count('filtered', plan.filtered)
   })
   failExhausted(ctx, target, plan.exhausted)
 }
 
-function replyOf(key: string, plan: ReadPlan, options: ReadOptions, nowMs: number): StreamReply {
-  const entries = [...plan.pending, ...plan.fresh].map(({ entry }) => entry)
-  if (options.claimIdleMs === undefined) return new EntriesReply(key, entries)
-  return new DeliveriesReply(key, plan.pending.slice(0, plan.retries), entries.slice(plan.retries), nowMs)
+function replyOf(key: string, { deliveries }: ReadPlan, options: ReadOptions, nowMs: number): StreamReply {
+  if (options.claimIdleMs === undefined)
+    return new EntriesReply(
+      key,
+      deliveries.map(({ entry }) => entry),
+    )
+  const retries = deliveries.flatMap(({ row, entry, isRetry }) => (isRetry ? [{ row: row!, entry }] : []))
+  const others = deliveries.flatMap(({ entry, isRetry }) => (isRetry ? [] : [entry]))
+  return new DeliveriesReply(key, retries, others, nowMs)
 }

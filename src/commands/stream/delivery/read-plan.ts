@@ -1,28 +1,30 @@
-// Chooses what `XREADGROUP … >` delivers under a policy: retries, then entries whose turn has come, then new ones.
-// Nothing here changes the group.
+// Chooses what `XREADGROUP … >` delivers under a policy. An indexed group delivers in its scheduler's turns. Others
+// deliver retries, then entries whose lane has become free, then new ones. Nothing here changes the group.
 
 import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { Queue } from '../../../types/stream/delivery/delivery-index.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import { LOOK_AHEAD_DEFAULT } from '../../../types/stream/delivery/group-policy.js'
 import type { EntryRun } from '../../../types/stream/entries/entry-run.js'
-import type { Claimable, ConsumerGroup, Count, Pending, WireSlice } from '../../../types/stream/stream-api.js'
+import { Allowance } from '../../../types/stream/scheduler/allowance.js'
+import { Queue } from '../../../types/stream/scheduler/hold.js'
+import { laneOf } from '../../../types/stream/scheduler/route.js'
+import type { Route } from '../../../types/stream/scheduler/route.js'
+import { Section } from '../../../types/stream/scheduler/scheduler.js'
+import { inTurns, Turns } from '../../../types/stream/scheduler/turns.js'
+import type { ConsumerGroup, Pending, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { DELIVERY_BYTES } from '../stream-claim-read.js'
 import type { ReadBudget } from '../stream-read-budget.js'
 import type { ReadOptions } from '../stream-read-options.js'
 import { lookAheadMax, newEntriesMax } from './disk-limits.js'
+import type { RoutedEntry } from './group-changes.js'
 
 /** One read looks at no more than this, since its reply is not streamed and others wait for it. */
 const ENTRIES_MAX = 10_000
 const BYTES_MAX = 8 << 20
-
-/** How many first deliveries MAXPENDING allows now. Entries in flight and those waiting for a retry count. */
-export function pendingRoom(group: ConsumerGroup, { policy, index }: GroupDelivery, noAck: boolean): number {
-  if (policy.maxPending === undefined || noAck) return Infinity
-  return Math.max(policy.maxPending - (group.pendingCount - index.heldCount) - index.length(Queue.Retry), 0)
-}
+/** Longer tails are indexed even if one read could take them. */
+const BYPASSED_MAX = 1000
 
 /** Whether entries after the last delivered ID are pending. */
 export function hasPendingAhead(group: ConsumerGroup): boolean {
@@ -30,28 +32,64 @@ export function hasPendingAhead(group: ConsumerGroup): boolean {
   return last !== undefined && compareIds(last, group.lastDeliveredId) > 0
 }
 
-export interface NewEntry {
+/** Whether this read of an indexed group takes all that waits, which then need not pass through the index. */
+export function bypassesIndex(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions): boolean {
+  const delivery = group.delivery!
+  const { policy, scheduler } = delivery
+  if (scheduler.backlog.indexedTo !== undefined || delivery.limitsTenants || policy.orderBy !== undefined) return false
+  if (policy.maxDeliver === 1 || (options.claimIdleMs ?? options.countMax ?? options.sizeMax) !== undefined)
+    return false
+  if (scheduler.length(Queue.New) > 0 || scheduler.hasDueRetry(ctx.nowMs)) return false
+  const room = Math.min(delivery.pendingRoom, delivery.tokensLeft(ctx.nowMs), newEntriesMax(ctx, group, options))
+  return scheduler.backlog.tailCount <= Math.min(options.count, room, BYPASSED_MAX)
+}
+
+/** The next deliveries of an indexed group, as far as one read may take them. */
+export function nextTurns(
+  ctx: CommandContext,
+  group: ConsumerGroup,
+  options: ReadOptions,
+  allowance: Allowance,
+): Turns {
+  const { scheduler, policy, pendingRoom } = group.delivery!
+  const { length, entryBytes } = group.stream
+  const fitting = policy.maxDeliver === 1 ? 1 : Math.ceil((BYTES_MAX * (length + 1)) / (entryBytes + 1))
+  const room = Math.min(options.noAck ? Infinity : pendingRoom, newEntriesMax(ctx, group, options))
+  // Redriven entries are pending already, so a full disk does not hold them back.
+  const held = options.noAck ? 0 : Math.min(scheduler.length(Queue.New), pendingRoom, 1)
+  return new Turns(scheduler, allowance, Math.min(options.count, fitting, ENTRIES_MAX), Math.max(room, held))
+}
+
+export interface Planned {
   readonly id: StreamId
   readonly entry: WireSlice
-  readonly lane: Buffer | undefined
+  /** Undefined unless it is pending already. */
+  readonly row: Pending | undefined
+  readonly isRetry: boolean
+  /** Only of an entry that is read directly from the stream. */
+  readonly route: Route
 }
 
 export class ReadPlan {
-  /** To deliver: entries that are pending, and new ones. */
-  readonly pending: Claimable<WireSlice>[] = []
-  readonly fresh: NewEntry[] = []
+  /** In the order of the reply. */
+  deliveries: Planned[] = []
   /** New entries whose lane is busy. */
-  readonly blocked: Omit<NewEntry, 'entry'>[] = []
+  readonly blocked: RoutedEntry[] = []
+  /** Entries that are gone: pending ones, and those in the backlog. */
   readonly deleted: StreamId[] = []
+  readonly dropped: StreamId[] = []
   readonly exhausted: Pending[] = []
-  /** By how many entries the group's last delivered ID moves. */
+  /** Whether the deliveries come from the scheduler's sub-queues. */
+  readonly usesIndex: boolean
+  /** By how many entries the group's last delivered ID moves, and how many of those FILTER excludes. */
   advance = 0
-  retries = 0
+  filtered = 0
 
   readonly #group: ConsumerGroup
   readonly #delivery: GroupDelivery
   readonly #options: ReadOptions
   readonly #budget: ReadBudget | undefined
+  readonly #allowance: Allowance
   #room: number
   #closed = false
   #entries = 0
@@ -59,18 +97,24 @@ export class ReadPlan {
 
   constructor(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions, budget?: ReadBudget) {
     const { nowMs } = ctx
+    const delivery = (this.#delivery = group.delivery!)
     this.#group = group
-    this.#delivery = group.delivery!
     this.#options = options
     this.#budget = budget
-    this.#room = pendingRoom(group, this.#delivery, options.noAck)
-    if (this.#delivery.reindexFrom !== undefined) return
-    this.#addQueue(Queue.Retry, nowMs)
+    this.#allowance = new Allowance(delivery, nowMs, options.noAck)
+    this.#room = options.noAck ? Infinity : delivery.pendingRoom
+    this.usesIndex = delivery.isIndexed && !bypassesIndex(ctx, group, options)
+    if (delivery.reindexFrom !== undefined || this.#allowance.tokens < 1) return
+    if (!this.usesIndex) for (const queue of [Queue.Due, Queue.Retry]) this.#addQueue(queue, nowMs)
     if (options.claimIdleMs !== undefined) this.#addIdle(nowMs, options.claimIdleMs)
-    this.retries = this.pending.length
+    if (this.usesIndex) {
+      this.#addTurns(nextTurns(ctx, group, options, this.#allowance), nowMs)
+      return
+    }
     this.#addQueue(Queue.New, nowMs)
     this.#room = Math.min(this.#room, newEntriesMax(ctx, group, options))
     this.#addNew(lookAheadMax(ctx))
+    if (delivery.isIndexed && this.count > 1) this.deliveries = inTurns(this.deliveries, delivery.scheduler.tenants)
   }
 
   /** What a read would deliver first. */
@@ -79,98 +123,124 @@ export class ReadPlan {
   }
 
   get count(): number {
-    return this.pending.length + this.fresh.length
+    return this.deliveries.length
+  }
+
+  /** The entries that it disposes of without delivering them. */
+  get cleanups(): number {
+    return this.deleted.length + this.dropped.length + this.exhausted.length + this.advance
   }
 
   /** Whether carrying it out would change nothing. */
   get isEmpty(): boolean {
-    return this.pending.length + this.advance + this.deleted.length + this.exhausted.length === 0
+    return this.count + this.cleanups === 0
   }
 
   get isLastAttempt(): boolean {
-    return this.count === 1 && this.#delivery.isLastAttempt(this.pending[0]?.row.deliveries ?? 0)
+    return this.count === 1 && this.#delivery.isLastAttempt(this.deliveries[0].row?.deliveries ?? 0)
+  }
+
+  #addTurns({ taken, lacksRoom }: Turns, nowMs: number): void {
+    for (const { id, section } of taken) {
+      if (this.#closed) return
+      if (section !== Section.Unread) {
+        this.#addHeld(id, section === Section.Retry)
+        continue
+      }
+      const entry = this.#group.stream.get(id)
+      if (entry === undefined) this.dropped.push(id)
+      else this.#admit({ id, entry, row: undefined, isRetry: false, route: '' })
+      this.#spend(entry)
+    }
+    // Retries need no room, and must not wait for the turn of an entry that does.
+    if (lacksRoom && this.isEmpty) this.#addQueue(Queue.Due, nowMs)
   }
 
   #addQueue(queue: Queue, nowMs: number): void {
-    for (const id of this.#delivery.index.due(queue, nowMs)) {
-      if (this.#closed || (queue === Queue.New && this.#room === 0)) return
-      const [row, entry] = [this.#group.pending(id), this.#group.entry(id)]
-      if (row === undefined || entry === undefined) this.deleted.push(id)
-      else if (this.#addPending(row, entry) && queue === Queue.New) this.#room--
-      this.#spend(entry)
+    const { scheduler } = this.#delivery
+    if (scheduler.length(queue) === 0) return
+    for (const id of scheduler.due(queue, nowMs)) {
+      if (this.#isOver || (queue === Queue.New && this.#room === 0)) return
+      if (!this.#allowance.takePending(id, true)) this.#spend(undefined)
+      else if (this.#addHeld(id, queue !== Queue.New) && queue === Queue.New) this.#room--
     }
+  }
+
+  #addHeld(id: StreamId, isRetry: boolean): boolean {
+    const [row, entry] = [this.#group.pending(id), this.#group.entry(id)]
+    const isAdded = row !== undefined && entry !== undefined && this.#addPending(row, entry, isRetry)
+    if (row === undefined || entry === undefined) this.deleted.push(id)
+    this.#spend(entry)
+    return isAdded
   }
 
   #addIdle(nowMs: number, idleMs: number): void {
     for (const { row, entry } of this.#group.claimable(nowMs - idleMs)) {
-      if (this.#closed) return
-      if (row.owner !== undefined || this.#delivery.index.holdOf(row.id) === undefined) this.#addPending(row, entry)
+      if (this.#isOver) return
+      const isFree = row.owner !== undefined || this.#delivery.scheduler.holdOf(row.id) === undefined
+      if (isFree && this.#allowance.takePending(row.id, false)) this.#addPending(row, entry, true)
       this.#spend(entry)
     }
   }
 
-  #addPending(row: Pending, entry: WireSlice): boolean {
-    if (this.#delivery.isExhausted(row.deliveries)) {
-      this.exhausted.push(row)
-      return false
-    }
-    if (!this.#admit(entry, row.deliveries)) return false
-    this.pending.push({ row, entry })
-    return true
+  #addPending(row: Pending, entry: WireSlice, isRetry: boolean): boolean {
+    if (!this.#delivery.isExhausted(row.deliveries)) return this.#admit({ id: row.id, entry, row, isRetry, route: '' })
+    this.exhausted.push(row)
+    return false
   }
 
   #addNew(blockedMax: number): void {
-    const { index, policy } = this.#delivery
-    const lookAhead = Math.min(policy.lookAhead ?? LOOK_AHEAD_DEFAULT, blockedMax) - index.blockedCount
+    const { scheduler, policy, router, isIndexed } = this.#delivery
+    const lookAhead = Math.min(policy.lookAhead ?? LOOK_AHEAD_DEFAULT, blockedMax) - scheduler.blockedCount
     const taken = new Set<string>()
+    if (this.#isOver || this.#room === 0 || !this.#group.hasNew()) return
     const isRewound = hasPendingAhead(this.#group)
-    if (this.#closed || this.#room === 0) return
     for (const entry of this.#unread()) {
       const id = entry.firstId
-      const lane = this.#delivery.laneFor(entry)
+      const route = isIndexed ? router.routeIfAccepted(entry.bytes, entry.from, entry.to) : router.route(entry, false)
+      const lane = laneOf(route ?? '')
       // After XGROUP SETID, an entry that is still pending keeps its owner, its count and its place.
-      if (!isRewound || this.#group.pending(id) === undefined) {
-        if (lane !== undefined && (taken.has(lane.toString('latin1')) || index.isBusy(lane))) {
-          // On a full disk, only a read that has nothing yet spends space on reaching other values.
-          if (this.blocked.length >= lookAhead || (blockedMax < Infinity && this.count > 0)) return
-          this.blocked.push({ id, lane })
-        } else {
-          if (!this.#admit(entry, 0)) return
-          this.fresh.push({ id, entry, lane })
-          if (lane !== undefined && !this.#options.noAck) taken.add(lane.toString('latin1'))
-          this.#room--
-        }
-      } else if (this.#isShadowed(entry)) return
+      if (isRewound && this.#group.pending(id) !== undefined) {
+        if (this.#delivery.isShadowed(id, entry)) return
+      } else if (route === undefined) this.filtered++
+      else if (lane !== '' && (taken.has(lane) || scheduler.isBusy(lane))) {
+        // On a full disk, only a read that has nothing yet spends space on reaching other values.
+        if (this.blocked.length >= lookAhead || (blockedMax < Infinity && this.count > 0)) return
+        this.blocked.push({ id, route })
+      } else {
+        if (!this.#admit({ id, entry, row: undefined, isRetry: false, route })) return
+        if (lane !== '' && !this.#options.noAck) taken.add(lane)
+        this.#allowance.tokens--
+        this.#room--
+      }
       this.advance++
       this.#spend(entry)
-      if (this.#closed || this.#room === 0) return
+      if (this.#isOver || this.#room === 0) return
     }
-  }
-
-  /** A recreated stream may reuse the ID of a redriven entry. The new entry waits until that one has ended. */
-  #isShadowed({ firstId, bytes, from, to }: EntryRun): boolean {
-    return this.#delivery.index.payloadOf(firstId)?.equals(bytes.subarray(from, to)) === false
   }
 
   *#unread(): Generator<EntryRun> {
     const { stream, lastDeliveredId } = this.#group
-    const start = nextId(lastDeliveredId)
-    if (start === undefined) return
-    for (const run of stream.range(start, ID_MAX, ENTRIES_MAX)) yield* (run as EntryRun).singly()
+    for (const run of stream.range(nextId(lastDeliveredId)!, ID_MAX, ENTRIES_MAX)) yield* (run as EntryRun).singly()
   }
 
-  /** Whether the reply takes one more entry. A last attempt shares it with no other. */
-  #admit(entry: WireSlice, deliveries: Count): boolean {
+  get #isOver(): boolean {
+    return this.#closed || this.#allowance.tokens < 1
+  }
+
+  /** Adds it if the reply takes one more entry. A last attempt shares it with no other. */
+  #admit(planned: Planned): boolean {
     const { count, claimIdleMs, noAck } = this.#options
-    const isLast = !noAck && this.#delivery.isLastAttempt(deliveries)
-    const bytes = entry.bytesOf(1) + (claimIdleMs === undefined ? 0 : DELIVERY_BYTES)
+    const isLast = !noAck && this.#delivery.isLastAttempt(planned.row?.deliveries ?? 0)
+    const bytes = planned.entry.to - planned.entry.from + (claimIdleMs === undefined ? 0 : DELIVERY_BYTES)
     const admitted = !(isLast && this.count > 0) && this.#budget?.takes(bytes) !== false
     this.#closed = !admitted || isLast || this.count + 1 >= count
+    if (admitted) this.deliveries.push(planned)
     return admitted
   }
 
   #spend(entry: WireSlice | undefined): void {
-    this.#bytes += entry?.bytesOf(1) ?? 0
+    this.#bytes += entry === undefined ? 0 : entry.to - entry.from
     if (++this.#entries >= ENTRIES_MAX || this.#bytes >= BYTES_MAX) this.#closed = true
   }
 }

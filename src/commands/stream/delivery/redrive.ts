@@ -4,7 +4,7 @@
 import { ReplyError } from '../../../base/errors.js'
 import { formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import { HOLD_NEW } from '../../../types/stream/delivery/delivery-index.js'
+import { HOLD_NEW } from '../../../types/stream/scheduler/hold.js'
 import { sliceOfEntry } from '../../../types/stream/delivery/entry-fields.js'
 import type { EntryRun } from '../../../types/stream/entries/entry-run.js'
 import type { Stream, WireSlice } from '../../../types/stream/stream-api.js'
@@ -14,6 +14,7 @@ import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
 import { pagedGroup, pagedStream } from '../stream-arguments.js'
 import { originalOf, originsOf } from './dead-letters.js'
+import { HeldEntries } from './deleted-entries.js'
 import { movesThatFit } from './disk-limits.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import type { KeyedGroup } from './policy-outcome.js'
@@ -83,7 +84,8 @@ function findLetters(ctx: CommandContext, { key, group }: KeyedGroup, source: St
   const groupName = Buffer.from(group.name, 'latin1')
   const read = (letter: WireSlice | undefined): Original | undefined => {
     const original = letter && originalOf(letter, keys, groupName)
-    return original && group.pending(original.id) === undefined ? original : undefined
+    if (original === undefined || group.delivery!.scheduler.backlog.has(original.id)) return undefined
+    return group.pending(original.id) === undefined ? original : undefined
   }
   const { misses } = ctx.keyspace.rows
   const { id: sourceId } = source.object
@@ -123,10 +125,11 @@ function runRedrive(ctx: CommandContext, { key, group, count }: RedriveOptions):
   const refusal = fitting === 0 ? ctx.server.durability.growthRefusal?.(bytesOf(found[0])) : undefined
   if (refusal !== undefined) throw new ReplyError(refusal)
   const letters = found.slice(0, Math.max(fitting, 1))
+  const held = HeldEntries.of(ctx, sourceKey, source)
   PolicyOutcome.record(ctx, target, outcome => {
     outcome.reserve(letters.reduce((sum, { entry }) => sum + 2 * (entry.length + overhead), sourceKey.length))
     for (const { id, entry } of letters) {
-      outcome.hold(id, 0, HOLD_NEW, outcome.delivery.laneFor(sliceOfEntry(entry)))
+      outcome.hold(id, 0, HOLD_NEW, outcome.delivery.routeFor(sliceOfEntry(entry), true))
       outcome.setPayload(id, entry)
       outcome.count('redriven')
     }
@@ -137,6 +140,7 @@ function runRedrive(ctx: CommandContext, { key, group, count }: RedriveOptions):
   ctx.touched(sourceKey)
   ctx.notify('t', 'xdel', sourceKey)
   ctx.reply.integer(letters.length)
+  held?.releaseDeleted(ids)
 }
 
 export const xredrive = defineCommand<RedriveOptions>({

@@ -26,13 +26,48 @@ export function* wordsOf({ bytes, from, to }: WireSlice): Generator<Buffer, unde
 
 /** The last value of a field, which is the one that clients keep when they build a map. */
 export function fieldOf(entry: WireSlice, name: string): Buffer | undefined {
-  const words = wordsOf(entry)
-  let found: Buffer | undefined
-  for (const field of words) {
-    const { value } = words.next()
-    if (field.length === name.length && field.toString('latin1') === name) found = value
+  const finder = new FieldFinder([name])
+  finder.find(entry.bytes, entry.from, entry.to)
+  return finder.starts[0] < 0 ? undefined : entry.bytes.subarray(finder.starts[0], finder.ends[0])
+}
+
+/** Locates the last values of a few fields in one pass over an entry, without allocating. */
+export class FieldFinder {
+  /** By the index of the name; -1 for a field that the entry lacks. */
+  readonly starts: number[]
+  readonly ends: number[]
+  readonly #names: readonly (string | undefined)[]
+
+  /** @param names latin1 */
+  constructor(names: readonly (string | undefined)[]) {
+    this.#names = names
+    this.starts = names.map(() => -1)
+    this.ends = names.map(() => -1)
   }
-  return found
+
+  find(bytes: Buffer, from: number, to: number): void {
+    const names = this.#names
+    for (let i = 0; i < names.length; i++) this.starts[i] = -1
+    let at = from
+    for (let lines = 0; lines < HEADER_LINES && at < to; at++) if (bytes[at] === LF) lines++
+    for (let nameAt = -1, nameBytes = 0; at < to;) {
+      let length = 0
+      for (at++; bytes[at] !== CR && at < to; at++) length = length * 10 + bytes[at] - ZERO
+      for (let i = 0; nameAt >= 0 && i < names.length; i++) {
+        if (names[i]?.length !== nameBytes || !isTextAt(names[i]!, bytes, nameAt)) continue
+        this.starts[i] = at + 2
+        this.ends[i] = at + 2 + length
+      }
+      nameAt = nameAt < 0 ? at + 2 : -1
+      nameBytes = length
+      at += length + 4
+    }
+  }
+}
+
+function isTextAt(text: string, bytes: Buffer, at: number): boolean {
+  for (let i = 0; i < text.length; i++) if (bytes[at + i] !== text.charCodeAt(i)) return false
+  return true
 }
 
 /** The words as RESP bulk strings; with `id`, as a whole entry. */

@@ -1,8 +1,7 @@
 // A consumer group under a delivery policy. It observes the PEL, so every command that changes a pending entry keeps
-// the index and the timer right. Decisions are made in commands/stream/delivery.
+// the scheduler and the timer right. Decisions are made in commands/stream/delivery.
 
-import { createHash } from 'node:crypto'
-import { formatId, getId, ID_MIN, parseId } from '../../../base/stream-id.js'
+import { formatId, getId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { oneMore } from '../count.js'
 import type { Count } from '../count.js'
@@ -10,14 +9,36 @@ import type { WireSlice } from '../entries/entry-run.js'
 import type { EntryLookup } from '../pel/pel-look.js'
 import type { PelObserver, Pending } from '../pel/pending.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
-import { DeliveryIndex, Queue } from './delivery-index.js'
-import { fieldOf, sliceOfEntry } from './entry-fields.js'
+import { INDEXED_TO, UNROUTED_FROM } from '../scheduler/backlog.js'
+import type { Reader } from '../scheduler/backlog.js'
+import { Queue } from '../scheduler/hold.js'
+import { laneOf, Router } from '../scheduler/route.js'
+import type { Route } from '../scheduler/route.js'
+import { Scheduler } from '../scheduler/scheduler.js'
+import { Limit } from '../scheduler/tenant.js'
+import { refilledAtMs, tokensLeft, usedAt } from '../scheduler/token-bucket.js'
+import type { Usage } from '../scheduler/token-bucket.js'
+import { sliceOfEntry } from './entry-fields.js'
+import { groupRate, needsIndex, ROUTING_SETTINGS, TENANT_SETTINGS } from './group-policy.js'
 import type { GroupPolicy } from './group-policy.js'
 
-/** Shorter ORDERBY values are their own lane key; others are hashed to this length. */
-const LANE_HASH_BYTES = 40
+// Names in the policy's state.
 export const REINDEX_FROM = 'reindex-from'
 export const TRIMMED_FROM = 'trimmed-from'
+export const REFRESH_FROM = 'refresh-from'
+export const PAUSED_UNTIL = 'paused-until'
+const RATE_USED = 'rate-used'
+const RATE_USED_AT = 'rate-used-at'
+
+/** lag() applies FILTER to so many entries that are not indexed yet. */
+const FILTERED_TAIL_MAX = 512
+
+export type LimitName = 'pause' | 'rate' | 'maxpending' | 'maxpendingper' | 'rateper'
+
+/** The group, as far as its policy looks at it. */
+export interface PolicyGroup extends Reader {
+  readonly pendingCount: number
+}
 
 /** A search for idle consumers that takes several steps. Unloading the group starts it over. */
 interface ConsumerScan {
@@ -30,15 +51,21 @@ interface ConsumerScan {
 }
 
 export class GroupDelivery implements PelObserver {
-  readonly index: DeliveryIndex
+  readonly scheduler: Scheduler
   // Unix ms, in memory only: lower bounds of when each kind of background work is due.
   timeoutsDueMs = 0
   consumersDueMs = 0
   deadLettersDueMs = 0
   consumerScan: ConsumerScan | undefined
+  readonly #group: PolicyGroup
+  #router: Router | undefined
 
-  constructor(readonly record: PolicyRecord) {
-    this.index = new DeliveryIndex(record)
+  constructor(
+    readonly record: PolicyRecord,
+    group: PolicyGroup,
+  ) {
+    this.#group = group
+    this.scheduler = new Scheduler(record, group)
   }
 
   get policy(): GroupPolicy {
@@ -50,60 +77,158 @@ export class GroupDelivery implements PelObserver {
     return Object.keys(this.policy).length > 0
   }
 
-  configure(policy: GroupPolicy, hasPending: boolean, nowMs: number): void {
-    if (policy.orderBy !== this.policy.orderBy && hasPending) this.record.setValue(REINDEX_FROM, formatId(ID_MIN))
+  /** Whether it delivers from its scheduler's sub-queues. It does so until they are empty, whatever the policy. */
+  get isIndexed(): boolean {
+    return needsIndex(this.policy) || this.record.value(INDEXED_TO) !== undefined
+  }
+
+  /** Whether entries in flight keep their sub-queue, so that their tenant is known. */
+  get limitsTenants(): boolean {
+    return (this.policy.maxPendingPer ?? this.policy.ratePer) !== undefined
+  }
+
+  get router(): Router {
+    if (this.#router?.policy !== this.policy) this.#router = new Router(this.policy)
+    return this.#router
+  }
+
+  configure(policy: GroupPolicy, nowMs: number): void {
+    const { policy: before, isIndexed: wasIndexed, limitsTenants: limitedTenants } = this
+    const differsIn = (names: readonly (keyof GroupPolicy)[]): boolean => names.some(at => policy[at] !== before[at])
     this.record.configure(policy)
+    if (differsIn(ROUTING_SETTINGS)) {
+      if (wasIndexed || this.isIndexed) this.#reroute()
+      else this.#reindexPending()
+    } else if (differsIn(TENANT_SETTINGS)) {
+      if (!limitedTenants) this.#reindexPending()
+      if (this.scheduler.tenants.count > 0) this.record.setValue(REFRESH_FROM, '')
+    }
     this.timeoutsDueMs = this.consumersDueMs = this.deadLettersDueMs = 0
     this.consumerScan = undefined
     this.record.wakeAt(nowMs)
   }
 
-  /** After a repair, when the index and the PEL may have lost different parts. */
+  /** After XGROUP SETID: all entries after the new ID are unread. */
+  rewind(): void {
+    if (this.record.value(INDEXED_TO) === undefined) return
+    this.scheduler.backlog.clear()
+    this.#reroute()
+    this.record.wakeAt(0)
+  }
+
+  /** After a repair, when the scheduler and the PEL may have lost different parts. */
   rebuild(): void {
-    this.index.clear()
+    this.scheduler.clear()
     this.record.setValue(REINDEX_FROM, formatId(ID_MIN))
   }
 
-  /** The first pending entry whose lane may be outdated. Deliveries pause while there is one. */
+  #reroute(): void {
+    this.scheduler.clearRoutes()
+    this.#reindexPending()
+    if (this.scheduler.backlog.count > 0) this.record.setValue(UNROUTED_FROM, formatId(ID_MIN))
+  }
+
+  #reindexPending(): void {
+    if (this.#group.pendingCount > 0) this.record.setValue(REINDEX_FROM, formatId(ID_MIN))
+  }
+
+  /** The first pending entry whose route may be outdated. Deliveries pause while there is one. */
   get reindexFrom(): StreamId | undefined {
-    return this.#storedId(REINDEX_FROM)
+    return this.record.id(REINDEX_FROM)
   }
 
   /** The first held entry that a trim may have removed, while the timer is releasing them. */
   get trimmedFrom(): StreamId | undefined {
-    return this.#storedId(TRIMMED_FROM)
+    return this.record.id(TRIMMED_FROM)
   }
 
-  #storedId(name: string): StreamId | undefined {
-    const text = this.record.value(name)
-    return text === undefined ? undefined : parseId(Buffer.from(text), 0, text.length)
+  /** @param isHeld false for an entry in flight */
+  routeFor(entry: WireSlice | undefined, isHeld: boolean): Route {
+    return entry === undefined ? '' : this.router.route(entry, isHeld ? this.isIndexed : this.limitsTenants)
   }
 
-  /** Undefined for an entry that is not ordered. No lane key is a prefix of another. */
-  laneFor(entry: WireSlice | undefined): Buffer | undefined {
-    const { orderBy } = this.policy
-    const value = orderBy === undefined || entry === undefined ? undefined : fieldOf(entry, orderBy)
-    if (value === undefined) return undefined
-    const body = value.length < LANE_HASH_BYTES ? value : createHash('sha512').update(value).digest()
-    const lane = Buffer.allocUnsafe(1 + Math.min(body.length, LANE_HASH_BYTES))
-    lane[0] = body.copy(lane, 1)
-    return lane
+  /** What an entry keeps of its route when it is delivered. */
+  readonly routeInFlight = (route: Route): Route => (this.limitsTenants ? route : laneOf(route))
+
+  /** The entries of an indexed group that are yet to be delivered for the first time. */
+  lag(): number {
+    const { backlog } = this.scheduler
+    const { tailCount } = backlog
+    let lag = backlog.count - backlog.staleCount + tailCount
+    if (this.policy.filter === undefined || tailCount === 0 || tailCount > FILTERED_TAIL_MAX) return lag
+    for (const run of this.#group.stream.range(nextId(backlog.reach)!, ID_MAX, tailCount)) {
+      for (const entry of run.singly()) if (!this.router.accepts(entry)) lag--
+    }
+    return lag
+  }
+
+  /** How many first deliveries MAXPENDING allows now. Entries in flight and those waiting for a retry count. */
+  get pendingRoom(): number {
+    const { policy, scheduler } = this
+    if (policy.maxPending === undefined) return Infinity
+    return Math.max(policy.maxPending - (this.#group.pendingCount - scheduler.heldCount) - scheduler.retryCount, 0)
+  }
+
+  pausedForMs(nowMs: number): number {
+    return Math.max(this.record.counter(PAUSED_UNTIL) - nowMs, 0)
+  }
+
+  /** How many deliveries PAUSE and RATE allow now. */
+  tokensLeft(nowMs: number): number {
+    if (this.pausedForMs(nowMs) > 0) return 0
+    const rate = groupRate(this.policy)
+    return rate === undefined ? Infinity : tokensLeft(this.#usage, rate, nowMs)
+  }
+
+  /** Milliseconds until they allow one. */
+  nextTokenMs(nowMs: number): number {
+    const rate = groupRate(this.policy)
+    const lacksToken = rate !== undefined && tokensLeft(this.#usage, rate, nowMs) < 1
+    return Math.max(this.pausedForMs(nowMs), lacksToken ? Math.max(refilledAtMs(this.#usage, rate, 1) - nowMs, 1) : 0)
+  }
+
+  charge(deliveries: number, nowMs: number): void {
+    const rate = groupRate(this.policy)
+    if (rate === undefined) return
+    this.record.setCounter(RATE_USED, usedAt(this.#usage, rate, nowMs) + deliveries)
+    this.record.setCounter(RATE_USED_AT, nowMs)
+  }
+
+  get #usage(): Usage {
+    return { used: this.record.counter(RATE_USED), usedAtMs: this.record.counter(RATE_USED_AT) }
+  }
+
+  /** The limit that keeps waiting entries from a reader. */
+  limitedBy(nowMs: number): LimitName | undefined {
+    if (this.pausedForMs(nowMs) > 0) return 'pause'
+    const { scheduler } = this
+    const { tenants, backlog } = scheduler
+    const hasNew = backlog.count + backlog.tailCount + scheduler.length(Queue.New) > 0
+    if (this.tokensLeft(nowMs) < 1 && (hasNew || scheduler.hasDueRetry(nowMs))) return 'rate'
+    if (hasNew && this.pendingRoom === 0) return 'maxpending'
+    const [atCap, atRate] = [tenants.limitedCount(Limit.InFlight), tenants.limitedCount(Limit.Rate)]
+    return atCap + atRate === 0 ? undefined : atCap >= atRate ? 'maxpendingper' : 'rateper'
   }
 
   /** The group's own copy of a redriven entry. */
   payloadOf(id: StreamId): WireSlice | undefined {
-    const bytes = this.index.payloadOf(id)
+    const bytes = this.scheduler.payloadOf(id)
     return bytes && sliceOfEntry(bytes)
   }
 
   /** `entries`, and the redriven ones. */
   withPayloads(entries: EntryLookup): EntryLookup {
-    if (!this.index.hasPayloads) return entries
+    if (!this.scheduler.hasPayloads) return entries
     let payload: WireSlice | undefined
     return {
       has: (bytes, at) => (payload = this.payloadOf(getId(bytes, at))) !== undefined || entries.has(bytes, at),
       found: () => payload ?? entries.found(),
     }
+  }
+
+  /** A recreated stream may reuse the ID of a redriven entry. The new entry waits until that one has ended. */
+  isShadowed(id: StreamId, { bytes, from, to }: WireSlice): boolean {
+    return this.scheduler.payloadOf(id)?.equals(bytes.subarray(from, to)) === false
   }
 
   /** Whether an entry that was delivered so often may not be delivered again. */
@@ -118,18 +243,18 @@ export class GroupDelivery implements PelObserver {
 
   /** Claims do not get around a delay or the order. */
   mayClaim({ id, owner }: Pending, nowMs: number): boolean {
-    const hold = owner === undefined ? this.index.holdOf(id) : undefined
+    const hold = owner === undefined ? this.scheduler.holdOf(id) : undefined
     if (hold === undefined) return true
-    if (hold.queue === Queue.Retry) return hold.dueMs <= nowMs && this.index.isQueued(id, hold)
-    return !this.hasPolicy
+    if (hold.queue !== Queue.Retry && hold.queue !== Queue.Due) return !this.hasPolicy
+    return hold.dueMs <= nowMs && this.scheduler.isQueued(id, hold)
   }
 
   get tracksOwned(): boolean {
-    return this.index.hasLanes || this.index.hasPayloads
+    return this.scheduler.hasRoutes || this.scheduler.hasPayloads
   }
 
   get allowsBuffering(): boolean {
-    return this.policy.orderBy === undefined && !this.tracksOwned
+    return this.policy.orderBy === undefined && !this.limitsTenants && !this.tracksOwned
   }
 
   onDelivered(deliveredMs: number): void {
@@ -140,11 +265,15 @@ export class GroupDelivery implements PelObserver {
   }
 
   onUnheld(id: StreamId): void {
-    this.index.set(id, undefined, this.index.laneOf(id))
+    const { scheduler } = this
+    if (scheduler.holdOf(id) === undefined) return
+    scheduler.set(id, undefined, this.routeInFlight(scheduler.routeOf(id)))
+    scheduler.tenants.flush()
   }
 
   onRemoved(id: StreamId): void {
-    this.index.remove(id)
+    this.scheduler.remove(id)
+    this.scheduler.tenants.flush()
   }
 
   onConsumerCreated(nowMs: number): void {

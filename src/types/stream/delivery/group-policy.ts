@@ -1,5 +1,6 @@
 // The settings of a consumer group's delivery policy, and its backoff.
 
+import type { GroupOptions, Rate } from '../../../base/policy-options.js'
 import type { StreamId } from '../../../base/stream-id.js'
 
 /** The property names are stored. Strings are latin1. */
@@ -13,10 +14,77 @@ export type GroupPolicy = {
   readonly consumerTtl?: number
   readonly orderBy?: string
   readonly lookAhead?: number
+  readonly fairBy?: string
+  readonly priorityBy?: string
+  readonly maxPendingPer?: number
+  readonly rate?: number
+  readonly rateMs?: number
+  readonly ratePer?: number
+  readonly ratePerMs?: number
+  readonly filter?: string
+  /** A JSON array. */
+  readonly filterValues?: string
 }
+
+/** Weights and a pause are state, not settings. */
+export type SettingOptions = Omit<GroupOptions, 'weights' | 'pauseMs'>
+
+/** The settings that routes depend on, and those that limit a tenant. */
+export const ROUTING_SETTINGS = ['orderBy', 'fairBy', 'priorityBy', 'filter', 'filterValues'] as const
+export const TENANT_SETTINGS = ['maxPendingPer', 'ratePer', 'ratePerMs'] as const
 
 export const LOOK_AHEAD_DEFAULT = 100_000
 const JITTER_FACTOR = 1.5
+
+export function needsIndex(policy: GroupPolicy): boolean {
+  return (policy.fairBy ?? policy.priorityBy ?? policy.filter) !== undefined
+}
+
+export function groupRate({ rate, rateMs }: GroupPolicy): Rate | undefined {
+  return rate === undefined ? undefined : { count: rate, periodMs: rateMs! }
+}
+
+export function tenantRate({ ratePer, ratePerMs }: GroupPolicy): Rate | undefined {
+  return ratePer === undefined ? undefined : { count: ratePer, periodMs: ratePerMs! }
+}
+
+export function optionsOf(policy: GroupPolicy): SettingOptions {
+  const { backoffMin, backoffMax, filter, filterValues } = policy
+  return {
+    ackWaitMs: policy.ackWait ?? null,
+    maxDeliver: policy.maxDeliver ?? null,
+    backoff: backoffMin === undefined ? null : { minMs: backoffMin, maxMs: backoffMax! },
+    deadLetter: policy.deadLetter ?? null,
+    maxPending: policy.maxPending ?? null,
+    consumerTtlMs: policy.consumerTtl ?? null,
+    orderBy: policy.orderBy ?? null,
+    lookAhead: policy.lookAhead ?? null,
+    fairBy: policy.fairBy ?? null,
+    priorityBy: policy.priorityBy ?? null,
+    maxPendingPer: policy.maxPendingPer ?? null,
+    rate: groupRate(policy) ?? null,
+    ratePer: tenantRate(policy) ?? null,
+    filter: filter === undefined ? null : { field: filter, values: JSON.parse(filterValues!) as string[] },
+  }
+}
+
+export function policyOf(options: SettingOptions): GroupPolicy {
+  const { ackWaitMs, backoff, consumerTtlMs, rate, ratePer, filter, ...sameName } = options
+  const settings = {
+    ...sameName,
+    ackWait: ackWaitMs,
+    backoffMin: backoff?.minMs,
+    backoffMax: backoff?.maxMs,
+    consumerTtl: consumerTtlMs,
+    rate: rate?.count,
+    rateMs: rate?.periodMs,
+    ratePer: ratePer?.count,
+    ratePerMs: ratePer?.periodMs,
+    filter: filter?.field,
+    filterValues: filter && JSON.stringify(filter.values),
+  }
+  return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined && value !== null))
+}
 
 /** The delay after a failed delivery, in ms. It is within the policy's bounds, and has jitter at both of them. */
 export function backoffMs(policy: GroupPolicy, id: StreamId, deliveries: number, failedMs: number): number {

@@ -12,6 +12,7 @@ import type { StreamCounters } from './read-progress.js'
 /** What a group needs of its stream. */
 export interface GroupStream extends StreamCounters {
   readonly rows: Rows
+  readonly entryBytes: number
   readonly object: StoreObject
   readonly policy?: StreamPolicy | undefined
   /** What groups have to catch up with. */

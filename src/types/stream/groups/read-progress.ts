@@ -112,7 +112,7 @@ export function positionAfter(
   stream: StreamCounters & { countAfter(id: StreamId): number },
   position: Count | undefined,
   lastDeliveredId: StreamId,
-  delivery: Delivery,
+  delivery: Pick<Delivery, 'lastId' | 'entries'>,
 ): Count | undefined {
   // Whatever went behind the group stood before the first entry that is left, or left a hole behind the group.
   const holed = compareIds(stream.maxDeletedId, lastDeliveredId) > 0

@@ -6,6 +6,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
 import { GROUPS_MIN, searchGroups } from './group-search.js'
 import type { GroupSearch } from './group-search.js'
+import { isUnread, neededAmong, needsAllAfter } from './unread.js'
 
 /** What is searched, which also tells searches apart. */
 export interface ReferenceQuery {
@@ -49,10 +50,10 @@ class ReferenceSearch implements GroupSearch {
     let readByAll: StreamId = ID_MAX
     const groups = query.groups()
     for (let next = groups.next(); next.done !== true; next = groups.next()) {
-      const { lastDeliveredId } = next.value
-      if (slowest !== undefined && compareIds(lastDeliveredId, readByAll) >= 0) continue
+      const reach = needsAllAfter(next.value)
+      if (slowest !== undefined && compareIds(reach, readByAll) >= 0) continue
       slowest = next.value
-      readByAll = lastDeliveredId
+      readByAll = reach
     }
     const group = slowest
     if (group !== undefined)
@@ -82,7 +83,7 @@ class ReferenceSearch implements GroupSearch {
         this.#group = undefined
         continue
       }
-      const pending = group.pendingAmong(this.#open)
+      const pending = neededAmong(group, this.#open)
       this.#group = undefined
       if (pending.count === 0) continue
       this.#take(
@@ -110,7 +111,7 @@ class ReferenceSearch implements GroupSearch {
 
   #refersTo(group: StreamGroup, id: StreamId): boolean {
     if (group.dropped) return false
-    if (compareIds(id, group.lastDeliveredId) > 0) return true
+    if (isUnread(group, id)) return true
     return group !== this.query.except && group.pending(id) !== undefined
   }
 }

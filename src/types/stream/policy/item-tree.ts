@@ -3,9 +3,11 @@
 
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { OrderedPages } from '../../../storage/btree/ordered-pages.js'
+import type { PageNode, Position } from '../../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
 import { wholePages } from '../../../storage/btree/whole-pages.js'
 import { itemCodec } from '../../../storage/pages/item-page.js'
+import type { Content } from '../../../storage/pages/item-bytes.js'
 import type { ItemPage } from '../../../storage/pages/item-page.js'
 import type { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
@@ -56,14 +58,24 @@ export class ItemTree {
     return found && this.#pages!.page(found.node).valueAt(found.index)
   }
 
+  has(key: Buffer): boolean {
+    return this.#pages?.find(key) !== undefined
+  }
+
+  /** The value as latin1. */
+  text(key: Buffer): string | undefined {
+    const found = this.#pages?.find(key)
+    return found && this.#pages!.page(found.node).textAt(found.index)
+  }
+
   /** Reads what setting or deleting `key` will need. */
   preload(key: Buffer): void {
     const node = this.#pages?.nodeFor(key)
     if (node !== undefined) this.#pages!.page(node)
   }
 
-  /** Copies both buffers. True when the key is new. */
-  set(key: Buffer, value: Buffer = EMPTY): boolean {
+  /** Copies both. True when the key is new. */
+  set(key: Buffer, value: Content = EMPTY): boolean {
     const pages = this.#open()
     const node = pages.nodeForInsert(key)
     const added = pages.page(node).set(key, value)
@@ -94,6 +106,16 @@ export class ItemTree {
       const page: ItemPage = pages.page(node)
       for (; index < page.count; index++) yield itemAt(page, index)
     }
+  }
+
+  /** As from(), without a view for each item. */
+  cursor(key: Buffer): ItemCursor {
+    return new ItemCursor(this.#pages, this.#pages?.seek(key))
+  }
+
+  at(rank: number): Item | undefined {
+    const found = this.#pages?.at(rank)
+    return found && itemAt(this.#pages!.page(found.node), found.index)
   }
 
   /** The number of items below `key`. */
@@ -140,6 +162,29 @@ export class ItemTree {
   /** @param items names them in findings */
   check(inspection: Inspection, items: string): void {
     if (this.#pages !== undefined) checkTree(this.#pages, inspection, { items })
+  }
+}
+
+/** Void once the tree changes. */
+export class ItemCursor {
+  /** Undefined after the last item. */
+  page: ItemPage | undefined
+  index: number
+  readonly #pages: OrderedPages<Buffer, ItemPage> | undefined
+  #node: PageNode<Buffer, ItemPage> | undefined
+
+  constructor(pages: OrderedPages<Buffer, ItemPage> | undefined, start: Position<Buffer, ItemPage> | undefined) {
+    this.#pages = pages
+    this.#node = start?.node
+    this.page = start && pages!.page(start.node)
+    this.index = start?.index ?? 0
+  }
+
+  next(): void {
+    if (++this.index < this.page!.count) return
+    this.#node = this.#pages!.next(this.#node!)
+    this.page = this.#node && this.#pages!.page(this.#node)
+    this.index = 0
   }
 }
 

@@ -2,6 +2,8 @@
 // record, and is loaded, copied and dropped with it. Everything but the timer changes only through journaled effects.
 
 import { assert } from '../../../base/assert.js'
+import { parseId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import type { Row } from '../../../storage/row.js'
 import { ItemTree } from './item-tree.js'
@@ -26,6 +28,8 @@ export class PolicyRecord {
   #settings: Scalars = {}
   #state: Record<string, number | string> = {}
   #trees: ItemTree[] = []
+  /** Parsed values, by name. */
+  #ids: Map<string, { readonly text: string; readonly id: StreamId | undefined }> | undefined
   #dueMs = Infinity
   /** The earliest wakeAt() since the timer's handler began. */
   #requestedMs = Infinity
@@ -78,6 +82,15 @@ export class PolicyRecord {
   value(name: string): string | undefined {
     const value = this.#state[name]
     return typeof value === 'string' ? value : undefined
+  }
+
+  /** A value that is an entry ID. */
+  id(name: string): StreamId | undefined {
+    const text = this.value(name)
+    if (text === undefined) return undefined
+    let parsed = (this.#ids ??= new Map()).get(name)
+    if (parsed?.text !== text) this.#ids.set(name, (parsed = { text, id: parseId(Buffer.from(text), 0, text.length) }))
+    return parsed.id
   }
 
   setValue(name: string, value: string | undefined): void {

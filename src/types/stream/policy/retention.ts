@@ -3,6 +3,7 @@
 import { compareIds, ID_MAX, idOf } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { ConsumerGroup } from '../groups/group.js'
+import { isUnread, reachOf, skipUnread } from '../groups/unread.js'
 import { eachAmong } from '../id-order.js'
 import type { Stream } from '../stream.js'
 import { expiryOf } from './stream-policy.js'
@@ -59,7 +60,8 @@ export function planRetention(stream: Stream, limits: StreamSettings, nowMs: num
     more: false,
     nextExpiryMs: Infinity,
   }
-  const start = cursor === undefined ? 0 : stream.rank(cursor)
+  const from = cursor === undefined ? 0 : stream.rank(cursor)
+  const start = limits.drop === 'any' || finished > 0 || from >= end ? from : skipUnread(stream, from)
   if (end > 0 && finished > 0) {
     step.prefix = Math.min(end, finished, batchSize(stream, PREFIX_ENTRIES_MAX, PREFIX_BYTES_MAX))
     step.more = step.prefix < end
@@ -90,18 +92,20 @@ function excessEntries(stream: Stream, { maxage, maxlen, maxbytes, drop }: Strea
   )
 }
 
-/** How many entries at the front all groups have read, and how many precede everything that is pending as well. */
+/** How many entries at the front all groups have looked at, and how many precede all that any of them needs. */
 function groupProgress(stream: Stream): { read: number; finished: number } {
   if (stream.groupCount === 0) return { read: stream.length, finished: stream.length }
   let lastRead = ID_MAX
+  let lowWaterMark = ID_MAX
   let firstPending = ID_MAX
   for (const group of stream.groups()) {
-    if (compareIds(group.lastDeliveredId, lastRead) < 0) lastRead = group.lastDeliveredId
+    if (compareIds(reachOf(group), lastRead) < 0) lastRead = reachOf(group)
+    if (compareIds(group.lastDeliveredId, lowWaterMark) < 0) lowWaterMark = group.lastDeliveredId
     const id = group.firstPendingId()
     if (id !== undefined && compareIds(id, firstPending) < 0) firstPending = id
   }
   const read = stream.length - stream.countAfter(lastRead)
-  return { read, finished: Math.min(read, stream.rank(firstPending)) }
+  return { read, finished: Math.min(stream.length - stream.countAfter(lowWaterMark), stream.rank(firstPending)) }
 }
 
 function batchSize(stream: Stream, entriesMax: number, bytesMax: number): number {
@@ -109,7 +113,7 @@ function batchSize(stream: Stream, entriesMax: number, bytesMax: number): number
 }
 
 function dropAll(stream: Stream, ids: readonly StreamId[], read: number, step: RetentionStep): void {
-  const unfinished = new Set(ids.slice(read))
+  const unfinished = new Set([...ids.slice(read), ...unreadAmong(stream, ids)])
   step.pending = pendingByGroup(stream, ids)
   for (const pending of step.pending) for (const id of pending.ids) unfinished.add(id)
   step.prefix = ids.length
@@ -117,10 +121,16 @@ function dropAll(stream: Stream, ids: readonly StreamId[], read: number, step: R
 }
 
 function dropFinished(stream: Stream, ids: readonly StreamId[], atFront: boolean, step: RetentionStep): void {
-  const spared = new Set(pendingByGroup(stream, ids).flatMap(pending => pending.ids))
+  const spared = new Set([...pendingByGroup(stream, ids).flatMap(pending => pending.ids), ...unreadAmong(stream, ids)])
   if (atFront) while (step.prefix < ids.length && !spared.has(ids[step.prefix])) step.prefix++
   step.holes = ids.slice(step.prefix).filter(id => !spared.has(id))
   step.spared = spared.size
+}
+
+/** In indexed groups. */
+function unreadAmong(stream: Stream, ids: readonly StreamId[]): StreamId[] {
+  const indexed = stream.groups().filter(group => group.delivery?.isIndexed === true)
+  return indexed.flatMap(group => ids.filter(id => isUnread(group, id)))
 }
 
 /** Returns the objects of `ids` themselves, so that sets can compare them. */

@@ -11,6 +11,9 @@ import type { WriteObserver } from './timer-index.js'
 /** Retention waits this long after a write, so that it trims in batches. */
 export const RETENTION_DELAY_MS = 100
 
+/** In the state, from when a group is first indexed. */
+export const HAS_INDEXED_GROUPS = 'has-indexed-groups'
+
 /** The names are stored. */
 export interface StreamSettings {
   readonly maxage?: number
@@ -45,7 +48,9 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   writes = 0
   retentionPass: RetentionPass | undefined
   retentionPausedUntilMs = 0
-  /** The groups that may hold entries, so that a deletion need not ask all; undefined when unknown. */
+  /** Entries added since XADD last indexed. */
+  unindexed = 0
+  /** The groups that may hold or index entries, so that a write need not ask all; undefined when unknown. */
   holdingGroups: Set<string> | undefined
   readonly #stream: PolicyStream
   #written = false
@@ -57,6 +62,10 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
 
   get limits(): StreamSettings {
     return this.settings
+  }
+
+  get hasIndexedGroups(): boolean {
+    return this.value(HAS_INDEXED_GROUPS) !== undefined
   }
 
   override configure(settings: Scalars): void {
@@ -92,6 +101,7 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
     const { maxage, maxlen = Infinity, maxbytes, maxbacklog } = this.limits
     const { length, cachedFirstId } = this.#stream
     const soonMs = nowMs + RETENTION_DELAY_MS
+    if (this.hasIndexedGroups) return soonMs
     if (length > maxlen || (maxbytes !== undefined && this.#stream.entryBytes > maxbytes)) return soonMs
     // `scheduleBlocked` does not survive unloading.
     if (maxbacklog !== undefined && this.schedule.count > 0) return soonMs

@@ -12,9 +12,11 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { StreamIdList } from '../../../base/stream-id-list.js'
 import { GROUPS_MIN, searchGroups } from '../groups/group-search.js'
 import type { GroupSearch } from '../groups/group-search.js'
+import { neededAmong, reachOf, skipUnread } from '../groups/unread.js'
 import { eachAmong } from '../id-order.js'
 import type { PelState } from '../pel/pel.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
+import type { Stream } from '../stream.js'
 import type { Trim } from './trim.js'
 
 /** Entries looked at in one go: the fewer are wanted the fewer; the more groups the more, since each costs a look. */
@@ -222,7 +224,7 @@ class TrimSearch implements GroupSearch {
     const { groupCount } = query.stream
     const max = groupCount < GROUPS_MIN ? CHUNK_MAX : Math.min(Math.max(groupCount, CHUNK_MAX), CHUNK_MAX_MANY_GROUPS)
     this.#chunkSize = Math.min(Math.max(needed * 2, this.#chunkSize * 2, CHUNK_MIN), max)
-    const ids = query.stream.idsIn(from, end, this.#chunkSize)
+    const ids = query.stream.idsIn(pastUnread(query.stream, from), end, this.#chunkSize)
     const last = ids.at(-1)
     if (last !== undefined) this.#from = nextId(last)
     return ids
@@ -230,7 +232,7 @@ class TrimSearch implements GroupSearch {
 
   /** Notes what `group` has pending of the chunk; returns how much that is. */
   #look(group: StreamGroup, chunk: Chunk): number {
-    const pending = group.pendingAmong(chunk.ids)
+    const pending = neededAmong(group, chunk.ids)
     if (pending.count === 0) return 0
     const found = this.#found.get(group) ?? { places: [], state: group.pelState() }
     this.#found.set(group, found)
@@ -267,7 +269,7 @@ class TrimSearch implements GroupSearch {
       if (!group.dropped && group.isAt(found.state)) continue
       const places = found.places.sort((a, b) => a - b)
       const ids = places.map(place => this.#looked.ids.at(place))
-      const isThere = group.dropped ? [] : eachAmong(ids, group.pendingAmong(ids))
+      const isThere = group.dropped ? [] : eachAmong(ids, neededAmong(group, ids))
       for (const [i, place] of places.entries()) {
         if (isThere[i] !== true && this.#looked.subtract(place, isEntry)) again.push(place)
       }
@@ -277,6 +279,13 @@ class TrimSearch implements GroupSearch {
     }
     return again.sort((a, b) => a - b)
   }
+}
+
+function pastUnread(stream: StreamValue, from: StreamId): StreamId {
+  if (stream.policy?.hasIndexedGroups !== true) return from
+  const rank = stream.rank(from)
+  const next = skipUnread(stream, rank)
+  return next === rank ? from : (stream as Stream).idAtRank(next)
 }
 
 function nextGroup(chunk: Chunk): StreamGroup | undefined {
@@ -304,8 +313,8 @@ function lastFreeId({ stream, trim }: TrimQuery): StreamId | undefined {
   let end: StreamId | undefined = trim.by === 'minid' ? previousId(trim.id) : ID_MAX
   const groups = stream.eachGroup()
   for (let next = groups.next(); next.done !== true; next = groups.next()) {
-    const { lastDeliveredId } = next.value
-    if (end !== undefined && compareIds(lastDeliveredId, end) < 0) end = lastDeliveredId
+    const reach = reachOf(next.value)
+    if (end !== undefined && compareIds(reach, end) < 0) end = reach
   }
   return end
 }

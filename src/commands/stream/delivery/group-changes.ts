@@ -1,0 +1,137 @@
+// The changes that a delivery policy makes to a group. Live commands and replay apply the same ones, so replay makes no
+// decisions. Layout: docs/format/delivery.md.
+
+import { ReplyError, replyErrors } from '../../../base/errors.js'
+import { getId, putId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import { PAUSED_UNTIL, TRIMMED_FROM } from '../../../types/stream/delivery/group-delivery.js'
+import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
+import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
+import { HAS_INDEXED_GROUPS } from '../../../types/stream/policy/stream-policy.js'
+import { UNROUTED_FROM } from '../../../types/stream/scheduler/backlog.js'
+import { decodeHold, Queue } from '../../../types/stream/scheduler/hold.js'
+import type { Route } from '../../../types/stream/scheduler/route.js'
+import type { ConsumerGroup, Count, Stream } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { ensureGroupPolicy } from '../stream-policy.js'
+
+export interface KeyedGroup {
+  readonly key: string
+  readonly stream: Stream
+  readonly group: ConsumerGroup
+}
+
+export type Change =
+  | readonly [kind: 'policy', policy: GroupPolicy]
+  | readonly [kind: 'hold', id: Buffer, deliveries: Count, hold: Buffer, route: Buffer | null]
+  | readonly [kind: 'lane', id: Buffer, route: Buffer | null]
+  | readonly [kind: 'payload', id: Buffer, entry: Buffer]
+  | readonly [kind: 'ack', id: Buffer]
+  | readonly [kind: 'count', name: string, delta: number]
+  | readonly [kind: 'value', name: string, text: string | null]
+  | readonly [kind: 'pause', untilMs: number]
+  | readonly [kind: 'weight', value: string | null, weight: number | null]
+  | readonly [kind: 'unread', entries: Buffer]
+  | readonly [kind: 'drop' | 'due', ids: Buffer]
+  | readonly [kind: 'serve', ids: Buffer, noAck: boolean]
+  | readonly [kind: 'charge', deliveries: number]
+  | readonly [kind: 'refresh', tenants: readonly string[]]
+  | readonly [kind: 'pass', id: Buffer, entriesRead: Count | null]
+
+export interface RoutedEntry {
+  readonly id: StreamId
+  readonly route: Route
+}
+
+const NO_ROUTE = (): Route => ''
+
+export function applyChange(ctx: CommandContext, target: KeyedGroup, change: Change): void {
+  const { key, stream, group } = target
+  if (group.policy === undefined) ensureGroupPolicy(ctx, key, stream, group)
+  const delivery = group.delivery!
+  applyTo(delivery, group, change, ctx.nowMs)
+  delivery.scheduler.tenants.flush()
+  if (!stream.policy!.hasIndexedGroups && delivery.isIndexed) stream.policy!.setValue(HAS_INDEXED_GROUPS, '1')
+}
+
+function applyTo(delivery: GroupDelivery, group: ConsumerGroup, change: Change, nowMs: number): void {
+  const { scheduler, record } = delivery
+  switch (change[0]) {
+    case 'policy':
+      return delivery.configure(change[1], nowMs)
+    case 'hold': {
+      const [id, hold] = [getId(change[1], 0), decodeHold(change[3])]
+      group.hold(id, change[2])
+      scheduler.set(id, hold, change[4]?.latin1Slice() ?? '')
+      if (hold.queue === Queue.Dead) record.wakeAt(nowMs)
+      return
+    }
+    case 'lane': {
+      const id = getId(change[1], 0)
+      return scheduler.set(id, scheduler.holdOf(id), change[2]?.latin1Slice() ?? '')
+    }
+    case 'payload':
+      return scheduler.setPayload(getId(change[1], 0), change[2])
+    case 'ack':
+      if (!group.ack(getId(change[1], 0))) scheduler.remove(getId(change[1], 0))
+      return
+    case 'count':
+      return record.count(change[1], change[2])
+    case 'value':
+      if (change[1] === TRIMMED_FROM || change[1] === UNROUTED_FROM) record.wakeAt(nowMs)
+      return record.setValue(change[1], change[2] ?? undefined)
+    case 'pause':
+      return record.setCounter(PAUSED_UNTIL, change[1])
+    case 'weight':
+      if (change[1] === null) return scheduler.tenants.clearWeights()
+      return scheduler.tenants.setWeight(change[1], change[2] ?? undefined)
+    case 'unread':
+      return eachRouted(change[1], (id, route) => scheduler.addUnread(id, route))
+    case 'drop':
+      return eachId(change[1], id => scheduler.remove(id))
+    case 'due':
+      return eachId(change[1], id =>
+        scheduler.set(id, { ...scheduler.holdOf(id)!, queue: Queue.Due }, scheduler.routeOf(id)),
+      )
+    case 'serve':
+      return eachId(change[1], id => scheduler.serve(id, change[2] ? NO_ROUTE : delivery.routeInFlight, nowMs))
+    case 'charge':
+      return delivery.charge(change[1], nowMs)
+    case 'refresh':
+      for (const tenant of change[1]) scheduler.tenants.charge(tenant, 0, nowMs)
+      return
+    case 'pass':
+      return group.passTo(getId(change[1], 0), change[2] ?? undefined)
+    default:
+      throw new ReplyError(replyErrors.syntax)
+  }
+}
+
+export function encodeIds(ids: readonly StreamId[]): Buffer {
+  const bytes = Buffer.allocUnsafe(ids.length * STREAM_ID_BYTES)
+  for (let i = 0; i < ids.length; i++) putId(bytes, i * STREAM_ID_BYTES, ids[i])
+  return bytes
+}
+
+function eachId(bytes: Buffer, visit: (id: StreamId) => void): void {
+  for (let at = 0; at < bytes.length; at += STREAM_ID_BYTES) visit(getId(bytes, at))
+}
+
+export function encodeRouted(entries: readonly RoutedEntry[]): Buffer {
+  const bytes = Buffer.allocUnsafe(entries.reduce((sum, { route }) => sum + STREAM_ID_BYTES + 1 + route.length, 0))
+  let at = 0
+  for (const { id, route } of entries) {
+    putId(bytes, at, id)
+    at += STREAM_ID_BYTES
+    bytes[at++] = route.length
+    for (let i = 0; i < route.length; i++) bytes[at++] = route.charCodeAt(i)
+  }
+  return bytes
+}
+
+function eachRouted(bytes: Buffer, visit: (id: StreamId, route: Route) => void): void {
+  for (let at = 0, end; at < bytes.length; at = end) {
+    end = at + STREAM_ID_BYTES + 1 + bytes[at + STREAM_ID_BYTES]
+    visit(getId(bytes, at), bytes.latin1Slice(at + STREAM_ID_BYTES + 1, end))
+  }
+}

@@ -1,0 +1,130 @@
+// Parses the options of `XCFGSET key GROUP group`, and checks how they combine.
+
+import { quoting, ReplyError } from '../../base/errors.js'
+import { GROUP_OPTIONS, optionsIn } from '../../base/policy-options.js'
+import type { GroupOptions, PolicyOption } from '../../base/policy-options.js'
+import type { Request } from '../../resp/request.js'
+import type { SettingOptions } from '../../types/stream/delivery/group-policy.js'
+import { Args } from '../table/args.js'
+import type { KeySpec } from '../table/spec.js'
+import { attempt } from './stream-arguments.js'
+import { takeInRange } from './stream-policy.js'
+
+/** About 317 years: a due time still fits in 48 bits. */
+const NUMBER_MAX = 10 ** 13
+/** Names and filters are stored in the group's record, which every checkpoint of a busy group writes. */
+const NAME_BYTES_MAX = 4096
+const FILTER_VALUES_MAX = 1000
+const FILTER_BYTES_MAX = 64 << 10
+const WEIGHT_MAX = 1_000_000
+const WEIGHTS_PER_COMMAND_MAX = 10_000
+const GROUP_NAME_AT = 3
+const OPTIONS = optionsIn(GROUP_OPTIONS)
+
+export interface GroupConfig {
+  readonly group: string
+  readonly changes: Partial<Omit<GroupOptions, 'weights'>>
+  /** In the order given. A value of null stands for all. */
+  readonly weights: [value: string | null, weight: number | null][]
+  /** The index of the argument that names the dead-letter stream. */
+  deadLetterAt?: number
+}
+
+/** @throws ReplyError */
+export function takePolicyNumber(a: Args, option: string, min: number): number {
+  return takeInRange(a, option, min, NUMBER_MAX)
+}
+
+/** The arguments after GROUP. @throws ReplyError */
+export function parseGroupConfig(a: Args): GroupConfig {
+  if (a.remaining < 2) throw new ReplyError('ERR GROUP needs the name of a group and at least one option')
+  const config: GroupConfig = { group: a.text(), changes: {}, weights: [] }
+  while (a.remaining > 0) {
+    const found = OPTIONS.find(([, { keyword }]) => a.take(keyword))
+    if (found === undefined) throw new ReplyError(quoting`ERR unknown group option '${a.text()}'`)
+    const [name, option] = found
+    if (name in config.changes) throw new ReplyError(`ERR ${option.keyword} is given twice`)
+    if (a.remaining === 0) throw new ReplyError(`ERR ${option.keyword} needs a value, or NONE`)
+    if (name === 'deadLetter' && !a.peekIs('NONE')) config.deadLetterAt = a.at
+    if (name !== 'weights') Object.assign(config.changes, { [name]: takeValue(a, option) })
+    else if (config.weights.push(takeWeight(a)) > WEIGHTS_PER_COMMAND_MAX) {
+      throw new ReplyError(`ERR one command sets at most ${WEIGHTS_PER_COMMAND_MAX} weights`)
+    }
+  }
+  return config
+}
+
+function takeValue(a: Args, { keyword, kind }: PolicyOption): unknown {
+  if (kind === 'filter') return takeClear(a) ? null : takeFilter(a)
+  if (a.take('NONE')) return null
+  if (kind === 'name') return takeName(a, keyword)
+  if (kind === 'range') {
+    if (a.remaining < 2) throw new ReplyError(`ERR ${keyword} needs a minimum and a maximum, or NONE`)
+    const minMs = takePolicyNumber(a, `the ${keyword} minimum`, 0)
+    const maxMs = takePolicyNumber(a, `the ${keyword} maximum`, 0)
+    if (minMs > maxMs) throw new ReplyError(`ERR the ${keyword} minimum is greater than its maximum`)
+    return { minMs, maxMs }
+  }
+  if (kind !== 'rate') return takePolicyNumber(a, keyword, keyword === 'PAUSE' ? 0 : 1)
+  if (a.remaining < 2) throw new ReplyError(`ERR ${keyword} needs a count and a period in milliseconds, or NONE`)
+  return {
+    count: takePolicyNumber(a, `the ${keyword} count`, 1),
+    periodMs: takePolicyNumber(a, `the ${keyword} period`, 1),
+  }
+}
+
+/** NONE is a name if what follows is no option. */
+function takeClear(a: Args): boolean {
+  const isLast = a.remaining === 1 || OPTIONS.some(([, { keyword }]) => a.request.is(a.at + 1, keyword))
+  return isLast && a.take('NONE')
+}
+
+function takeName(a: Args, keyword: string): string {
+  if (a.request.lengths[a.at] <= NAME_BYTES_MAX) return a.text()
+  throw new ReplyError(`ERR ${keyword} takes a name of at most ${NAME_BYTES_MAX} bytes`)
+}
+
+function takeWeight(a: Args): GroupConfig['weights'][number] {
+  if (takeClear(a)) return [null, null]
+  if (a.remaining < 2) throw new ReplyError('ERR WEIGHT needs a value and a number of turns, or NONE')
+  return [takeName(a, 'WEIGHT'), a.take('NONE') ? null : takeInRange(a, 'WEIGHT', 1, WEIGHT_MAX)]
+}
+
+function takeFilter(a: Args): GroupOptions['filter'] {
+  if (a.remaining < 2) throw new ReplyError('ERR FILTER needs a field, a count and the values, or NONE')
+  const field = takeName(a, 'FILTER')
+  const count = takeInRange(a, 'the FILTER count', 1, FILTER_VALUES_MAX)
+  if (count > a.remaining) throw new ReplyError('ERR FILTER has fewer values than its count')
+  let bytes = 0
+  for (let i = 0; i < count; i++) bytes += a.request.lengths[a.at + i]
+  if (bytes > FILTER_BYTES_MAX) throw new ReplyError(`ERR the FILTER values take at most ${FILTER_BYTES_MAX} bytes`)
+  return { field, values: Array.from({ length: count }, () => a.text()) }
+}
+
+/** The settings after the changes. @throws ReplyError when they do not combine */
+export function combine(present: SettingOptions, { changes, weights }: GroupConfig): SettingOptions {
+  const { pauseMs: _pause, ...settings } = changes
+  const merged = { ...present, ...settings }
+  for (const [name, { keyword, needs }] of OPTIONS) {
+    if (needs === undefined || merged[needs as keyof SettingOptions] !== null) continue
+    const isSet = name === 'weights' ? weights.some(([, weight]) => weight !== null) : (changes[name] ?? null) !== null
+    if (isSet) throw new ReplyError(`ERR ${keyword} needs ${GROUP_OPTIONS[needs].keyword}`)
+    if (name in merged) Object.assign(merged, { [name]: null })
+  }
+  if (merged.lookAhead !== null && (merged.fairBy ?? merged.priorityBy ?? merged.filter) !== null) {
+    throw new ReplyError('ERR FAIRBY, PRIORITYBY and FILTER index the whole backlog, so they need LOOKAHEAD NONE')
+  }
+  return merged
+}
+
+/** Found by parsing, since a group or a field may be named DEADLETTER too. */
+export const DEAD_LETTER_KEY: KeySpec = {
+  flags: ['RW', 'insert'],
+  begin: { keyword: 'DEADLETTER', startFrom: GROUP_NAME_AT + 1 },
+  find: { lastKey: 0, step: 1, limit: 0 },
+  locate(request: Request) {
+    if (request.argc <= GROUP_NAME_AT || !request.is(GROUP_NAME_AT - 1, 'GROUP')) return []
+    const config = attempt(new Args(request, GROUP_NAME_AT), parseGroupConfig)
+    return config instanceof ReplyError || config.deadLetterAt === undefined ? [] : [config.deadLetterAt]
+  },
+}

@@ -1,0 +1,117 @@
+// The entries that an indexed group has yet to deliver, by ID. Such a group delivers out of ID order, so its last
+// delivered ID is a low-water mark, which is safe for whoever knows nothing of the index. Above it, up to `indexedTo`,
+// an entry is unread exactly when it is here. Beyond that, all are.
+
+import { compareIds, getId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { GroupStream } from '../groups/group-stream.js'
+import type { ItemTree } from '../policy/item-tree.js'
+import type { PolicyRecord } from '../policy/policy-record.js'
+import { keyOf, TREE } from './keys.js'
+import type { Route } from './route.js'
+
+export const INDEXED_TO = 'indexed-to'
+export const UNROUTED_FROM = 'unrouted-from'
+
+/** The group that a backlog belongs to. */
+export interface Reader {
+  readonly stream: GroupStream
+  readonly lastDeliveredId: StreamId
+}
+
+export class Backlog {
+  readonly #record: PolicyRecord
+  readonly #reader: Reader
+  readonly #tree: ItemTree
+
+  constructor(record: PolicyRecord, reader: Reader) {
+    this.#record = record
+    this.#reader = reader
+    this.#tree = record.tree(TREE.UNREAD)
+  }
+
+  /** Including stale ones. */
+  get count(): number {
+    return this.#tree.count
+  }
+
+  /** Undefined while it is empty. */
+  get indexedTo(): StreamId | undefined {
+    return this.#record.id(INDEXED_TO)
+  }
+
+  /** From this entry on, routes are outdated, and the entries are in no lane or sub-queue. */
+  get unroutedFrom(): StreamId | undefined {
+    return this.#record.id(UNROUTED_FROM)
+  }
+
+  /** The last ID that the group has looked at. */
+  get reach(): StreamId {
+    const { indexedTo = ID_MIN } = this
+    const { lastDeliveredId } = this.#reader
+    return compareIds(indexedTo, lastDeliveredId) > 0 ? indexedTo : lastDeliveredId
+  }
+
+  /** Entries below it are stale: they were trimmed, or XCLAIM has moved the group past them. */
+  get floor(): StreamId {
+    const { stream, lastDeliveredId } = this.#reader
+    const next = nextId(lastDeliveredId) ?? ID_MAX
+    if (stream.length === 0) return ID_MAX
+    return compareIds(stream.firstId, next) > 0 ? stream.firstId : next
+  }
+
+  get staleCount(): number {
+    return this.count === 0 ? 0 : this.rank(this.floor)
+  }
+
+  get unroutedCount(): number {
+    const { unroutedFrom } = this
+    return unroutedFrom === undefined ? 0 : this.count - this.rank(unroutedFrom)
+  }
+
+  /** Entries of the stream beyond its reach. */
+  get tailCount(): number {
+    return this.#reader.stream.countAfter(this.reach)
+  }
+
+  rank(id: StreamId): number {
+    return this.#tree.rank(keyOf('', id))
+  }
+
+  has(id: StreamId): boolean {
+    return this.count > 0 && this.#tree.has(keyOf('', id))
+  }
+
+  /** Undefined unless the entry is here; empty while it is unrouted. */
+  routeOf(id: StreamId): Route | undefined {
+    const route = this.count === 0 ? undefined : this.#tree.text(keyOf('', id))
+    const { unroutedFrom } = this
+    return route !== undefined && unroutedFrom !== undefined && compareIds(id, unroutedFrom) >= 0 ? '' : route
+  }
+
+  /** The first `max` from `start` on. */
+  idsFrom(start: StreamId, max: number): StreamId[] {
+    const ids: StreamId[] = []
+    for (const items = this.#tree.cursor(keyOf('', start)); items.page !== undefined; items.next()) {
+      if (ids.push(getId(items.page.bytes, items.page.keyStart(items.index))) >= max) break
+    }
+    return ids
+  }
+
+  /** `rank` must be below `count`. */
+  idAt(rank: number): StreamId {
+    return getId(this.#tree.at(rank)!.key, 0)
+  }
+
+  set(id: StreamId, route: Route | undefined): void {
+    if (route === undefined) this.#tree.delete(keyOf('', id))
+    else this.#tree.set(keyOf('', id), route)
+  }
+
+  /** Every entry after the last delivered ID is then unread. */
+  clear(): void {
+    this.#tree.clear()
+    this.#record.setValue(INDEXED_TO, undefined)
+    this.#record.setValue(UNROUTED_FROM, undefined)
+  }
+}

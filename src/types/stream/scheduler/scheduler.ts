@@ -1,0 +1,263 @@
+// Where the entries of a group wait until they may be delivered. Layout: docs/format/delivery.md.
+//
+// An entry waits if it is held, which is pending without an owner, or in the backlog of an indexed group. The entries
+// with one ORDERBY value form a lane: those in flight, then the waiting ones by ID. A waiting entry is *eligible* when
+// it has no lane or is the first of its lane.
+//
+// Invariants: (1) a held entry is in the queue of its hold exactly when it is eligible; (2) an entry whose route names
+// a sub-queue is in it exactly when it is eligible and needs only its turn. So queues, lanes and sub-queues depend on
+// the holds and routes alone, whatever the order of changes. Whoever changes entries calls tenants.flush() afterwards.
+
+import { equalIds, getId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { ItemTree } from '../policy/item-tree.js'
+import type { PolicyRecord } from '../policy/policy-record.js'
+import { Backlog } from './backlog.js'
+import type { Reader } from './backlog.js'
+import { decodeHold, encodeHold, Queue } from './hold.js'
+import type { Hold } from './hold.js'
+import { keyOf, NUMBER_BYTES, numberKey, TREE } from './keys.js'
+import { laneOf, subQueueOf, tenantOf } from './route.js'
+import type { Route } from './route.js'
+import { SubQueues } from './sub-queues.js'
+import { Tenants } from './tenants.js'
+
+/** The sections of a lane, and of a tenant's sub-queue. Stored. */
+const LaneSection = { InFlight: 0, Waiting: 1 } as const
+export const Section = { Retry: 0, Held: 1, Unread: 2 } as const
+
+/** An entry that is neither held nor unread is in flight, or unknown if it has no route either. */
+interface EntryState {
+  readonly hold: Hold | undefined
+  readonly isUnread: boolean
+  readonly route: Route
+}
+
+const UNKNOWN: EntryState = { hold: undefined, isUnread: false, route: '' }
+
+export class Scheduler {
+  readonly backlog: Backlog
+  readonly tenants: Tenants
+  readonly subQueues: SubQueues
+  readonly #record: PolicyRecord
+  readonly #holds: ItemTree
+  readonly #routes: ItemTree
+  readonly #payloads: ItemTree
+  readonly #lanes: SubQueues
+
+  constructor(record: PolicyRecord, reader: Reader) {
+    this.#record = record
+    this.#holds = record.tree(TREE.HOLDS)
+    this.#routes = record.tree(TREE.ROUTES)
+    this.#payloads = record.tree(TREE.PAYLOADS)
+    this.#lanes = new SubQueues(record.tree(TREE.LANES))
+    this.subQueues = new SubQueues(record.tree(TREE.SUB_QUEUES))
+    this.backlog = new Backlog(record, reader)
+    this.tenants = new Tenants(record)
+  }
+
+  get heldCount(): number {
+    return this.#holds.count
+  }
+
+  /** Held entries that are not the first of their lane. */
+  get blockedCount(): number {
+    return this.heldCount - this.retryCount - this.length(Queue.New) - this.length(Queue.Dead)
+  }
+
+  get retryCount(): number {
+    return this.length(Queue.Retry) + this.length(Queue.Due)
+  }
+
+  /** Whether some pending entry has a route. */
+  get hasRoutes(): boolean {
+    return this.#routes.count > 0
+  }
+
+  get hasPayloads(): boolean {
+    return this.#payloads.count > 0
+  }
+
+  length(queue: Queue): number {
+    return this.#record.tree(queue).count
+  }
+
+  /** Infinity when the queue is empty. */
+  firstDueMs(queue: Queue): number {
+    return this.#record.tree(queue).first()?.key.readUIntBE(0, NUMBER_BYTES) ?? Infinity
+  }
+
+  hasDueRetry(nowMs: number): boolean {
+    return this.length(Queue.Due) > 0 || this.firstDueMs(Queue.Retry) <= nowMs
+  }
+
+  /** By due time, then by ID. Nothing may change during the iteration. */
+  *due(queue: Queue, nowMs: number): Generator<StreamId, undefined> {
+    for (const { key } of this.#record.tree(queue).from()) {
+      if (queue !== Queue.Due && key.readUIntBE(0, NUMBER_BYTES) > nowMs) return
+      yield getId(key, key.length - STREAM_ID_BYTES)
+    }
+  }
+
+  /** Ascending. Nothing may change during the iteration. */
+  *heldFrom(id: StreamId): Generator<StreamId, undefined> {
+    for (const { key } of this.#holds.from(Buffer.from(keyOf('', id)))) yield getId(key, 0)
+  }
+
+  holdOf(id: StreamId): Hold | undefined {
+    const value = this.heldCount === 0 ? undefined : this.#holds.get(keyOf('', id))
+    return value && decodeHold(value)
+  }
+
+  isQueued(id: StreamId, { queue, dueMs }: Hold): boolean {
+    return this.#record.tree(queue).has(keyOf(numberKey(dueMs), id))
+  }
+
+  /** Of a pending entry. */
+  routeOf(id: StreamId): Route {
+    return this.hasRoutes ? (this.#routes.text(keyOf('', id)) ?? '') : ''
+  }
+
+  /** Whether a pending entry has an ORDERBY value. */
+  isOrdered(id: StreamId): boolean {
+    return laneOf(this.routeOf(id)) !== ''
+  }
+
+  isBusy(lane: string): boolean {
+    return this.#lanes.open(lane).id !== undefined
+  }
+
+  payloadOf(id: StreamId): Buffer | undefined {
+    return this.hasPayloads ? this.#payloads.get(keyOf('', id)) : undefined
+  }
+
+  setPayload(id: StreamId, entry: Buffer): void {
+    this.#payloads.set(keyOf('', id), entry)
+  }
+
+  /** Reads what addUnread() will need. */
+  preload(id: StreamId, route: Route): void {
+    const subQueue = subQueueOf(route)
+    this.subQueues.preload(subQueue, Section.Unread, id)
+    this.tenants.get(tenantOf(subQueue))
+    if (laneOf(route) !== '') this.#lanes.preload(laneOf(route), LaneSection.Waiting, id)
+  }
+
+  /** The entry is pending from now on, with this hold and route. */
+  set(id: StreamId, hold: Hold | undefined, route: Route): void {
+    this.#change(id, this.#stateOf(id), { hold, isUnread: false, route })
+  }
+
+  /** The entry is neither pending nor unread any more. */
+  remove(id: StreamId): void {
+    this.set(id, undefined, '')
+    if (this.hasPayloads) this.#payloads.delete(keyOf('', id))
+  }
+
+  /** For an entry that is new to the backlog, or unrouted in it. */
+  addUnread(id: StreamId, route: Route): void {
+    this.#change(id, UNKNOWN, { hold: undefined, isUnread: true, route })
+  }
+
+  /**
+   * The entry is delivered, which uses its tenant's turn and a token.
+   * @param inFlight what stays of its route
+   */
+  serve(id: StreamId, inFlight: (route: Route) => Route, nowMs: number): void {
+    const before = this.#stateOf(id)
+    this.#change(id, before, { hold: undefined, isUnread: false, route: inFlight(before.route) })
+    const subQueue = subQueueOf(before.route)
+    if (subQueue === '') return
+    if (sectionOf(before) !== undefined) this.tenants.served(subQueue)
+    this.tenants.charge(tenantOf(subQueue), 1, nowMs)
+  }
+
+  /** Forgets all routes. Until they are set again, held entries that were not eligible are in no queue. */
+  clearRoutes(): void {
+    this.#routes.clear()
+    this.#lanes.clear()
+    this.subQueues.clear()
+    this.tenants.clear()
+  }
+
+  /** Forgets all that can be rebuilt from the PEL and the stream, which leaves the payloads and weights. */
+  clear(): void {
+    this.clearRoutes()
+    this.backlog.clear()
+    this.#holds.clear()
+    for (const queue of Object.values(Queue)) this.#record.tree(queue).clear()
+  }
+
+  #stateOf(id: StreamId): EntryState {
+    const unread = this.backlog.routeOf(id)
+    if (unread !== undefined) return { hold: undefined, isUnread: true, route: unread }
+    return { hold: this.holdOf(id), isUnread: false, route: this.routeOf(id) }
+  }
+
+  #change(id: StreamId, before: EntryState, after: EntryState): void {
+    const [oldLane, lane] = [laneOf(before.route), laneOf(after.route)]
+    if (oldLane === '') this.#setEligible(id, before, false)
+    else if (oldLane !== lane) this.#changeLane(oldLane, id, before, undefined)
+    if (before.isUnread || after.isUnread) this.backlog.set(id, after.isUnread ? after.route : undefined)
+    if (after.hold !== undefined) this.#holds.set(keyOf('', id), encodeHold(after.hold))
+    else if (before.hold !== undefined) this.#holds.delete(keyOf('', id))
+    const [oldRoute, route] = [before.isUnread ? '' : before.route, after.isUnread ? '' : after.route]
+    if (route === '' && oldRoute !== '') this.#routes.delete(keyOf('', id))
+    else if (route !== oldRoute) this.#routes.set(keyOf('', id), route)
+    this.#countFor(before, -1)
+    this.#countFor(after, 1)
+    if (lane === '') this.#setEligible(id, after, true)
+    else this.#changeLane(lane, id, oldLane === lane ? before : undefined, after)
+  }
+
+  /** @param before, after undefined while the entry is not in this lane */
+  #changeLane(lane: string, id: StreamId, before: EntryState | undefined, after: EntryState | undefined): void {
+    const oldFirst = this.#eligibleIn(lane)
+    if (before !== undefined) this.#lanes.set(lane, laneSectionOf(before), id, false)
+    if (after !== undefined) this.#lanes.set(lane, laneSectionOf(after), id, true)
+    const first = this.#eligibleIn(lane)
+    if (oldFirst !== undefined && first !== undefined && equalIds(oldFirst, first) && !equalIds(first, id)) return
+    if (oldFirst !== undefined) {
+      this.#setEligible(oldFirst, equalIds(oldFirst, id) ? before! : this.#stateOf(oldFirst), false)
+    }
+    if (first !== undefined) this.#setEligible(first, equalIds(first, id) ? after! : this.#stateOf(first), true)
+  }
+
+  #eligibleIn(lane: string): StreamId | undefined {
+    const { section, id } = this.#lanes.open(lane)
+    return section === LaneSection.Waiting ? id : undefined
+  }
+
+  #setEligible(id: StreamId, state: EntryState, isEligible: boolean): void {
+    const { hold, route } = state
+    if (hold !== undefined) {
+      const [tree, key] = [this.#record.tree(hold.queue), keyOf(numberKey(hold.dueMs), id)]
+      if (isEligible) tree.set(key)
+      else tree.delete(key)
+      if (isEligible && hold.queue === Queue.Retry && subQueueOf(route) !== '') this.#record.wakeAt(hold.dueMs)
+    }
+    const section = sectionOf(state)
+    const subQueue = section === undefined ? '' : subQueueOf(route)
+    if (subQueue === '') return
+    this.subQueues.set(subQueue, section!, id, isEligible)
+    this.tenants.change(tenantOf(subQueue)).level(subQueue[0]).count += isEligible ? 1 : -1
+  }
+
+  #countFor({ hold, isUnread, route }: EntryState, delta: number): void {
+    const subQueue = subQueueOf(route)
+    if (subQueue === '') return
+    const tenant = this.tenants.change(tenantOf(subQueue))
+    if (isUnread || hold !== undefined) tenant.waiting += delta
+    else tenant.inFlight += delta
+  }
+}
+
+function laneSectionOf({ hold, isUnread }: EntryState): number {
+  return isUnread || hold !== undefined ? LaneSection.Waiting : LaneSection.InFlight
+}
+
+/** Undefined for an entry that needs more than its turn. */
+function sectionOf({ hold, isUnread }: EntryState): number | undefined {
+  if (isUnread) return Section.Unread
+  return hold?.queue === Queue.Due ? Section.Retry : hold?.queue === Queue.New ? Section.Held : undefined
+}

@@ -1,0 +1,90 @@
+// The state of one FAIRBY value. Layout: docs/format/delivery.md.
+
+import { ByteReader } from '../../../storage/pages/byte-reader.js'
+import { ByteWriter } from '../../../storage/pages/byte-writer.js'
+import type { Usage } from './token-bucket.js'
+
+/** What keeps a tenant's waiting entries from their turn. Stored. */
+export const Limit = { None: 0, InFlight: 1, Rate: 2 } as const
+export type Limit = (typeof Limit)[keyof typeof Limit]
+
+/** A tenant's sub-queue of one priority. */
+export interface Level {
+  /** The first byte of the sub-queue's name. */
+  readonly level: string
+  count: number
+  /** Deliveries in the current turn. */
+  served: number
+  /** Its place in the ready set, and where that tree has it. Empty when it is not ready. */
+  place: string
+  storedPlace: string
+}
+
+export class Tenant implements Usage {
+  /** Entries without an owner, in its sub-queues or not. */
+  waiting = 0
+  /** Complete only under MAXPENDINGPER or RATEPER. */
+  inFlight = 0
+  used = 0
+  usedAtMs = 0
+  /** When its token bucket is looked at again; 0 for never. */
+  refillMs = 0
+  limit: Limit = Limit.None
+  levels: Level[] = []
+
+  constructor(readonly key: string) {}
+
+  /** @throws CorruptionError */
+  static decode(key: string, bytes: Buffer): Tenant {
+    const reader = new ByteReader(bytes, 'the state of a tenant')
+    const tenant = new Tenant(key)
+    tenant.waiting = reader.varint()
+    tenant.inFlight = reader.varint()
+    tenant.limit = reader.u8() as Limit
+    for (let left = reader.varint(); left > 0; left--) {
+      const [level, count, served] = [String.fromCharCode(reader.u8()), reader.varint(), reader.varint()]
+      const place = reader.sizedText()
+      tenant.levels.push({ level, count, served, place, storedPlace: place })
+    }
+    if (reader.u8() === 1) {
+      tenant.used = reader.f64()
+      tenant.usedAtMs = reader.u48()
+      tenant.refillMs = reader.u48()
+    }
+    reader.end()
+    return tenant
+  }
+
+  encode(): Buffer {
+    const writer = new ByteWriter(64)
+    writer.varint(this.waiting)
+    writer.varint(this.inFlight)
+    writer.u8(this.limit)
+    writer.varint(this.levels.length)
+    for (const { level, count, served, place } of this.levels) {
+      writer.u8(level.charCodeAt(0))
+      writer.varint(count)
+      writer.varint(served)
+      writer.sizedText(place)
+    }
+    writer.u8(this.used > 0 ? 1 : 0)
+    if (this.used > 0) {
+      writer.f64(this.used)
+      writer.u48(this.usedAtMs)
+      writer.u48(this.refillMs)
+    }
+    return writer.done()
+  }
+
+  get isEmpty(): boolean {
+    return this.waiting + this.inFlight + this.used === 0
+  }
+
+  /** Adds it if need be. */
+  level(level: string): Level {
+    for (const known of this.levels) if (known.level === level) return known
+    const added = { level, count: 0, served: 0, place: '', storedPlace: '' }
+    this.levels.push(added)
+    return added
+  }
+}

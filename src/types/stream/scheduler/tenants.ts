@@ -1,0 +1,211 @@
+// The tenants of a group, their weights, and the ready set: the sub-queues in the order of their turns.
+//
+// Invariant, after flush(): a sub-queue is in the ready set exactly when it has members and its tenant was within its
+// limits when it last changed. Everything here follows from journaled changes and their time alone.
+
+import type { Rate } from '../../../base/policy-options.js'
+import { ByteReader } from '../../../storage/pages/byte-reader.js'
+import { ByteWriter } from '../../../storage/pages/byte-writer.js'
+import { tenantRate } from '../delivery/group-policy.js'
+import type { GroupPolicy } from '../delivery/group-policy.js'
+import type { ItemTree } from '../policy/item-tree.js'
+import type { PolicyRecord } from '../policy/policy-record.js'
+import { keyOf, NUMBER_BYTES, numberKey, TREE } from './keys.js'
+import { tenantOf, valueKey } from './route.js'
+import { Limit, Tenant } from './tenant.js'
+import type { Level } from './tenant.js'
+import { refilledAtMs, tokensLeft, usedAt } from './token-bucket.js'
+
+/** Counters in the policy's state. */
+const TURNS = 'turns'
+const ARRIVALS = 'arrivals'
+const LIMITED = { [Limit.InFlight]: 'tenants-at-maxpendingper', [Limit.Rate]: 'tenants-at-rateper' } as const
+
+export class Tenants {
+  readonly #record: PolicyRecord
+  readonly #states: ItemTree
+  readonly #ready: ItemTree
+  readonly #refills: ItemTree
+  readonly #weights: ItemTree
+  /** Since the last flush(), in the order of their first change. */
+  #changed: Map<string, Tenant> | undefined
+
+  constructor(record: PolicyRecord) {
+    this.#record = record
+    this.#states = record.tree(TREE.TENANTS)
+    this.#ready = record.tree(TREE.READY)
+    this.#refills = record.tree(TREE.REFILLS)
+    this.#weights = record.tree(TREE.WEIGHTS)
+  }
+
+  get #policy(): GroupPolicy {
+    return this.#record.settings
+  }
+
+  /** Those with entries, or with a token bucket that is not full. */
+  get count(): number {
+    return this.#states.count
+  }
+
+  get readyCount(): number {
+    return this.#ready.count
+  }
+
+  /** Tenants that have a deliverable entry and may not take it. */
+  limitedCount(limit: keyof typeof LIMITED): number {
+    return this.#record.counter(LIMITED[limit])
+  }
+
+  /** A copy. */
+  get(key: string): Tenant {
+    const bytes = this.#states.get(keyOf(key))
+    return bytes === undefined ? new Tenant(key) : Tenant.decode(key, bytes)
+  }
+
+  /** The first `max` keys from `key` on. */
+  keysFrom(key: string, max: number): string[] {
+    const keys: string[] = []
+    for (const item of this.#states.from(Buffer.from(key, 'latin1'))) {
+      if (keys.push(item.key.latin1Slice()) === max) break
+    }
+    return keys
+  }
+
+  /** The names of the ready sub-queues: by priority, then by turn. Nothing may change during the iteration. */
+  *ready(): Generator<string, undefined> {
+    for (const { key, value } of this.#ready.from()) yield String.fromCharCode(key[0]) + value.latin1Slice()
+  }
+
+  /** Infinity when every token bucket is full. */
+  get firstRefillMs(): number {
+    return this.#refills.first()?.key.readUIntBE(0, NUMBER_BYTES) ?? Infinity
+  }
+
+  /** The first `max` tenants for which refresh() is due. */
+  refilled(nowMs: number, max: number): string[] {
+    const keys: string[] = []
+    for (const { key } of this.#refills.from()) {
+      if (key.readUIntBE(0, NUMBER_BYTES) > nowMs || keys.push(key.latin1Slice(NUMBER_BYTES)) === max) break
+    }
+    return keys
+  }
+
+  get weightedCount(): number {
+    return this.#weights.count
+  }
+
+  weightOf(key: string): number {
+    const bytes = this.#weights.count === 0 ? undefined : this.#weights.get(keyOf(key))
+    return bytes === undefined ? 1 : new ByteReader(bytes, 'a weight').varint()
+  }
+
+  *weights(): Generator<[value: string, weight: number], undefined> {
+    for (const { value } of this.#weights.from()) {
+      const reader = new ByteReader(value, 'a weight')
+      const weight = reader.varint()
+      yield [reader.sizedText(), weight]
+    }
+  }
+
+  /** @param value latin1 */
+  setWeight(value: string, weight: number | undefined): void {
+    const key = keyOf(valueKey(Buffer.from(value, 'latin1')))
+    if (weight === undefined) return void this.#weights.delete(key)
+    const writer = new ByteWriter(8 + value.length)
+    writer.varint(weight)
+    writer.sizedText(value)
+    this.#weights.set(key, writer.done())
+  }
+
+  clearWeights(): void {
+    this.#weights.clear()
+  }
+
+  /** The tenant as flush() will store it. */
+  change(key: string): Tenant {
+    const changed = (this.#changed ??= new Map())
+    let tenant = changed.get(key)
+    if (tenant === undefined) changed.set(key, (tenant = this.get(key)))
+    return tenant
+  }
+
+  /** A member has left the sub-queue to be delivered. */
+  served(subQueue: string): void {
+    const tenant = this.change(tenantOf(subQueue))
+    const level = tenant.level(subQueue[0])
+    if (++level.served < this.weightOf(tenant.key) && level.count > 0) return
+    level.served = 0
+    this.#record.count(TURNS)
+    level.place = numberKey(this.#record.counter(TURNS)) + numberKey(0)
+  }
+
+  /** Takes tokens from its bucket. Taking none brings it up to date with the time and the limits. */
+  charge(key: string, tokens: number, nowMs: number): void {
+    const tenant = this.change(key)
+    const rate = tenantRate(this.#policy)
+    tenant.used = rate === undefined ? 0 : usedAt(tenant, rate, nowMs) + tokens
+    tenant.usedAtMs = nowMs
+    if (tokens === 0) this.#setRefill(tenant, 0)
+  }
+
+  flush(): void {
+    const changed = this.#changed
+    if (changed === undefined) return
+    this.#changed = undefined
+    const rate = tenantRate(this.#policy)
+    for (const tenant of changed.values()) this.#store(tenant, rate)
+  }
+
+  #store(tenant: Tenant, rate: Rate | undefined): void {
+    const lacksToken = rate !== undefined && tokensLeft(tenant, rate, tenant.usedAtMs) < 1
+    const isFull = tenant.inFlight >= (this.#policy.maxPendingPer ?? Infinity)
+    for (const level of tenant.levels) this.#place(tenant, level, level.count > 0 && !isFull && !lacksToken)
+    tenant.levels = tenant.levels.filter(({ count }) => count > 0)
+    const limit = isFull ? Limit.InFlight : lacksToken ? Limit.Rate : Limit.None
+    this.#setLimit(tenant, tenant.levels.length === 0 ? Limit.None : limit)
+    if (rate === undefined) tenant.used = 0
+    if (rate === undefined || tenant.used === 0) this.#setRefill(tenant, 0)
+    else if (lacksToken) this.#setRefill(tenant, refilledAtMs(tenant, rate, 1))
+    // The state can be forgotten once the bucket is full.
+    else if (tenant.refillMs === 0) this.#setRefill(tenant, refilledAtMs(tenant, rate, rate.count))
+    if (tenant.isEmpty) this.#states.delete(keyOf(tenant.key))
+    else this.#states.set(keyOf(tenant.key), tenant.encode())
+  }
+
+  #place({ key }: Tenant, level: Level, isReady: boolean): void {
+    if (!isReady) {
+      level.place = ''
+      level.served = 0
+    } else if (level.place === '') {
+      // Behind all that wait, but ahead of the one whose turn ended last.
+      const record = this.#record
+      record.count(ARRIVALS)
+      level.place = numberKey(Math.max(record.counter(TURNS) - 1, 0)) + numberKey(record.counter(ARRIVALS))
+    }
+    if (level.place === level.storedPlace) return
+    if (isReady) this.#ready.set(keyOf(level.level + level.place), key)
+    if (level.storedPlace !== '') this.#ready.delete(keyOf(level.level + level.storedPlace))
+  }
+
+  #setLimit(tenant: Tenant, limit: Limit): void {
+    if (limit === tenant.limit) return
+    if (tenant.limit !== Limit.None) this.#record.count(LIMITED[tenant.limit], -1)
+    if (limit !== Limit.None) this.#record.count(LIMITED[limit])
+    tenant.limit = limit
+  }
+
+  #setRefill(tenant: Tenant, unixMs: number): void {
+    if (unixMs === tenant.refillMs) return
+    if (tenant.refillMs > 0) this.#refills.delete(keyOf(numberKey(tenant.refillMs) + tenant.key))
+    tenant.refillMs = unixMs
+    if (unixMs === 0) return
+    this.#refills.set(keyOf(numberKey(unixMs) + tenant.key))
+    this.#record.wakeAt(unixMs)
+  }
+
+  /** Forgets all but the weights. */
+  clear(): void {
+    for (const tree of [this.#states, this.#ready, this.#refills]) tree.clear()
+    for (const name of Object.values(LIMITED)) this.#record.count(name, -this.#record.counter(name))
+  }
+}

@@ -1,0 +1,109 @@
+// The order in which an indexed group delivers: by priority, and within one, a weighted round robin of the tenants.
+// Nothing here changes the group. Tenants.served() makes the same moves for the entries that are then delivered.
+
+import { compareIds } from '../../../base/stream-id.js'
+import type { StreamId } from '../../../base/stream-id.js'
+import type { Allowance, TenantShare } from './allowance.js'
+import { subQueueOf, tenantOf } from './route.js'
+import type { Route } from './route.js'
+import { Section } from './scheduler.js'
+import type { Scheduler } from './scheduler.js'
+import type { SubQueueCursor } from './sub-queues.js'
+import type { Tenants } from './tenants.js'
+
+/** Ready sub-queues that give nothing, while the timer is catching up with a trim or with lower limits. */
+const FRUITLESS_MAX = 1000
+
+export interface Turn {
+  readonly id: StreamId
+  /** A value of Section. */
+  readonly section: number
+}
+
+interface OpenQueue {
+  readonly name: string
+  readonly share: TenantShare
+  readonly weight: number
+  members: SubQueueCursor
+}
+
+export class Turns {
+  readonly taken: Turn[] = []
+  readonly #floor: StreamId
+
+  /** @param firstDeliveriesMax it stops at the first entry beyond them that is no retry */
+  constructor(
+    private readonly scheduler: Scheduler,
+    private readonly allowance: Allowance,
+    private readonly max: number,
+    private firstDeliveriesMax: number,
+  ) {
+    this.#floor = scheduler.backlog.floor
+    this.#takeAll()
+  }
+
+  get lacksRoom(): boolean {
+    return this.firstDeliveriesMax < 0
+  }
+
+  get #isOver(): boolean {
+    return this.taken.length >= this.max || this.lacksRoom || this.allowance.tokens < 1
+  }
+
+  #takeAll(): void {
+    const { tenants, subQueues } = this.scheduler
+    let rotated: OpenQueue[] = []
+    let fruitless = 0
+    for (const name of tenants.ready()) {
+      if (rotated.length > 0 && rotated[0].name[0] !== name[0]) rotated = this.#takeRounds(rotated)
+      if (this.#isOver || fruitless > FRUITLESS_MAX) break
+      const share = this.allowance.shareOf(tenantOf(name))
+      const queue = { name, share, weight: tenants.weightOf(tenantOf(name)), members: subQueues.open(name) }
+      const before = this.taken.length
+      if (this.#takeTurn(queue, Math.max(queue.weight - share.tenant.level(name[0]).served, 1))) rotated.push(queue)
+      if (this.taken.length === before) fruitless++
+    }
+    this.#takeRounds(rotated)
+  }
+
+  /** Returns an empty list. */
+  #takeRounds(queues: OpenQueue[]): OpenQueue[] {
+    while (queues.length > 0) queues = queues.filter(queue => this.#takeTurn(queue, queue.weight))
+    return queues
+  }
+
+  /** False when the sub-queue has no further turn in this read. */
+  #takeTurn(queue: OpenQueue, entries: number): boolean {
+    for (let left = entries; left > 0; left--) {
+      if (this.#isOver) return false
+      if (this.#isStale(queue.members)) {
+        queue.members = this.scheduler.subQueues.open(queue.name, Section.Unread, this.#floor)
+      }
+      const { id, section } = queue.members
+      if (id === undefined || queue.share.tokens < 1 || queue.share.room < 1) return false
+      if (section !== Section.Retry && --this.firstDeliveriesMax < 0) return false
+      this.allowance.take(queue.share, true)
+      this.taken.push({ id, section })
+      queue.members.next()
+    }
+    return queue.members.id !== undefined
+  }
+
+  #isStale({ id, section }: SubQueueCursor): boolean {
+    return id !== undefined && section === Section.Unread && compareIds(id, this.#floor) < 0
+  }
+}
+
+/** The same order for entries that are delivered all at once, and so need no index. */
+export function inTurns<T extends { readonly route: Route }>(entries: readonly T[], tenants: Tenants): T[] {
+  const queues = new Map<string, { readonly weight: number; taken: number }>()
+  const placed = entries.map(entry => {
+    const name = subQueueOf(entry.route)
+    let queue = queues.get(name)
+    if (queue === undefined) queues.set(name, (queue = { weight: tenants.weightOf(tenantOf(name)), taken: 0 }))
+    return { entry, name, level: name.charCodeAt(0), round: Math.floor(queue.taken++ / queue.weight) }
+  })
+  const arrivals = new Map(Array.from(queues.keys(), (name, i) => [name, i]))
+  placed.sort((a, b) => a.level - b.level || a.round - b.round || arrivals.get(a.name)! - arrivals.get(b.name)!)
+  return placed.map(({ entry }) => entry)
+}
