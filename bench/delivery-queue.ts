@@ -32,19 +32,24 @@ export interface Broker {
   stop(): Promise<void>
 }
 
-export async function millraceBroker(withPolicy: boolean): Promise<Broker> {
+export const RETRY_POLICY = ['ACKWAIT', ACK_WAIT_MS, 'MAXDELIVER', MAX_DELIVER]
+
+/** @param tenants with some, messages get a field `tenant` */
+export async function millraceBroker(policy: readonly (string | number)[], tenants = 0): Promise<Broker> {
   const server = await startServer({ args: ['--bind', '127.0.0.1'] })
   const producer = new Redis(server.port, '127.0.0.1', { protocol: 2 })
   const clients = [producer]
   await producer.xgroup('CREATE', 'q', 'g', 0, 'MKSTREAM')
-  if (withPolicy) await producer.call('XCFGSET', 'q', 'GROUP', 'g', 'ACKWAIT', ACK_WAIT_MS, 'MAXDELIVER', MAX_DELIVER)
+  if (policy.length > 0) await producer.call('XCFGSET', 'q', 'GROUP', 'g', ...policy)
+  let sent = 0
   return {
     pid: server.pid,
     publish(body) {
       // One write for each burst, as the NATS client does by itself.
       producer.stream.cork()
       process.nextTick(() => producer.stream.uncork())
-      return producer.xadd('q', 'MAXLEN', '~', KEPT, '*', 'b', body)
+      const tenant = tenants === 0 ? [] : ['tenant', `t${(sent++ * 7919) % tenants}`]
+      return producer.xadd('q', 'MAXLEN', '~', KEPT, '*', 'b', body, ...tenant)
     },
     async work(name, onMessage) {
       const client = producer.duplicate()

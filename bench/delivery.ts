@@ -8,7 +8,7 @@ import { build } from 'hdr-histogram-js'
 import { Redis } from 'ioredis'
 import { startServer } from '../test/support/start-server.js'
 import type { RunningServer } from '../test/support/start-server.js'
-import { measureQueue, millraceBroker, natsBroker } from './delivery-queue.js'
+import { measureQueue, millraceBroker, natsBroker, RETRY_POLICY } from './delivery-queue.js'
 import { cpuSecondsOf } from './peer.js'
 import { encode, WireClient } from './wire-client.js'
 
@@ -135,8 +135,8 @@ async function benchTimers(): Promise<void> {
 
 async function benchQueue(): Promise<void> {
   for (let round = 0; round < rounds; round++) {
-    report('queue, no policy', await measureQueue(await millraceBroker(false), seconds))
-    report('queue, retry policy', await measureQueue(await millraceBroker(true), seconds))
+    report('queue, no policy', await measureQueue(await millraceBroker([]), seconds))
+    report('queue, retry policy', await measureQueue(await millraceBroker(RETRY_POLICY), seconds))
     report('queue, NATS JetStream', await measureQueue(await natsBroker(options.nats), seconds))
   }
 }

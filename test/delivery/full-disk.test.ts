@@ -101,6 +101,23 @@ t.test('an ORDERBY backlog', async t => {
   await queue.drains()
 })
 
+for (const policy of ['FAIRBY k MAXPENDINGPER 2 RATEPER 5 1000', 'PRIORITYBY k ORDERBY k']) {
+  t.test(`an indexed backlog: ${policy}`, async t => {
+    const queue = await FullQueue.fill(t, policy, 'XADD s * k user-# v')
+    await queue.overfill('overdrawn')
+    await queue.drains()
+  })
+}
+
+t.test('an index that begins on a full disk holds a window', async t => {
+  const queue = await FullQueue.fill(t, '', 'XADD s * k user-# v')
+  await queue.overfill('overdrawn')
+  await queue.f.run('XCFGSET s GROUP g FAIRBY k')
+  queue.f.pass(1000)
+  t.hasStrict(await queue.f.config('s GROUP g'), { indexed: 256 })
+  await queue.drains()
+})
+
 t.test('retries wait on an overdrawn reserve; a restart grants no other, and the replica follows', async t => {
   const [primary, replica] = await Promise.all([0, 1].map(() => TimerFixture.start(t, LIMITS)))
   await replica.run(`REPLICAOF 127.0.0.1 ${primary.server.tcpPort}`)

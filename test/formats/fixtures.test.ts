@@ -18,6 +18,7 @@ import { startInProcess } from '../support/in-process.js'
 import { tempDir } from '../support/temp-dir.js'
 import { unpack } from './archive.js'
 import { deltaValuesOf } from './delta-workload.js'
+import { FAIR_PAUSE_MS, FAIR_REST, restOf } from './fair-workload.js'
 import { policiesOf, POLICY_DELAY_MS, POLICY_KEYS } from './policy-workload.js'
 import { run, stateOf, streamOf } from './workload.js'
 
@@ -110,6 +111,20 @@ for (let version = 1; version <= FOLDER_VERSION; version++) {
       await store.close()
       t.equal(await checkTool([dir], QUIET), 0)
       await session(t, dir, async client => t.same(await deltaValuesOf(client), expected.deltas))
+    })
+  }
+
+  if (version >= 6) {
+    t.test(`version ${version}: indexed groups open from the store, the journal and a stream file`, async t => {
+      const f = new TimerFixture(t, {}, {})
+      f.dir = copyOf(t, 'fair')
+      f.clock.step(expected.nowMs - f.clock.nowMs())
+      await f.open()
+      await loadStreamTool([join(root, 'fair-file'), '--port', String(f.server.tcpPort), '--key', 'loaded'], QUIET)
+      f.pass(FAIR_PAUSE_MS)
+      for (const key of [...POLICY_KEYS, 'loaded']) {
+        t.same(restOf(await f.run(`XREADGROUP GROUP g c STREAMS ${key} >`)), FAIR_REST, key)
+      }
     })
   }
 

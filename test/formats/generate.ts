@@ -9,6 +9,7 @@ import { Redis } from 'ioredis'
 import { startServer } from '../support/start-server.js'
 import { pack } from './archive.js'
 import { deltaValuesOf, writeDeltas } from './delta-workload.js'
+import { writeFair } from './fair-workload.js'
 import { policiesOf, POLICY_KEYS, writePolicies } from './policy-workload.js'
 import { run, stateOf, streamOf, writeRound } from './workload.js'
 
@@ -66,6 +67,14 @@ await session('policies', async client => {
   execFileSync(main, ['dump-stream', join(root, 'policies'), stored, join(root, 'policy-file')])
   await writePolicies(client, journaled)
   for (const key of POLICY_KEYS) expected[key] = await policiesOf(client, key)
+})
+
+await session('fair', async client => {
+  const [stored, journaled] = POLICY_KEYS
+  await writeFair(client, stored)
+  await client.save()
+  execFileSync(main, ['dump-stream', join(root, 'fair'), stored, join(root, 'fair-file')])
+  await writeFair(client, journaled)
 })
 
 await session('deltas', async client => {

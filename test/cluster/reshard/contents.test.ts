@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../../net/tls/fixture.js'
+import { FAIR_REST, fairCommands, restOf } from '../../formats/fair-workload.js'
 import { Workload } from '../../simulation/workload.js'
 import { startInProcess } from '../../support/in-process.js'
 import { SEED, Seeded } from '../../support/seeded.js'
@@ -186,6 +187,13 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
     nowMs += 5000
     source.server.timers.runDue()
     t.equal(await read(), `{b}s,2-0,k,b,${nowMs}-0,k,later`)
+  })
+
+  await t.test('so does an indexed group', async t => {
+    await source.run(...fairCommands('{b}s'), 'XCFGSET {b}s GROUP g PAUSE NONE')
+    const { sent, received } = await move()
+    t.same(received, sent)
+    t.same(restOf(await source.run('XREADGROUP GROUP g c STREAMS {b}s >')), FAIR_REST)
   })
 
   await t.test('a partial copy is hidden, and left alone by expiry, timers and eviction', async t => {
