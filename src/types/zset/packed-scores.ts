@@ -34,6 +34,9 @@ const SCORE_BYTES = 8
 export const MEMBER_BYTES = 10
 const ABSENT = -1
 
+/** Reused: where each member lies. */
+let places = new Uint32Array(COUNT_MAX)
+
 type PackedForm = typeof ZSET_FORM.packed | typeof ZSET_FORM.listpack
 
 export class PackedScores implements ScoredMembers {
@@ -96,8 +99,7 @@ export class PackedScores implements ScoredMembers {
     // Redis packs whole numbers as integers, which have no minus zero.
     const kept = score === 0 && this.form === ZSET_FORM.listpack ? 0 : score
     if (old !== undefined) this.delete(member)
-    let at = firstItemAt(record)
-    for (let i = 0; i < this.count && this.#isBefore(at, kept, member); i++) at = skipMember(record.bytes, at)
+    const at = this.#placeOf(kept, member)
     const target = record.splice(at - record.at, 0, sizedBytes(member.length) + SCORE_BYTES)
     record.view.setFloat64(putSized(record.bytes, target, member), kept)
     setCount(record, ++this.count)
@@ -166,6 +168,21 @@ export class PackedScores implements ScoredMembers {
   #isBefore(at: number, score: number, member: string): boolean {
     const other = this.#scoreAt(at)
     return other < score || (other === score && compareSizedText(this.record.bytes, at, member) < 0)
+  }
+
+  /** Where such a member belongs. Members with one score often share a long prefix, so few are compared. */
+  #placeOf(score: number, member: string): number {
+    const { bytes } = this.record
+    const { count } = this
+    if (places.length <= count) places = new Uint32Array(2 * count)
+    places[0] = firstItemAt(this.record)
+    for (let i = 0; i < count; i++) places[i + 1] = skipMember(bytes, places[i])
+    let [low, high] = [0, count]
+    for (let middle = count - 1; low < high; middle = (low + high) >>> 1) {
+      if (this.#isBefore(places[middle], score, member)) low = middle + 1
+      else high = middle
+    }
+    return places[low]
   }
 
   #find(member: string): number {
