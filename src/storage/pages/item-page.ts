@@ -35,13 +35,6 @@ import { bodyBytesFilling } from './page-row.js'
 
 export const ITEM_BODY_BYTES_MAX = bodyBytesFilling(2)
 const CAPACITY_BYTES_MIN = 256
-/**
- * Buffers double up to here, and grow by a quarter beyond, as places do: pages of a large tree change here and there,
- * and what each has to spare is memory that holds nothing.
- */
-const DOUBLED_BYTES_MAX = 1024
-const DOUBLED_ITEMS_MAX = 64
-const GROWTH_SHIFT = 2
 const OBJECT_BYTES = 600
 /** Places of an item: its prefix, then its offset. */
 const WORDS = 2
@@ -49,8 +42,6 @@ const OFFSET = 1
 const PLACES_MIN = 8
 /** A page that moves takes its waste along unless that is more than one part in so many. */
 const WASTE_PARTS = 4
-/** What a page gets more than it needs when its waste made it move, as a shift: a full one would move each time. */
-const ROOM_SHIFT = 3
 /** Bytes of a separator's prefix: as many as a double holds exactly. */
 const SEPARATOR_PREFIX_BYTES = 6
 /** Of the bytes that all keys of a page share, so many are kept beside the page's fields: two words. */
@@ -61,13 +52,9 @@ const STEP = 8
 const AT_ONCE_MIN = 16
 const NO_BYTES = Buffer.alloc(0)
 const NO_PLACES = new Uint32Array(0)
-/** A page is hot if it needs a new buffer again within this many reallocations of all pages. Its buffer doubles. */
-const HOT_REALLOCATIONS = 16
-const COUNTER_MASK = 2 ** 30 - 1
 /** Room for the item that overflows a page and makes it split. */
 const OVERFLOW_BYTES_MAX = 512
-
-let reallocations = HOT_REALLOCATIONS
+const FULL_BYTES = ITEM_BODY_BYTES_MAX + OVERFLOW_BYTES_MAX
 
 export class ItemPage implements Page<Buffer> {
   // What a search looks at comes first, to lie together.
@@ -86,7 +73,6 @@ export class ItemPage implements Page<Buffer> {
   #used: number
   /** Bytes of [0, used) that no place refers to. */
   #wasted = 0
-  #reallocatedAt = 0
 
   constructor(bytes: Buffer, itemsExpected: number) {
     this.#places = itemsExpected === 0 ? NO_PLACES : new Uint32Array(itemsExpected * WORDS)
@@ -319,14 +305,12 @@ export class ItemPage implements Page<Buffer> {
     const { bodyBytes } = this
     this.removeRange(at, this.count)
     right.#wasted = right.#used - (bodyBytes - this.bodyBytes)
-    // Appends split off a few items: the left page is then nearly full, and the right one is about to fill.
-    const isAppend = this.bodyBytes >= this.#bytes.length - (this.#bytes.length >> ROOM_SHIFT)
-    const isHot = isAppend && this.#isHot
-    right.#compact(isHot ? Math.max(right.bodyBytes, ITEM_BODY_BYTES_MAX + OVERFLOW_BYTES_MAX) : right.bodyBytes)
-    if (isHot) right.#reallocatedAt = reallocations
+    // Appends split off a few items: the left page is then nearly full, and stays so.
+    const isAppend = this.bodyBytes >= bodyBytes - bodyBytes / WASTE_PARTS
+    right.#compact(Math.max(right.bodyBytes, FULL_BYTES))
     right.#setPrefixes()
     this.#setPrefixes()
-    if (!isAppend) this.#compact(this.bodyBytes)
+    if (!isAppend) this.#compact(Math.max(this.bodyBytes, FULL_BYTES))
     return right
   }
 
@@ -439,8 +423,8 @@ export class ItemPage implements Page<Buffer> {
 
   #growPlaces(): void {
     const { count } = this
-    const grown = count + (count <= DOUBLED_ITEMS_MAX ? count : count >> GROWTH_SHIFT)
-    const fitting = Math.min(this.#bytes.length, ITEM_BODY_BYTES_MAX) / (this.bodyBytes / (count + 1))
+    const grown = count + (count >> 2)
+    const fitting = Math.min(this.#bytes.length, FULL_BYTES) / (this.bodyBytes / (count + 1))
     const items = Math.max(grown, count < PLACES_MIN ? 0 : Math.ceil(fitting) + 1)
     const places = new Uint32Array(Math.max(PLACES_MIN, items) * WORDS)
     places.set(this.#places)
@@ -483,22 +467,14 @@ export class ItemPage implements Page<Buffer> {
     this.#wasted += itemEnd(this.#bytes, at) - at
   }
 
-  get #isHot(): boolean {
-    return ((reallocations - this.#reallocatedAt) & COUNTER_MASK) < HOT_REALLOCATIONS
-  }
-
   /** Moves the items to a new buffer with room for `bytes` more. */
   #rewrite(bytes: number): void {
-    const isHot = this.#isHot
-    this.#reallocatedAt = reallocations = (reallocations + 1) & COUNTER_MASK
     // Leaving waste behind costs a look at each item: it is done when there is much, or when nothing else is left.
     const isFull = this.#used * 2 > ITEM_BODY_BYTES_MAX
     const asItIs = this.#wasted === 0 || (!isFull && this.#wasted * WASTE_PARTS <= this.#used)
     const needed = (asItIs ? this.#used : this.bodyBytes) + bytes
-    const room = asItIs ? 0 : Math.min(needed, ITEM_BODY_BYTES_MAX) >> (isHot ? 0 : ROOM_SHIFT)
-    const grown = needed + (isHot || needed <= DOUBLED_BYTES_MAX ? needed : needed >> GROWTH_SHIFT)
-    const full = ITEM_BODY_BYTES_MAX + Math.min(bytes, OVERFLOW_BYTES_MAX)
-    const capacity = Math.max(needed + room, Math.min(grown, full), CAPACITY_BYTES_MIN)
+    // Outgrown buffers make V8 collect its whole heap, so a page has few. One that is full needs room for waste.
+    const capacity = Math.max(needed + (asItIs ? 0 : Math.min(needed, ITEM_BODY_BYTES_MAX) >> 1), Math.min(2 * needed, FULL_BYTES), CAPACITY_BYTES_MIN)
     if (!asItIs) return this.#compact(capacity)
     const fresh = Buffer.allocUnsafeSlow(capacity)
     this.#bytes.copy(fresh, 0, 0, this.#used)
@@ -531,7 +507,7 @@ function shortestAbove(before: Buffer | undefined, key: Buffer): Buffer {
   const length = Math.min(common + 1, key.length)
   // Not from Node's pool, here and in pages: what lives long would keep the whole slab that it is cut from.
   const separator = Buffer.allocUnsafeSlow(length)
-  key.copy(separator, 0, 0, length)
+  separator.set(key.subarray(0, length))
   return separator
 }
 
