@@ -90,6 +90,32 @@ t.test('scheduled entries', async t => {
   await queue.drains()
 })
 
+t.test('scheduled entries with idempotent IDs, which are forgotten', async t => {
+  const f = await TimerFixture.start(t, LIMITS)
+  await f.run('XSCHEDULE s IN 0 n 1; XCFGSET s IDMP-DURATION 1; XUNSCHEDULE s 1800000000000-1')
+  for (let batch = 0; f.server.durability.headroom?.full !== true; batch++) {
+    const lines = Array.from({ length: 500 }, (_, i) => `XSCHEDULE s IDMP p ${batch}-${i} IN 0 n 1`)
+    await Promise.allSettled(lines.map(line => f.run(line)))
+    await f.run('XTRIM s MAXLEN 0')
+    f.pass(0)
+    await f.server.durability.checkpoint()
+  }
+  f.pass(2000)
+  await f.server.durability.checkpoint()
+  t.ok(f.server.durability.figures().diskUsedBytes <= QUOTA + 2 * RESERVE)
+  await f.server.durability.checkpoint()
+  t.match(await f.run('XSCHEDULE s IDMP p 0-0 IN 0 n 1'), /^1800000002000-/)
+})
+
+t.test('an owner extends and fails its deliveries on an overdrawn reserve', async t => {
+  const queue = await FullQueue.fill(t, 'ACKWAIT 500')
+  await queue.overfill('overdrawn')
+  const [id] = await queue.read('worker', 's', 1)
+  t.same(await queue.f.run(`XEXTEND s g worker IDS 1 ${id}`), [1])
+  t.equal(await queue.f.run(`XNACK s g FAIL IDS 1 ${id} OWNER worker`), 1)
+  await queue.drains()
+})
+
 t.test('an ORDERBY backlog', async t => {
   const queue = await FullQueue.fill(t, 'ORDERBY k', 'XADD s * k user-# v')
   await queue.overfill('exhausted')

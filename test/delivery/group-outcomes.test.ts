@@ -29,6 +29,14 @@ for (const [name, binary] of [
     }
     await replica.text('REPLICAOF', '127.0.0.1', port)
     await caughtUp('before')
+    await read('zoe COUNT 3')
+    t.same(await call('XEXTEND s g zoe IDS 2 1 4'), [1, 0])
+    t.equal(await call('XNACK s g SILENT IDS 3 2 3 4 OWNER zoe'), 2)
+    await call('XSCHEDULE s IDMP p 1 IN 99999 k z')
+    await caughtUp('owned')
+    t.equal(await replica.text('EVAL', SCRIPT, 0), await primary.text('EVAL', SCRIPT, 0))
+    await call('XACK s g 1 2 3')
+    await call('XGROUP SETID s g 0')
     await call('XCFGSET s GROUP g ACKWAIT 10 MAXDELIVER 2 DEADLETTER dead ORDERBY k CONSUMERTTL 25')
     for (const consumer of ['ann', 'bob', 'bob']) {
       await read(consumer)

@@ -16,7 +16,7 @@ import { RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import { unloadEverything } from '../support/unload.js'
-import { QUIET, TimerFixture } from './timer-fixture.js'
+import { QUIET, START_MS, TimerFixture } from './timer-fixture.js'
 
 const KEY = 'the-stream'
 
@@ -25,7 +25,7 @@ async function populated(t: Test): Promise<TimerFixture> {
   const f = await TimerFixture.start(t)
   const run = (commands: string) => f.run(commands.replaceAll('$s', KEY))
   await run(`XADD $s 1 k a; XADD $s 2 k b; XADD $s 3 k b; XADD $s 4 k c; XGROUP CREATE $s g 0;
-    XCFGSET $s MAXLEN 0 MAXBACKLOG 50 MAXAGE 9000000000000; XSCHEDULE $s IN 5000 k scheduled;
+    XCFGSET $s MAXLEN 0 MAXBACKLOG 50 MAXAGE 9000000000000; XSCHEDULE $s IDMP p 1 IN 5000 k scheduled;
     XCFGSET $s GROUP g ACKWAIT 1000 MAXDELIVER 5 BACKOFF 10 10 DEADLETTER dead ORDERBY k;
     XREADGROUP GROUP g c STREAMS $s >; XNACK $s g FATAL IDS 1 1; XNACK $s g FAIL IDS 1 2 DELAY 3000`)
   f.pass(100)
@@ -96,6 +96,7 @@ for (const [name, journey] of Object.entries(JOURNEYS)) {
     const before = await state()
     await journey(f)
     t.same(await state(), before)
+    t.equal(await f.run(`XSCHEDULE ${KEY} IDMP p 1 IN 0 k again`), `${START_MS + 5000}-1`)
     t.equal(await drain(f), DRAINED)
     await f.run(`DEL ${KEY}`)
     t.same([await f.info('streams'), await f.info('timers'), await f.info('index_rebuilding')], [0, 0, 0])

@@ -18,6 +18,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       3x XADD $stream IDMP,$consumer,$member|IDMPAUTO,$consumer * f $value
       XIDMPRECORD $stream $consumer $member $id; XCFGSET $stream IDMP-DURATION|IDMP-MAXSIZE $count
       3x XSCHEDULE $stream IN,$count|IN,2500|AT,$soonMs|AT,1 $member $value; XUNSCHEDULE $stream 1-1|1-2|1-3
+      2x XSCHEDULE $stream IDMP $consumer m1|$member IN,$count|IN,2500|AT,1 f $value
       2x XCFGSET $stream MAXLEN,$count|MAXAGE,3000|MAXBYTES,5000|MAXBACKLOG,$many|MAXLEN,NONE |DROP,ANY|FSYNC,ALWAYS
       XSCHEDULED $stream |COUNT,2; XCFGGET $stream; XCFGRESTORE $stream COUNTER,trimmed,$count|SCHEDULED,1-2,f,$value
       2x XTRIM $stream $trim $policy; XDEL $stream *$id; XDELEX $stream $policy IDS #$id
@@ -38,6 +39,7 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       XREADGROUP GROUP $group $consumer COUNT $count STREAMS $stream $stream > >
       3x XACK $stream $group *$id; 2x XACKDEL $stream $group $policy IDS #$id; XTRIM $stream $trim $policy
       2x XNACK $stream $group SILENT|FAIL|FATAL IDS #$id ||FORCE|RETRYCOUNT,$count
+      XNACK $stream $group SILENT|FAIL|FATAL IDS #$id OWNER $consumer; 2x XEXTEND $stream $group $consumer IDS #$id
       3x XCLAIM $stream $group $consumer $idle *$id ||IDLE,$idle|RETRYCOUNT,$count|LASTID,$id |FORCE |JUSTID
       3x XAUTOCLAIM $stream $group $consumer $idle 0|$id COUNT $count|$many |JUSTID
       3x XCFGSET $stream GROUP $group $delivery DEADLETTER dead; XCFGGET $stream GROUP $group

@@ -6,6 +6,7 @@ import { formatId, ID_MAX, nextId } from '../../base/stream-id.js'
 import { originsOf } from '../../commands/stream/delivery/dead-letters.js'
 import { COUNTERS } from '../../commands/stream/delivery/policy-outcome.js'
 import { QUEUE_NAMES } from '../../commands/stream/stream-config-restore.js'
+import { receiptArguments } from '../../commands/stream/stream-schedule-receipts.js'
 import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
 import type { ByteReader } from '../../storage/pages/byte-reader.js'
@@ -16,6 +17,7 @@ import { optionsOf } from '../../types/stream/delivery/group-policy.js'
 import { PendingLists } from '../../types/stream/groups/pending-lists.js'
 import { tokenOf } from '../../types/stream/policy/schedule.js'
 import { HAS_INDEXED_GROUPS } from '../../types/stream/policy/stream-policy.js'
+import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { SECTION } from './stream-file.js'
@@ -89,6 +91,7 @@ function* scheduledEntries(policy: StreamPolicy): Generator<Arguments> {
     parseOne(value, 0, fields)
     yield ['SCHEDULED', tokenOf(key), ...Array.from({ length: fields.argc }, (_, i) => fields.bytes(i))]
   }
+  for (const receipt of new ScheduleReceipts(policy).all()) yield receiptArguments(receipt)
 }
 
 function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: PendingLists): Generator<Arguments> {

@@ -6,6 +6,7 @@ import { xautoclaim, xclaim } from './stream-claim.js'
 import { xcfgget, xcfgset } from './stream-config.js'
 import { xcfgrestore } from './stream-config-restore.js'
 import { xackdel, xdelex } from './stream-delete.js'
+import { xextend } from './stream-extend.js'
 import { xgroup } from './stream-group.js'
 import { xidmprecord } from './stream-idempotence.js'
 import { xinfo } from './stream-info.js'
@@ -28,6 +29,7 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xclaim,
   xdel,
   xdelex,
+  xextend,
   xgroup,
   xidmprecord,
   xinfo,

@@ -6,6 +6,7 @@ import type { StreamId } from '../../base/stream-id.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { encodeWords } from '../../types/stream/delivery/entry-fields.js'
 import { reachOf } from '../../types/stream/groups/unread.js'
+import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../../types/stream/scheduler/backlog.js'
 import type { ConsumerGroup, Pending } from '../../types/stream/stream-api.js'
@@ -18,6 +19,7 @@ import { pagedGroup, takeId } from './stream-arguments.js'
 import { streamNeeded } from './stream-idempotence.js'
 import { ensureGroupPolicy, ensureStreamPolicy, STREAM_COUNTERS, takeInRange } from './stream-policy.js'
 import { putScheduled, takeScheduledFields, takeToken } from './stream-schedule.js'
+import { FORGET_BATCH, takeDigest } from './stream-schedule-receipts.js'
 
 export const QUEUE_NAMES: Readonly<Record<Queue, string>> = {
   [Queue.Retry]: 'RETRY',
@@ -36,6 +38,10 @@ function takeCounter<Name extends string>(a: Args, names: readonly Name[]): { na
   return { name, value: takeInRange(a, 'a counter', 0, Number.MAX_SAFE_INTEGER) }
 }
 
+function receiptsOf(ctx: CommandContext, key: string): ScheduleReceipts {
+  return new ScheduleReceipts(ensureStreamPolicy(ctx, key, streamNeeded(ctx, key)))
+}
+
 function parseStreamState(a: Args): Restore {
   if (a.take('COUNTER')) {
     const { name, value } = takeCounter(a, ['sequence', ...STREAM_COUNTERS])
@@ -45,6 +51,18 @@ function parseStreamState(a: Args): Restore {
       if (name === 'sequence' && value < policy.counter(name)) throw new ReplyError('ERR the sequence cannot decrease')
       policy.setCounter(name, value)
     }
+  }
+  if (a.take('RECEIPT')) {
+    const receipt = {
+      digest: takeDigest(a),
+      token: takeToken(a),
+      expiryMs: takeInRange(a, 'the expiry', 0, TIME_MS_MAX),
+    }
+    return (ctx, key) => receiptsOf(ctx, key).set(receipt)
+  }
+  if (a.take('FORGET')) {
+    const count = takeInRange(a, 'FORGET', 1, FORGET_BATCH)
+    return (ctx, key) => receiptsOf(ctx, key).forgetFirst(count)
   }
   if (!a.take('SCHEDULED')) throw new ReplyError(replyErrors.syntax)
   const item = { key: takeToken(a), value: takeScheduledFields(a, 'xcfgrestore') }
@@ -147,6 +165,7 @@ export const xcfgrestore = defineCommand({
   syntax:
     'key [GROUP group] <COUNTER name count | SCHEDULED token field value [field value ...] | ORIGIN name | ' +
     'INDEXED last-id [unread-id [unread-id ...]] | PAUSED-UNTIL until-ms:integer | ' +
+    'RECEIPT digest token expiry-ms:integer | FORGET receipts:integer | ' +
     'HELD id <RETRY | NEW | DEAD> unix-time-milliseconds consumer reason | REDRIVEN id field value [field value ...]>',
   parse(a) {
     const options = { key: a.key(), restore: a.take('GROUP') ? parseGroupState(a) : parseStreamState(a) }

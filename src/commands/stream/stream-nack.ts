@@ -1,11 +1,12 @@
-// XNACK: pending entries are given back to the group, for anybody to claim at once. Used by: stream-commands.
-// Uses: stream-reference-policy, stream-arguments. Journaled as it came, unless a policy or DELAY applies.
+// XNACK: pending entries are given back to the group, for anybody to claim at once.
+// Journaled as it came, unless a policy, DELAY or OWNER applies.
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
+import { formatId, STREAM_ID_TEXT_BYTES_MAX } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import { addCounts, COUNT_MAX } from '../../types/stream/count.js'
-import type { Count } from '../../types/stream/stream-api.js'
+import type { Count, StreamGroup } from '../../types/stream/stream-api.js'
 import { preloadEntries, preloadPending } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -13,6 +14,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { nackWithPolicy } from './delivery/failures.js'
 import { takePolicyNumber } from './group-options.js'
 import { attempt, granted, groupOf, groupToWrite, pagedGroup, withRoom } from './stream-arguments.js'
+import { EFFECT_FRAMING_BYTES } from './stream-policy.js'
 import { openGroup } from './stream-preload.js'
 import type { FoundGroup } from './stream-arguments.js'
 import { idsOfBlock, takeIdBlock } from './stream-reference-policy.js'
@@ -21,6 +23,7 @@ import type { IdBlock } from './stream-reference-policy.js'
 const IDS_ERRORS = { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch }
 /** Redis counts them in an int. */
 const IDS_MAX = 2 ** 31 - 1
+const ID_ARGUMENT_BYTES = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
 
 type Mode = 'silent' | 'fail' | 'fatal'
 
@@ -31,6 +34,7 @@ interface Nack {
   readonly deliveries: Count | undefined
   readonly force: boolean
   readonly delayMs: number | undefined
+  readonly owner: string | undefined
 }
 
 interface NackOptions {
@@ -46,6 +50,7 @@ function parseNack(a: Args): Nack {
   let deliveries: Count | undefined
   let force = false
   let delayMs: number | undefined
+  let owner: string | undefined
   while (a.remaining > 0) {
     if (a.remaining > 1 && a.take('IDS')) {
       block = takeIdBlock(a, IDS_ERRORS, IDS_MAX)
@@ -57,12 +62,15 @@ function parseNack(a: Args): Nack {
     } else if (a.remaining > 1 && a.take('DELAY')) {
       delayMs = takePolicyNumber(a, 'DELAY', 0)
       if (mode === 'fatal') throw new ReplyError('ERR DELAY contradicts FATAL, which allows no retry')
+    } else if (a.remaining > 1 && a.take('OWNER')) {
+      owner = a.text()
     } else {
       throw new ReplyError(streamErrors.nackUnknown(a.text()))
     }
   }
   if (block === undefined) throw new ReplyError(streamErrors.nackIdsMissing)
-  return { mode, ids: idsOfBlock(a, block), deliveries, force, delayMs }
+  if (force && owner !== undefined) throw new ReplyError('ERR OWNER contradicts FORCE, which needs no owner')
+  return { mode, ids: idsOfBlock(a, block), deliveries, force, delayMs, owner }
 }
 
 function takeMode(a: Args): Mode {
@@ -85,18 +93,36 @@ function preloadNack({ stream, group }: FoundGroup, { ids, force }: Nack): void 
   if (force) preloadEntries(stream, ids)
 }
 
+/** Each once, since the consumer no longer owns an entry when it is named again. */
+function ownedAmong(group: StreamGroup, ids: readonly StreamId[], owner: string): StreamId[] {
+  const owned = ids.filter(id => group.pending(id)?.owner?.name === owner)
+  return Array.from(new Map(owned.map(id => [formatId(id), id])).values())
+}
+
+/** In a form that Redis accepts. */
+function journalOwned(ctx: CommandContext, { key, group }: NackOptions, { mode, ids, deliveries }: Nack): void {
+  const count = deliveries === undefined ? [] : ['RETRYCOUNT', deliveries]
+  ctx.effect('XNACK', key, group, mode.toUpperCase(), 'IDS', ids.length, ids.map(formatId), count)
+}
+
 function runNack(ctx: CommandContext, options: NackOptions): void {
   const { key } = options
   const found = groupToWrite(ctx, key, options.group)
-  const nack = granted(options.nack)
-  const { stream, group } = nack.force ? groupOf(withRoom(ctx, key, found.stream, 0), key, options.group) : found
-  preloadNack({ stream, group }, nack)
+  const asked = granted(options.nack)
+  const { stream, group } = asked.force ? groupOf(withRoom(ctx, key, found.stream, 0), key, options.group) : found
+  preloadNack({ stream, group }, asked)
+  const { owner } = asked
+  const nack = owner === undefined ? asked : { ...asked, ids: ownedAmong(group, asked.ids, owner) }
+  if (nack.ids.length === 0) return ctx.reply.integer(0)
   if (nack.delayMs !== undefined || (!ctx.replaying && group.delivery?.hasPolicy === true)) {
     const fatal = nack.mode === 'fatal'
     // A dead letter shows the true count.
     const counted: Nack = fatal ? { ...nack, mode: 'fail' } : nack
     const request = { ...nack, fatal, deliveriesAfter: (before?: Count) => deliveriesAfter(counted, before) }
     return ctx.reply.integer(nackWithPolicy(ctx, { key, ...pagedGroup(ctx, key, options.group) }, request))
+  }
+  if (owner !== undefined) {
+    ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + group.name.length + nack.ids.length * ID_ARGUMENT_BYTES)
   }
   let released = 0
   for (const id of nack.ids) {
@@ -107,7 +133,8 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
   }
   ctx.reply.integer(released)
   if (released === 0) return
-  ctx.changed(released)
+  if (owner === undefined) ctx.changed(released)
+  else journalOwned(ctx, options, nack)
   ctx.wake(key)
 }
 
@@ -121,7 +148,8 @@ export const xnack = defineCommand<NackOptions>({
   since: '8.8.0',
   summary: 'Gives pending entries back to their group, for the next consumer that claims some.',
   complexity: 'O(log N) per ID',
-  syntax: 'key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE] [DELAY ms]',
+  syntax:
+    'key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE] [DELAY ms] [OWNER consumer]',
   parse: a => ({ key: a.key(), group: a.text(), nack: attempt(a, parseNack) }),
   preload(db, options) {
     const found = openGroup(db, options.key, options.group)

@@ -24,6 +24,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { movesThatFit, SPACE_POLL_MS } from './delivery/disk-limits.js'
 import { nodeLimits, pagedStream, streamAt, streamToWrite } from './stream-arguments.js'
 import { addToCounter, backlogRoom, EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from './stream-policy.js'
+import { findReceipt, newReceipt, storeReceipt, takeIdempotentId } from './stream-schedule-receipts.js'
 
 /** A due entry is copied and journaled in one step, which blocks all clients. */
 const ENTRY_BYTES_MAX = 64 << 20
@@ -81,20 +82,28 @@ export const xschedule = defineCommand({
   keys: keysAt(['RW', 'update'], 1),
   summary: 'Adds an entry to a stream at a later time, and returns a token that cancels it.',
   complexity: 'O(log N) in the scheduled entries',
-  syntax: 'key <IN ms | AT unix-time-milliseconds> field value [field value ...]',
+  syntax: 'key [IDMP producer-id idempotent-id] <IN ms | AT unix-time-milliseconds> field value [field value ...]',
   tips: ['nondeterministic_output'],
   parse(a) {
     const key = a.key()
+    const digest = takeIdempotentId(a)
     const relative = a.take('IN')
     if (!relative && !a.take('AT')) throw new ReplyError('ERR XSCHEDULE needs IN ms or AT unix-ms after the key')
     const ms = takeInRange(a, relative ? 'IN' : 'AT', 0, TIME_MS_MAX)
-    return { key, relative, ms, value: takeScheduledFields(a, 'xschedule') }
+    return { key, digest, relative, ms, fieldsAt: a.at, value: takeScheduledFields(a, 'xschedule') }
   },
-  run(ctx, { key, relative, ms, value }) {
+  run(ctx, { key, digest, relative, ms, fieldsAt, value }) {
     // The command's time was read after the previous command, which may be before the client sent this one.
     const dueMs = relative ? ctx.server.clock.nowMs() + ms : ms
     if (dueMs > TIME_MS_MAX) throw new ReplyError(`ERR the due time must not be after ${TIME_MS_MAX}`)
     const stream = pagedStream(ctx, key)
+    if (digest !== undefined) ctx.reserveEffects(2 * EFFECT_FRAMING_BYTES + key.length)
+    const known = digest && findReceipt(ctx, stream, digest)
+    if (known !== undefined) {
+      // As a write, the reply waits for the sync and the replicas that the first one may still be waiting for.
+      storeReceipt(ctx, key, stream!.policy!, known)
+      return ctx.reply.latin1(tokenOf(known.token))
+    }
     if (stream !== undefined && stream.idAt(ctx.nowMs) === undefined) throw new ReplyError(streamErrors.exhausted)
     const sequence = (stream?.policy?.counter('sequence') ?? 0) + 1
     if (sequence > SEQUENCE_MAX) throw new ReplyError('ERR the stream has no tokens left')
@@ -102,9 +111,12 @@ export const xschedule = defineCommand({
     const refusal = isLarge ? ctx.server.durability.keepRoomForMove?.(value.length) : undefined
     if (refusal !== undefined && !ctx.replaying) throw new ReplyError(refusal)
     const item = { key: scheduleKey(dueMs, sequence), value }
-    putScheduled(ensureStreamPolicy(ctx, key, stream ?? createStream(ctx, key)), item)
+    const target = stream ?? createStream(ctx, key)
+    const policy = ensureStreamPolicy(ctx, key, target)
+    putScheduled(policy, item)
     ctx.reply.latin1(tokenOf(item.key))
-    ctx.effect(ctx.request.encoded(0, 2), 'AT', String(dueMs), ctx.request.encoded(4))
+    ctx.effect(ctx.request.encoded(0, 2), 'AT', String(dueMs), ctx.request.encoded(fieldsAt))
+    if (digest !== undefined) storeReceipt(ctx, key, policy, newReceipt(ctx, target, digest, item.key))
     ctx.touched(key)
     ctx.notify('t', 'xschedule', key)
   },

@@ -7,6 +7,7 @@ import { wakeIndexedGroups } from './delivery/indexing.js'
 import { runGroupTimer } from './group-timer.js'
 import { runRetention } from './stream-retention.js'
 import { addDueEntries } from './stream-schedule.js'
+import { forgetReceipts } from './stream-schedule-receipts.js'
 
 /** How often a timer checks whether the move of its stream's slot has ended. */
 const MOVING_RETRY_MS = 250
@@ -35,6 +36,6 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): number
     const scheduleMs = addDueEntries(ctx, key, stream, policy)
     const retentionMs = runRetention(ctx, key, stream, policy)
     wakeIndexedGroups(ctx, stream)
-    return Math.min(scheduleMs, retentionMs)
+    return Math.min(scheduleMs, retentionMs, forgetReceipts(ctx, key, policy))
   })
 }

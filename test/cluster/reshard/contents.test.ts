@@ -174,7 +174,7 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
       ...['1 k a', '2 k b', '3 k b'].map(entry => `XADD {b}s ${entry}`),
       'XGROUP CREATE {b}s g 0',
       'XCFGSET {b}s GROUP g MAXDELIVER 5 DEADLETTER {b}dead ORDERBY k',
-      'XSCHEDULE {b}s IN 5000 k later',
+      'XSCHEDULE {b}s IDMP p 1 IN 5000 k later',
       'XREADGROUP GROUP g c STREAMS {b}s >',
       'XNACK {b}s g FATAL IDS 1 1',
       'XNACK {b}s g FAIL IDS 1 2 DELAY 5000',
@@ -182,6 +182,7 @@ t.test('slot moves', { skip: needsEtcd.skip || NEEDS_OPENSSL.skip }, async t => 
     )
     const { sent, received } = await move()
     t.same(received, sent)
+    t.equal(await source.run('XSCHEDULE {b}s IDMP p 1 IN 0 k again'), `${nowMs + 5000}-1`)
     const read = async () => String(await source.run('XREADGROUP GROUP g c STREAMS {b}s >'))
     t.equal(await read(), '{b}s,1-0,k,a')
     nowMs += 5000

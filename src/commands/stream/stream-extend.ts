@@ -1,0 +1,71 @@
+// XEXTEND: a consumer renews the deliveries that it still owns. Journaled as a claim's outcome.
+
+import { ReplyError } from '../../base/errors.js'
+import { streamErrors } from '../../base/stream-errors.js'
+import type { StreamId } from '../../base/stream-id.js'
+import { preloadPending } from '../../types/stream/preload.js'
+import type { Args } from '../table/args.js'
+import type { CommandContext } from '../table/context.js'
+import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { groupOf, streamToWrite, withRoom } from './stream-arguments.js'
+import { ClaimOutcome } from './stream-outcomes.js'
+import { openGroup } from './stream-preload.js'
+import { idsOfBlock, takeIdBlock } from './stream-reference-policy.js'
+
+const IDS_ERRORS = { notPositive: streamErrors.nackIdsNotPositive, mismatch: streamErrors.nackIdsMismatch }
+
+interface Extend {
+  readonly key: string
+  readonly group: string
+  readonly consumer: string
+  readonly ids: readonly StreamId[]
+}
+
+function parseExtend(a: Args): Extend {
+  const names = { key: a.key(), group: a.text(), consumer: a.text() }
+  if (!a.take('IDS')) throw new ReplyError(streamErrors.nackIdsMissing)
+  const block = takeIdBlock(a, IDS_ERRORS)
+  if (a.remaining > 0) throw new ReplyError(IDS_ERRORS.mismatch)
+  return { ...names, ids: idsOfBlock(a, block) }
+}
+
+function runExtend(ctx: CommandContext, extend: Extend): void {
+  const { key, ids } = extend
+  const { nowMs, reply } = ctx
+  const { group } = groupOf(withRoom(ctx, key, streamToWrite(ctx, key), extend.consumer.length), key, extend.group)
+  const consumer = group.consumer(extend.consumer)
+  if (consumer !== undefined) preloadPending(group, ids, consumer)
+  const outcome = new ClaimOutcome(ctx, key, extend, ids.length)
+  consumer?.setSeen(nowMs)
+  const extended = ids.map(id => {
+    const found = consumer && group.locatePending(id)
+    if (consumer === undefined || found?.row.owner?.name !== consumer.name) return false
+    group.setLocated(found, consumer, nowMs, found.row.deliveries)
+    outcome.assigned(id, found.row.deliveries)
+    return true
+  })
+  group.settlePending()
+  if (outcome.journal(nowMs, true)) consumer?.setActive(nowMs)
+  reply.array(extended.length)
+  for (const isExtended of extended) reply.integer(isExtended ? 1 : 0)
+}
+
+export const xextend = defineCommand<Extend>({
+  name: 'xextend',
+  arity: -7,
+  flags: Flag.Write | Flag.Fast,
+  categories: ['stream'],
+  keys: keysAt(['RW', 'update'], 1),
+  group: 'stream',
+  since: '8.8.0',
+  summary: 'Restarts the idle time of the pending entries that a consumer owns, and tells which those are.',
+  complexity: 'O(log N) per ID',
+  syntax: 'key group consumer IDS numids id [id ...]',
+  parse: parseExtend,
+  preload(db, { key, group, consumer, ids }) {
+    const found = openGroup(db, key, group)?.group
+    const owner = found?.consumer(consumer)
+    if (found !== undefined && owner !== undefined) preloadPending(found, ids, owner)
+  },
+  run: runExtend,
+})
