@@ -44,6 +44,7 @@ export const LATER: ReadonlyMap<string, string> = new Map([
   ['xackdel', 'xack'],
   ['xdelex', 'xdel'],
   ['xnack', 'xclaim'],
+  ['xextend', 'xclaim'],
   ['xschedule', 'xadd'],
   ['xunschedule', 'xdel'],
   ['xcfgrestore', 'xsetid'],

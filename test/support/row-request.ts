@@ -58,6 +58,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   pfmerge: 'K K',
   xschedule: 'K IN 100000000 f v',
   xunschedule: 'K 1-1',
+  xextend: 'K g c IDS 1 1-1',
   xcfgrestore: 'K COUNTER trimmed 1',
   xcfgset: 'K IDMP-DURATION 100',
   migrate: '127.0.0.1 1 K 0 1000',
