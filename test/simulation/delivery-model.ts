@@ -2,31 +2,20 @@
 // retention and timeouts fall due at different points of a second, so that their order is defined.
 
 import assert from 'node:assert/strict'
-import RedisParser from 'redis-parser'
 import type { Seeded } from '../support/seeded.js'
 import { GroupModel } from './group-model.js'
 import type { Entry, Pending } from './group-model.js'
-import { SCRIPTS } from './templates.js'
-import type { Command } from './workload.js'
-
-export interface ModelHost {
-  nowMs(): number
-  /** Resolves with the raw reply to the last command. */
-  send(commands: readonly Command[]): Promise<string>
-  /** Advances the clock and runs the timers. */
-  pass(ms: number): Promise<void>
-  note(event: string): void
-  /** Lowers the quota below what is in use. */
-  fillDisk(): Promise<void>
-}
+import { ModelClient, pickWeighted } from './model-host.js'
+import type { Model, ModelHost } from './model-host.js'
 
 const DRAIN_SECONDS_MAX = 60
 const setting = (value: number): string => (value === Infinity ? 'NONE' : String(value))
 const replyOf = (entries: readonly Entry[]): unknown[] => entries.map(({ id, words }) => [id, words])
 
-export class DeliveryModel {
+export class DeliveryModel implements Model {
   readonly #rng: Seeded
   readonly #host: ModelHost
+  readonly #client: ModelClient
   readonly #groups: GroupModel[]
   readonly #counters = { 'scheduled-added': 0, trimmed: 0, 'dropped-unfinished': 0 }
   #limits = { length: Infinity, ageMs: Infinity, bytes: Infinity, any: false }
@@ -38,6 +27,7 @@ export class DeliveryModel {
   constructor(rng: Seeded, host: ModelHost) {
     this.#rng = rng
     this.#host = host
+    this.#client = new ModelClient(rng, host)
     this.#groups = ['g', 'h'].map(name => new GroupModel(name, () => this.#entries, host.note))
   }
 
@@ -47,7 +37,7 @@ export class DeliveryModel {
     for (const group of this.#groups) {
       // The instant at which a timeout makes room for a scheduled entry is not defined.
       if (this.#maxBacklog === Infinity) group.ackWait = rng.pick([1000, 3000])
-      await this.#expect(`XGROUP CREATE jobs ${group.name} 0 MKSTREAM`, 'OK')
+      await this.#client.expect(`XGROUP CREATE jobs ${group.name} 0 MKSTREAM`, 'OK')
       await this.#configure(group)
     }
     await this.#configureStream()
@@ -63,25 +53,25 @@ export class DeliveryModel {
       [14, () => this.#read(group)],
       [14, () => this.#finish(group)],
       [5, () => this.#passSecond()],
-      [1, () => this.#expect(`XREDRIVE jobs ${group.name} COUNT 3`, group.redrive(3))],
+      [1, () => this.#client.expect(`XREDRIVE jobs ${group.name} COUNT 3`, group.redrive(3))],
       [1, () => this.#configure(group)],
       [1, () => this.#configureStream()],
-      [1, () => this.#move()],
+      [1, () => this.#client.move()],
       [2, () => this.#delete()],
     ]
-    await rng.pick(actions.flatMap(([weight, action]) => Array<typeof action>(weight).fill(action)))()
+    await pickWeighted(rng, actions)()
   }
 
   async verify(): Promise<void> {
-    await this.#expect('XRANGE jobs - +', replyOf(this.#entries))
-    await this.#expectFields('XCFGGET jobs', { ...this.#counters, scheduled: this.#scheduled.length })
+    await this.#client.expect('XRANGE jobs - +', replyOf(this.#entries))
+    await this.#client.expectFields('XCFGGET jobs', { ...this.#counters, scheduled: this.#scheduled.length })
     for (const { name, pending, letters, counters, blocked } of this.#groups) {
       const rows = pending.map(({ entry, owner, atMs, deliveries }) => {
         return [entry.id, owner, owner === '' ? -1 : this.#host.nowMs() - atMs, deliveries]
       })
-      await this.#expect(`XPENDING jobs ${name} - + 100000`, rows)
-      await this.#expectFields(`XCFGGET jobs GROUP ${name}`, { ...counters, 'lookahead-used': blocked.length })
-      const stored = (await this.#call(`XRANGE dead-${name} - +`)) as [string, string[]][]
+      await this.#client.expect(`XPENDING jobs ${name} - + 100000`, rows)
+      await this.#client.expectFields(`XCFGGET jobs GROUP ${name}`, { ...counters, 'lookahead-used': blocked.length })
+      const stored = (await this.#client.call(`XRANGE dead-${name} - +`)) as [string, string[]][]
       assert.deepEqual(
         stored.map(([, words]) => words),
         letters.map(({ header, entry }) => [...header, ...entry.words]),
@@ -93,9 +83,9 @@ export class DeliveryModel {
   async drain(): Promise<void> {
     await this.#host.fillDisk()
     for (const group of this.#groups) group.isDiskFull = true
-    assert.equal(await this.#call('XADD jobs * k a', true), 'MISCONF')
+    assert.equal(await this.#client.call('XADD jobs * k a', true), 'MISCONF')
     this.#limits = { length: 0, ageMs: Infinity, bytes: Infinity, any: false }
-    await this.#expect('XCFGSET jobs MAXLEN 0 MAXAGE NONE MAXBYTES NONE DROP ACKED', 'OK')
+    await this.#client.expect('XCFGSET jobs MAXLEN 0 MAXAGE NONE MAXBYTES NONE DROP ACKED', 'OK')
     const left = (): number =>
       this.#groups.reduce((sum, { pending }) => sum + pending.length, this.#entries.length + this.#scheduled.length)
     for (let seconds = 0; left() > 0; seconds++) {
@@ -113,39 +103,10 @@ export class DeliveryModel {
     do {
       for (const one of inFlight()) {
         group.remove(one)
-        await this.#expect(`XACK jobs ${group.name} ${one.entry.id}`, 1)
+        await this.#client.expect(`XACK jobs ${group.name} ${one.entry.id}`, 1)
       }
       await this.#read(group)
     } while (inFlight().length > 0)
-  }
-
-  /** Directly, in a transaction or in a script. An error becomes its code. */
-  async #call(line: string, isDirect = false): Promise<unknown> {
-    const command = line.split(' ')
-    const commands =
-      isDirect || this.#rng.chance(0.8)
-        ? [command]
-        : this.#rng.pick([[['MULTI'], command, ['EXEC']], [['EVAL', SCRIPTS.call, '0', ...command]]])
-    const raw = await this.#host.send(commands)
-    let reply: unknown
-    const parser = new RedisParser({
-      returnReply: value => (reply = value),
-      returnError: error => (reply = error.message.split(' ')[0]),
-    })
-    parser.execute(Buffer.from(commands.length > 1 ? raw.slice('*1\r\n'.length) : raw, 'latin1'))
-    return reply
-  }
-
-  async #expect(line: string, reply: unknown): Promise<void> {
-    assert.deepEqual({ line, reply: await this.#call(line) }, { line, reply })
-  }
-
-  async #expectFields(line: string, fields: Record<string, number>): Promise<void> {
-    const reply = (await this.#call(line)) as unknown[]
-    assert.deepEqual(
-      Object.fromEntries(Object.keys(fields).map(name => [name, reply[reply.indexOf(name) + 1]])),
-      fields,
-    )
   }
 
   #configure(group: GroupModel): Promise<void> {
@@ -157,7 +118,7 @@ export class DeliveryModel {
     const { name, ackWait, maxDeliver, maxPending, backoff, lookAhead } = group
     const retries = `ACKWAIT ${setting(ackWait)} MAXDELIVER ${setting(maxDeliver)} BACKOFF ${backoff} ${backoff}`
     const flow = `MAXPENDING ${setting(maxPending)} ORDERBY ${lookAhead > 0 ? `k LOOKAHEAD ${lookAhead}` : 'NONE'}`
-    return this.#expect(`XCFGSET jobs GROUP ${name} ${retries} ${flow} DEADLETTER dead-${name}`, 'OK')
+    return this.#client.expect(`XCFGSET jobs GROUP ${name} ${retries} ${flow} DEADLETTER dead-${name}`, 'OK')
   }
 
   #configureStream(): Promise<void> {
@@ -166,13 +127,7 @@ export class DeliveryModel {
     this.#limits = { length, ageMs, bytes, any: this.#maxBacklog === Infinity && rng.chance(0.3) }
     const retention = `MAXLEN ${setting(length)} MAXAGE ${setting(ageMs)} MAXBYTES ${setting(bytes)}`
     const rest = `MAXBACKLOG ${setting(this.#maxBacklog)} FSYNC ${rng.pick(['ALWAYS', 'NONE'])}`
-    return this.#expect(`XCFGSET jobs ${retention} DROP ${this.#limits.any ? 'ANY' : 'ACKED'} ${rest}`, 'OK')
-  }
-
-  async #move(): Promise<void> {
-    if (this.#rng.chance(0.5)) await this.#expect('COPY jobs other', 1)
-    else await this.#expect('RENAME jobs other', 'OK')
-    await this.#expect('RENAME other jobs', 'OK')
+    return this.#client.expect(`XCFGSET jobs ${retention} DROP ${this.#limits.any ? 'ANY' : 'ACKED'} ${rest}`, 'OK')
   }
 
   /** Prefers an entry that some group has pending. */
@@ -187,7 +142,10 @@ export class DeliveryModel {
     const deleted = this.#entries.filter(other => (trims ? other.rank <= entry.rank : other === entry))
     this.#entries = this.#entries.filter(other => !deleted.includes(other))
     for (const group of this.#groups) for (const one of deleted) group.release(one)
-    await this.#expect(trims ? `XTRIM jobs MAXLEN ${this.#entries.length}` : `XDEL jobs ${entry.id}`, deleted.length)
+    await this.#client.expect(
+      trims ? `XTRIM jobs MAXLEN ${this.#entries.length}` : `XDEL jobs ${entry.id}`,
+      deleted.length,
+    )
   }
 
   #words(): string[] {
@@ -211,19 +169,19 @@ export class DeliveryModel {
   #add(): Promise<void> {
     const words = this.#words()
     if (this.#isFull) this.#host.note('backlog')
-    return this.#expect(`XADD jobs * ${words.join(' ')}`, this.#isFull ? 'BACKLOG' : this.#append(words))
+    return this.#client.expect(`XADD jobs * ${words.join(' ')}`, this.#isFull ? 'BACKLOG' : this.#append(words))
   }
 
   async #schedule(): Promise<void> {
     const [words, delayMs] = [this.#words(), 300 + 1000 * this.#rng.below(4)]
-    const token = await this.#call(`XSCHEDULE jobs IN ${delayMs} ${words.join(' ')}`)
+    const token = await this.#client.call(`XSCHEDULE jobs IN ${delayMs} ${words.join(' ')}`)
     this.#scheduled.push({ token, dueMs: this.#host.nowMs() + delayMs, words })
     this.#scheduled.sort((a, b) => a.dueMs - b.dueMs)
   }
 
   async #unschedule(): Promise<void> {
     for (const { token } of this.#scheduled.splice(this.#rng.below(3), 1)) {
-      for (const reply of [1, 0]) await this.#expect(`XUNSCHEDULE jobs ${token}`, reply)
+      for (const reply of [1, 0]) await this.#client.expect(`XUNSCHEDULE jobs ${token}`, reply)
     }
   }
 
@@ -231,7 +189,7 @@ export class DeliveryModel {
     const [consumer, count] = [this.#rng.pick(['ann', 'bob']), this.#rng.between(1, 5)]
     const entries = group.read(consumer, count, this.#host.nowMs())
     const reply = entries.length === 0 ? null : [['jobs', replyOf(entries)]]
-    return this.#expect(`XREADGROUP GROUP ${group.name} ${consumer} COUNT ${count} STREAMS jobs >`, reply)
+    return this.#client.expect(`XREADGROUP GROUP ${group.name} ${consumer} COUNT ${count} STREAMS jobs >`, reply)
   }
 
   /** Acknowledges, renews or nacks an entry that was delivered, perhaps too late. */
@@ -242,18 +200,18 @@ export class DeliveryModel {
     const { id } = one.entry
     if (rng.chance(0.5)) {
       group.remove(one)
-      return this.#expect(`XACK jobs ${group.name} ${id}`, 1)
+      return this.#client.expect(`XACK jobs ${group.name} ${id}`, 1)
     }
     if (one.state === 'flight' && group.exists(one) && rng.chance(0.3)) {
       one.atMs = nowMs
-      return this.#expect(`XCLAIM jobs ${group.name} ${one.owner} 0 ${id} JUSTID`, [id])
+      return this.#client.expect(`XCLAIM jobs ${group.name} ${one.owner} 0 ${id} JUSTID`, [id])
     }
     const mode = rng.pick(['FAIL', 'FAIL', 'SILENT', 'FATAL'])
     const delayMs = mode === 'FATAL' ? undefined : rng.pick([undefined, undefined, 0, 1000, 1001])
     if (mode === 'SILENT') one.deliveries = Math.max(one.deliveries - 1, 0)
     group.count('nacked')
     group.fail(one, mode === 'FATAL' ? 'fatal' : 'nack', nowMs + (delayMs ?? group.backoff))
-    await this.#expect(
+    await this.#client.expect(
       `XNACK jobs ${group.name} ${mode} IDS 1 ${id}${delayMs === undefined ? '' : ` DELAY ${delayMs}`}`,
       1,
     )

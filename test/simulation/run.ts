@@ -1,5 +1,5 @@
 // The crash simulation's command line:
-// npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify] [--unload] [--model] [--bound BYTES]
+// npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify] [--unload] [--model | --fair] [--bound BYTES]
 // Runs consecutive seeds, each on an empty directory, and prints counts of what happened as JSON.
 
 import { seedCrypto } from './seeded-crypto.js'
@@ -7,7 +7,9 @@ import { existsSync, mkdtempSync, rmSync, statfsSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { DeliveryModel } from './delivery-model.js'
 import { EventLoop } from './event-loop.js'
+import { FairModel } from './fair-model.js'
 import { Simulation } from './simulation.js'
 import type { Command } from './workload.js'
 
@@ -20,6 +22,7 @@ const { values } = parseArgs({
     seed: { type: 'string', default: '1' },
     unload: { type: 'boolean' },
     model: { type: 'boolean' },
+    fair: { type: 'boolean' },
     bound: { type: 'string' },
     trace: { type: 'boolean' },
     'always-verify': { type: 'boolean' },
@@ -52,6 +55,7 @@ process.on('exit', code => {
   const mode =
     (values.unload === true ? ' --unload' : '') +
     (values.model === true ? ' --model' : '') +
+    (values.fair === true ? ' --fair' : '') +
     (values.bound === undefined ? '' : ` --bound ${values.bound}`)
   if (code === 1)
     writeSync(2, `Repeat with: npm run simulate -- --seed ${seed} --crashes ${CRASHES_PER_SEED} --trace${mode}\n`)
@@ -73,7 +77,7 @@ for (; counts.crashes < crashes; seed++) {
     loop,
     verifyShare: values['no-verify'] === true ? 0 : values['always-verify'] === true ? 1 : 0.75,
     unload: values.unload === true,
-    model: values.model === true,
+    model: values.fair === true ? FairModel : values.model === true ? DeliveryModel : undefined,
     bound: values.bound === undefined ? undefined : Number(values.bound),
     note,
   }).run()

@@ -77,6 +77,16 @@ t.test('delivery policies follow their model through crashes', async t => {
   t.equal(counts['drained on a full disk'], counts.crashes / 10, 'every seed drains its queues under a quota')
 })
 
+t.test('fair delivery keeps its shares, order and caps through crashes, and makes progress', async t => {
+  const crashes = String(Math.ceil(CRASHES / 4))
+  const { status, stdout, stderr } = simulate(['--fair', '--crashes', crashes, '--seed', String(SEED)])
+  if (!t.equal(status, 0, 'no rule is broken', { stderr })) return
+  t.comment(stdout)
+  const counts = JSON.parse(stdout) as Record<string, number>
+  for (const event of ['contested turn', 'redelivered', 'dead-lettered']) t.ok(counts[event] > 0, event)
+  t.equal(counts['drained on a full disk'], counts.crashes / 10, 'every seed drains its queues under a quota')
+})
+
 for (const { fix, seed, row, finding } of [
   { fix: 'tree-id', seed: '22', row: '(Stream|Consumer(Group)?)', finding: /in use before it was given out/ },
   { fix: 'producer-release', seed: '18', row: 'Producer', finding: /has lost its idempotent IDs/ },

@@ -9,9 +9,9 @@ import type { ConfigValues } from '../../src/config/config-options.js'
 import type { PackedStore } from '../../src/storage/packed/packed-store.js'
 import { randomBound } from '../support/packed-bound.js'
 import { Seeded } from '../support/seeded.js'
-import { DeliveryModel } from './delivery-model.js'
 import type { EventLoop } from './event-loop.js'
 import { Client, Instance, isWakeupPending } from './instance.js'
+import type { Model, ModelHost } from './model-host.js'
 import { assertSameReplies, forReference, splitReplies } from './replies.js'
 import { assertSameState } from './state.js'
 import { Workload } from './workload.js'
@@ -26,8 +26,8 @@ export interface SimulationOptions {
   readonly verifyShare: number
   /** Checkpoints and unloads all values between any two requests. */
   readonly unload: boolean
-  /** Takes the commands from the delivery model, which predicts their replies. */
-  readonly model?: boolean
+  /** Takes the commands from this model, which checks their replies. */
+  readonly model?: new (rng: Seeded, host: ModelHost) => Model
   /** The subject's packed-max-bytes; drawn anew now and then if undefined. */
   readonly bound: number | undefined
   /** Told of everything that happens. */
@@ -76,7 +76,7 @@ export class Simulation {
     const values = { dir: join(this.#options.dir, 'reference'), checkpointInterval: 0, checkpointReplayRecords: 0 }
     this.#reference = await loop.settle(Instance.start(values, loop.clock(0)))
     await this.#start()
-    const model = this.#options.model === true ? await this.#startModel() : undefined
+    const model = await this.#startModel()
     for (let i = 0; i < 4 && model === undefined; i++) await this.#exchange(this.#workload.fill())
     while (this.#crashes < this.#options.crashes) {
       for (let left = rng.below(rng.pick([5, 20, 60])); left > 0; left--) {
@@ -100,8 +100,9 @@ export class Simulation {
     await loop.settle(Promise.all([this.#subject.close(), this.#reference.close()]))
   }
 
-  async #startModel(): Promise<DeliveryModel> {
-    const model = new DeliveryModel(this.#rng, {
+  async #startModel(): Promise<Model | undefined> {
+    if (this.#options.model === undefined) return undefined
+    const model = new this.#options.model(this.#rng, {
       nowMs: () => this.#loop.wallMs,
       note: this.#options.note,
       send: async commands => {

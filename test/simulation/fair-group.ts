@@ -1,0 +1,336 @@
+// One consumer group under the rules of fair delivery. It does not predict a read: it checks that each delivery was
+// allowed, and that nothing which had to come first was passed over. It shares no code with the server.
+
+import assert from 'node:assert/strict'
+import { Buckets, Shares } from './fair-limits.js'
+import type { Certainty, Queue, Rate } from './fair-limits.js'
+
+export interface Job {
+  /** Its ID is `rank-0`. */
+  readonly rank: number
+  readonly fields: Readonly<Record<string, string>>
+}
+
+export interface Options {
+  ACKWAIT?: number
+  MAXDELIVER?: number
+  BACKOFF?: readonly [number, number]
+  MAXPENDING?: number
+  ORDERBY?: string
+  FAIRBY?: string
+  PRIORITYBY?: string
+  MAXPENDINGPER?: number
+  RATE?: Rate
+  RATEPER?: Rate
+  FILTER?: readonly [field: string, count: number, ...values: string[]]
+}
+
+export interface Item {
+  readonly job: Job
+  /** `held` is pending before its first delivery. `maybe` is unread or done: the rules allow both. */
+  state: 'unread' | 'maybe' | 'held' | 'flight' | 'retry'
+  owner: string
+  deliveries: number
+  /** When it was delivered, or when its retry is due. */
+  atMs: number
+  isRedriven?: boolean
+  /** It was deleted in flight, and then options changed: its fields may be unknown. */
+  isAnonymous?: boolean
+}
+
+export type PendingRow = [id: string, owner: string, idleMs: number, deliveries: number]
+
+const NO_TENANT = '(none)'
+const ROUTING = ['ORDERBY', 'FAIRBY', 'PRIORITYBY', 'FILTER', 'MAXPENDINGPER', 'RATEPER'] as const
+const byRank = (a: Item, b: Item): number => a.job.rank - b.job.rank
+
+export class FairGroup {
+  options: Options = {}
+  readonly weights = new Map<string, number>()
+  pausedUntilMs = 0
+  /** The disk is full, and the index has only a window of the backlog. */
+  seesWindow = false
+  readonly pending = new Map<Job, Item>()
+  readonly unread = new Map<Job, Item>()
+  letters: Job[] = []
+  #rate = new Buckets(undefined, 0)
+  #ratePer = new Buckets(undefined, 0)
+  readonly #shares = new Shares()
+
+  constructor(
+    readonly name: string,
+    readonly jobs: ReadonlySet<Job>,
+    readonly host: { nowMs(): number; note(event: string): void },
+  ) {}
+
+  get isIndexed(): boolean {
+    const { FAIRBY, PRIORITYBY, FILTER } = this.options
+    return (FAIRBY ?? PRIORITYBY ?? FILTER) !== undefined
+  }
+
+  get inFlight(): Item[] {
+    return [...this.pending.values()].filter(({ state }) => state === 'flight')
+  }
+
+  configure(changes: Options): void {
+    this.options = { ...this.options, ...changes }
+    if (this.options.FAIRBY === undefined) {
+      this.options.MAXPENDINGPER = this.options.RATEPER = undefined
+      this.weights.clear()
+    }
+    if ('RATE' in changes) this.#rate = new Buckets(changes.RATE, this.host.nowMs())
+    if (ROUTING.some(option => option in changes)) this.#reroute()
+    for (const item of this.unread.values()) if (!this.#accepts(item.job)) item.state = 'maybe'
+    this.#shares.reset()
+  }
+
+  #reroute(): void {
+    this.#ratePer = new Buckets(this.options.RATEPER, this.host.nowMs())
+    for (const item of this.inFlight) item.isAnonymous = !this.#exists(item)
+    this.#shares.reset()
+  }
+
+  add(job: Job): void {
+    const state = this.#accepts(job) && !this.pending.has(job) ? 'unread' : 'maybe'
+    this.unread.set(job, { job, state, owner: '', deliveries: 0, atMs: 0 })
+  }
+
+  setId(rank: number): void {
+    this.unread.clear()
+    for (const job of this.jobs) if (job.rank > rank) this.add(job)
+    this.#reroute()
+  }
+
+  /** The timers have run, so what FILTER excludes is done for good. */
+  settle(): void {
+    for (const job of this.unread.keys()) {
+      if (!this.#accepts(job) && this.unread.delete(job)) this.host.note('filtered')
+    }
+  }
+
+  lag(certainty: Certainty): number {
+    const counts = ({ job, state }: Item) => state === 'unread' || (certainty === 'possibly' && this.#accepts(job))
+    return [...this.unread.values()].filter(counts).length
+  }
+
+  checkProgress(lag: number, lastDeliveredRank: number): void {
+    const [least, most] = [this.lag('surely'), this.lag('possibly')]
+    assert.ok(lag >= least && lag <= most, `the lag of ${this.name} is ${lag}, not ${least} to ${most}`)
+    for (const { job, state } of this.unread.values()) {
+      assert.ok(state === 'maybe' || job.rank > lastDeliveredRank, `the last delivered ID has passed ${job.rank}`)
+      if (state === 'maybe' && lag === least && this.#accepts(job)) this.unread.delete(job)
+    }
+  }
+
+  needs(job: Job, certainty: Certainty): boolean {
+    const state = this.unread.get(job)?.state
+    return this.pending.has(job) || state === 'unread' || (state === 'maybe' && certainty === 'possibly')
+  }
+
+  forget(job: Job, by: 'command' | 'retention'): void {
+    this.unread.delete(job)
+    const item = this.pending.get(job)
+    if (item === undefined || item.isRedriven === true) return
+    if (item.state !== 'flight' || (by === 'retention' && this.#laneOf(job) === undefined)) this.pending.delete(job)
+  }
+
+  fail(item: Item, isFatal: boolean, delayMs = this.options.BACKOFF?.[0] ?? 0): void {
+    if (this.#exists(item) && !isFatal && !this.#isExhausted(item.deliveries)) {
+      Object.assign(item, { state: 'retry', owner: '', atMs: this.host.nowMs() + delayMs })
+      return
+    }
+    this.pending.delete(item.job)
+    if (!this.#exists(item)) return
+    this.letters.push(item.job)
+    this.host.note('dead-lettered')
+  }
+
+  expire(): void {
+    const { ACKWAIT = Infinity } = this.options
+    for (const item of this.inFlight) if (item.atMs + ACKWAIT <= this.host.nowMs()) this.fail(item, false)
+  }
+
+  redrive(): number {
+    const before = this.letters.length
+    this.letters = this.letters.filter(job => {
+      if (this.pending.has(job)) return true
+      this.pending.set(job, { job, state: 'held', owner: '', deliveries: 0, atMs: 0, isRedriven: true })
+      if (this.unread.has(job)) this.add(job)
+      this.host.note('redriven')
+      return false
+    })
+    // Each letter may take the head of a lane from another tenant for a moment.
+    if (this.options.ORDERBY !== undefined) this.#shares.reset()
+    return before - this.letters.length
+  }
+
+  rows(): PendingRow[] {
+    return [...this.pending.values()].sort(byRank).map(({ job, owner, atMs, deliveries }) => {
+      return [`${job.rank}-0`, owner, owner === '' ? -1 : this.host.nowMs() - atMs, deliveries]
+    })
+  }
+
+  /** After every change: a tenant that was not ready for a moment has no claim to its place. */
+  watchShares(): void {
+    this.#shares.setReady(this.#ready('surely').map(({ job }) => this.#queueOf(job)))
+  }
+
+  /** Checks a read that returned `ranks` and left `rows` pending. */
+  read(owner: string, count: number, ranks: readonly number[], rows: readonly PendingRow[]): void {
+    const hasEnded = this.#adoptSideEffects(ranks, rows)
+    const isStrict = !hasEnded && !this.seesWindow
+    for (const rank of ranks) {
+      const item = this.#deliverable('possibly').find(({ job }) => job.rank === rank)
+      assert.ok(item !== undefined, `${this.name} must not deliver ${rank} now`)
+      assert.ok(ranks.length === 1 || !this.#isExhausted(item.deliveries + 1), `the last attempt of ${rank} is alone`)
+      if (isStrict) this.#checkTurn(item)
+      else this.#shares.reset()
+      this.#deliver(item, owner)
+    }
+    assert.ok(ranks.length <= count, 'COUNT')
+    assert.deepEqual(rows, this.rows())
+    const left = this.#deliverable('surely')
+    if (left.length === 0) return this.#noteLimit()
+    const isNearEnd = [...left, ...this.inFlight].some(({ deliveries }) => this.#isExhausted(deliveries + 1))
+    const mayBeShort = !isStrict || !this.isIndexed || isNearEnd || this.#room('surely') <= 0
+    const isEnough = ranks.length === count || (ranks.length > 0 && mayBeShort) || this.seesWindow
+    assert.ok(isEnough, `progress: ${this.name} withholds ${left.map(({ job }) => job.rank).join()}`)
+  }
+
+  /** A read may set entries aside, and end those beyond a lowered MAXDELIVER. Returns whether it ended some. */
+  #adoptSideEffects(ranks: readonly number[], rows: readonly PendingRow[]): boolean {
+    const listed = new Set(rows.map(([id]) => parseInt(id)))
+    for (const [job, item] of this.options.ORDERBY === undefined || this.isIndexed ? [] : this.unread) {
+      if (!listed.has(job.rank) || ranks.includes(job.rank) || this.pending.has(job)) continue
+      this.unread.delete(job)
+      this.pending.set(job, { ...item, state: 'held' })
+    }
+    const ended = [...this.pending.values()].filter(({ job, state, deliveries }) => {
+      return state === 'retry' && this.#isExhausted(deliveries) && !listed.has(job.rank)
+    })
+    for (const item of ended) this.fail(item, true)
+    if (ended.length > 0) this.#shares.reset()
+    return ended.length > 0
+  }
+
+  #checkTurn(item: Item): void {
+    const { rank } = item.job
+    const queue = this.#queueOf(item.job)
+    for (const other of this.#deliverable('surely')) {
+      const { priority, tenant } = this.#queueOf(other.job)
+      assert.ok(priority <= queue.priority, `priority: ${this.name} delivers ${rank} before ${other.job.rank}`)
+      if (priority < queue.priority) this.host.note('overtaken by a higher priority')
+      if (priority < queue.priority || tenant !== queue.tenant || item.state === 'retry') continue
+      const isEarlier = other.job.rank < rank && (other.state === 'held') === (item.state === 'held')
+      assert.ok(other.state !== 'retry' && !isEarlier, `order: ${this.name} delivers ${rank} before ${other.job.rank}`)
+    }
+    // At MAXPENDING, retries do not wait for the turns of entries that have no room.
+    if (this.#room('surely') <= 0) this.#shares.reset()
+    else if (this.#shares.serve(queue, this.weights.get(queue.tenant) ?? 1)) this.host.note('contested turn')
+  }
+
+  #deliver(item: Item, owner: string): void {
+    const [{ job }, nowMs] = [item, this.host.nowMs()]
+    assert.ok(!this.#isExhausted(item.deliveries), `${job.rank} is beyond MAXDELIVER`)
+    if (item.state === 'retry') this.host.note('redelivered')
+    if (!this.pending.has(job)) this.unread.delete(job)
+    this.pending.set(job, Object.assign(item, { state: 'flight', owner, atMs: nowMs, deliveries: item.deliveries + 1 }))
+    this.#rate.take('', nowMs)
+    this.#ratePer.take(this.#queueOf(job).tenant, nowMs)
+    this.watchShares()
+  }
+
+  #noteLimit(): void {
+    const nowMs = this.host.nowMs()
+    const heads = this.#heads('surely').filter(({ state }) => state === 'unread')
+    if (heads.length === 0) return
+    const { tenant } = this.#queueOf(heads[0].job)
+    if (this.pausedUntilMs > nowMs) this.host.note('at PAUSE')
+    else if (!this.#rate.hasToken('', nowMs, 'possibly')) this.host.note('at RATE')
+    else if (this.#room('possibly') <= 0) this.host.note('at MAXPENDING')
+    else if (!this.#ratePer.hasToken(tenant, nowMs, 'possibly')) this.host.note('at RATEPER')
+    else if (this.#fullTenants('possibly').has(tenant)) this.host.note('at MAXPENDINGPER')
+  }
+
+  #deliverable(certainty: Certainty): Item[] {
+    const nowMs = this.host.nowMs()
+    if (this.pausedUntilMs > nowMs || !this.#rate.hasToken('', nowMs, certainty)) return []
+    const hasRoom = this.#room(certainty) > 0
+    return this.#ready(certainty).filter(({ state }) => hasRoom || state === 'retry')
+  }
+
+  /** The entries that need only their turn and the limits of the whole group. */
+  #ready(certainty: Certainty): Item[] {
+    const nowMs = this.host.nowMs()
+    const full = this.#fullTenants(certainty)
+    return this.#heads(certainty).filter(({ job, state, atMs }) => {
+      const { tenant } = this.#queueOf(job)
+      return (
+        (state !== 'retry' || atMs <= nowMs) && !full.has(tenant) && this.#ratePer.hasToken(tenant, nowMs, certainty)
+      )
+    })
+  }
+
+  /** The waiting entries that ORDERBY does not hold back. */
+  #heads(certainty: Certainty): Item[] {
+    const isSure = certainty === 'surely'
+    const busy = new Set(this.#occupants(certainty).map(({ job }) => this.#laneOf(job)))
+    const unread = [...this.unread.values()].filter(({ job }) => !this.pending.has(job) && this.#accepts(job))
+    const held = [...this.pending.values()].filter(({ state }) => state !== 'flight')
+    // After XGROUP SETID, an unread entry may precede a held one, and either may have the lane.
+    const heldLanes = new Set(held.map(({ job }) => this.#laneOf(job)))
+    const unreadLanes = new Set<string | undefined>()
+    return [...unread, ...held].sort(byRank).filter(({ job, state }) => {
+      const lane = this.#laneOf(job)
+      const isHeld = this.pending.has(job)
+      const isOpen = isHeld ? unreadLanes.has(lane) : heldLanes.has(lane) && !this.isIndexed
+      const isHead = lane === undefined || (!busy.has(lane) && !(isSure && isOpen))
+      if (!isHeld) unreadLanes.add(lane)
+      if (isHeld || isSure || (state === 'unread' && !heldLanes.has(lane))) busy.add(lane)
+      return isHead && !(isSure && state === 'maybe')
+    })
+  }
+
+  #occupants(certainty: Certainty): Item[] {
+    return this.inFlight.filter(({ isAnonymous }) => certainty === 'surely' || isAnonymous !== true)
+  }
+
+  #fullTenants(certainty: Certainty): Set<string> {
+    const { MAXPENDINGPER = Infinity } = this.options
+    const tenants = this.#occupants(certainty).map(({ job }) => this.#queueOf(job).tenant)
+    return new Set(tenants.filter(tenant => tenants.filter(other => other === tenant).length >= MAXPENDINGPER))
+  }
+
+  /** For first deliveries. A retry counts unless it waits for its ORDERBY value. */
+  #room(certainty: Certainty): number {
+    const { MAXPENDING } = this.options
+    if (MAXPENDING === undefined) return Infinity
+    const heads = this.#heads(certainty === 'surely' ? 'possibly' : 'surely')
+    return MAXPENDING - this.inFlight.length - heads.filter(({ state }) => state === 'retry').length
+  }
+
+  #exists({ job, isRedriven }: Item): boolean {
+    return isRedriven === true || this.jobs.has(job)
+  }
+
+  #isExhausted(deliveries: number): boolean {
+    return deliveries >= (this.options.MAXDELIVER ?? Infinity)
+  }
+
+  #accepts({ fields }: Job): boolean {
+    const [field, , ...values] = this.options.FILTER ?? []
+    return field === undefined || values.includes(fields[field])
+  }
+
+  #laneOf({ fields }: Job): string | undefined {
+    return fields[this.options.ORDERBY ?? '']
+  }
+
+  #queueOf({ fields }: Job): Queue {
+    const priority = Number(fields[this.options.PRIORITYBY ?? ''])
+    return {
+      priority: Number.isInteger(priority) && priority >= 0 && priority <= 255 ? priority : 0,
+      tenant: fields[this.options.FAIRBY ?? ''] ?? NO_TENANT,
+    }
+  }
+}

@@ -1,0 +1,86 @@
+// Running checks for the fair-delivery model: token buckets, and the shares of tenants.
+
+import assert from 'node:assert/strict'
+
+export type Rate = readonly [count: number, periodMs: number]
+/** Where the rules leave a state open, `surely` assumes the worst for a delivery and `possibly` the best. */
+export type Certainty = 'surely' | 'possibly'
+
+const ROUNDING = 1e-9
+
+/** A bucket for each name. A change of options leaves open how full they are at first. */
+export class Buckets {
+  readonly #levels = new Map<string, Record<Certainty | 'atMs', number>>()
+
+  constructor(
+    readonly rate: Rate | undefined,
+    readonly sinceMs: number,
+  ) {}
+
+  hasToken(name: string, nowMs: number, certainty: Certainty): boolean {
+    return this.rate === undefined || this.#refilled(name, nowMs, this.rate)[certainty] >= 1 - ROUNDING
+  }
+
+  take(name: string, nowMs: number): void {
+    if (this.rate === undefined) return
+    const level = this.#refilled(name, nowMs, this.rate)
+    level.surely = Math.max(level.surely - 1, 0)
+    level.possibly--
+  }
+
+  #refilled(name: string, nowMs: number, [count, periodMs]: Rate): Record<Certainty, number> {
+    const { surely, possibly, atMs } = this.#levels.get(name) ?? { surely: 0, possibly: count, atMs: this.sinceMs }
+    const gain = ((nowMs - atMs) * count) / periodMs
+    const level = { surely: Math.min(surely + gain, count), possibly: Math.min(possibly + gain, count), atMs: nowMs }
+    this.#levels.set(name, level)
+    return level
+  }
+}
+
+export interface Queue {
+  readonly priority: number
+  readonly tenant: string
+}
+
+/** How many turns `one` is ahead of `other`, counted from the moment at which it was furthest behind. */
+interface Lead {
+  readonly one: Queue
+  readonly other: Queue
+  turns: number
+}
+
+const nameOf = ({ priority, tenant }: Queue): string => `${priority}/${tenant}`
+
+/** Compares every two tenants of one priority for as long as both are ready. */
+export class Shares {
+  #leads = new Map<string, Lead>()
+
+  reset(): void {
+    this.#leads.clear()
+  }
+
+  setReady(ready: readonly Queue[]): void {
+    const queues = [...new Map(ready.map(queue => [nameOf(queue), queue])).values()]
+    const leads = new Map<string, Lead>()
+    for (const one of queues) {
+      for (const other of queues.filter(queue => queue !== one && queue.priority === one.priority)) {
+        const pair = `${nameOf(one)} ${nameOf(other)}`
+        leads.set(pair, this.#leads.get(pair) ?? { one, other, turns: 0 })
+      }
+    }
+    this.#leads = leads
+  }
+
+  /** Returns whether some other tenant was waiting for its turn. */
+  serve(queue: Queue, weight: number): boolean {
+    let isContested = false
+    for (const [pair, lead] of this.#leads) {
+      if (nameOf(lead.other) === nameOf(queue)) lead.turns = Math.max(lead.turns - 1 / weight, 0)
+      if (nameOf(lead.one) !== nameOf(queue)) continue
+      isContested = true
+      lead.turns += 1 / weight
+      assert.ok(lead.turns <= 1 + ROUNDING, `shares: of ${pair}, the first is ${lead.turns} turns ahead`)
+    }
+    return isContested
+  }
+}
