@@ -56,8 +56,7 @@ export function nextAdvanceMs(ctx: CommandContext, group: ConsumerGroup): number
 /** As the last change of an XADD to a stream with indexed groups. */
 export function indexAdded(ctx: CommandContext, key: string, value: StreamValue): void {
   const stream = value as Stream
-  if (ctx.replaying || ++stream.policy!.unindexed < GATHERED_ENTRIES) return
-  stream.policy!.unindexed = 0
+  if (ctx.replaying || Number(stream.entriesAdded) % GATHERED_ENTRIES !== 0) return
   ctx.journalRequest?.()
   try {
     unlessDamaged(() => {

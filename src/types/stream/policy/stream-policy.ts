@@ -48,8 +48,6 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   writes = 0
   retentionPass: RetentionPass | undefined
   retentionPausedUntilMs = 0
-  /** Entries added since XADD last indexed. */
-  unindexed = 0
   /** The groups that may hold or index entries, so that a write need not ask all; undefined when unknown. */
   holdingGroups: Set<string> | undefined
   readonly #stream: PolicyStream
