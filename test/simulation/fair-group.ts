@@ -147,7 +147,10 @@ export class FairGroup {
 
   expire(): void {
     const { ACKWAIT = Infinity } = this.options
-    for (const item of this.inFlight) if (item.atMs + ACKWAIT <= this.host.nowMs()) this.fail(item, false)
+    for (const item of this.inFlight) {
+      const lateMs = this.host.nowMs() - item.atMs - ACKWAIT
+      if (lateMs >= 0) this.fail(item, false, (this.options.BACKOFF?.[0] ?? 0) - lateMs)
+    }
   }
 
   redrive(): number {
@@ -170,6 +173,14 @@ export class FairGroup {
     })
   }
 
+  describe(): string {
+    const items = [...this.pending.values(), ...this.unread.values()].sort(byRank).map(({ job, state, deliveries }) => {
+      const { priority, tenant } = this.#queueOf(job)
+      return `${job.rank} ${state}:${deliveries} ${priority}/${tenant.slice(0, 6)}/${this.#laneOf(job)?.slice(0, 6) ?? ''}`
+    })
+    return [JSON.stringify(this.options), [...this.weights].join(' '), items.join(', ')].join('\n')
+  }
+
   /** After every change: a tenant that was not ready for a moment has no claim to its place. */
   watchShares(): void {
     this.#shares.setReady(this.#ready('surely').map(({ job }) => this.#queueOf(job)))
@@ -177,7 +188,8 @@ export class FairGroup {
 
   /** Checks a read that returned `ranks` and left `rows` pending. */
   read(owner: string, count: number, ranks: readonly number[], rows: readonly PendingRow[]): void {
-    const hasEnded = this.#adoptSideEffects(ranks, rows)
+    const listed = new Set(rows.map(([id]) => parseInt(id)))
+    const hasEnded = this.#endExhausted(listed)
     const isStrict = !hasEnded && !this.seesWindow
     for (const rank of ranks) {
       const item = this.#deliverable('possibly').find(({ job }) => job.rank === rank)
@@ -187,6 +199,7 @@ export class FairGroup {
       else this.#shares.reset()
       this.#deliver(item, owner)
     }
+    this.#setAside(listed)
     assert.ok(ranks.length <= count, 'COUNT')
     assert.deepEqual(rows, this.rows())
     const left = this.#deliverable('surely')
@@ -197,14 +210,17 @@ export class FairGroup {
     assert.ok(isEnough, `progress: ${this.name} withholds ${left.map(({ job }) => job.rank).join()}`)
   }
 
-  /** A read may set entries aside, and end those beyond a lowered MAXDELIVER. Returns whether it ended some. */
-  #adoptSideEffects(ranks: readonly number[], rows: readonly PendingRow[]): boolean {
-    const listed = new Set(rows.map(([id]) => parseInt(id)))
+  /** Without an index, a read makes the entries pending that it passes for ORDERBY. */
+  #setAside(listed: ReadonlySet<number>): void {
     for (const [job, item] of this.options.ORDERBY === undefined || this.isIndexed ? [] : this.unread) {
-      if (!listed.has(job.rank) || ranks.includes(job.rank) || this.pending.has(job)) continue
+      if (!listed.has(job.rank) || this.pending.has(job)) continue
       this.unread.delete(job)
       this.pending.set(job, { ...item, state: 'held' })
     }
+  }
+
+  /** A read may end the retries that are beyond a lowered MAXDELIVER. Returns whether it did. */
+  #endExhausted(listed: ReadonlySet<number>): boolean {
     const ended = [...this.pending.values()].filter(({ job, state, deliveries }) => {
       return state === 'retry' && this.#isExhausted(deliveries) && !listed.has(job.rank)
     })
@@ -224,7 +240,7 @@ export class FairGroup {
       const isEarlier = other.job.rank < rank && (other.state === 'held') === (item.state === 'held')
       assert.ok(other.state !== 'retry' && !isEarlier, `order: ${this.name} delivers ${rank} before ${other.job.rank}`)
     }
-    // At MAXPENDING, retries do not wait for the turns of entries that have no room.
+    // At MAXPENDING, retries pass the entries that have no room.
     if (this.#room('surely') <= 0) this.#shares.reset()
     else if (this.#shares.serve(queue, this.weights.get(queue.tenant) ?? 1)) this.host.note('contested turn')
   }

@@ -146,6 +146,8 @@ export class FairModel implements Model {
     }
     const line = ['XCFGSET jobs GROUP', group.name, 'DEADLETTER', `dead-${group.name}`, ...words].join(' ')
     await this.#client.expect(line, 'OK')
+    // A shorter ACKWAIT ends deliveries as soon as the timer runs.
+    if ('ACKWAIT' in changes) await this.#passSecond()
   }
 
   #pause(group: FairGroup): Promise<void> {
@@ -191,7 +193,12 @@ export class FairModel implements Model {
       ranks.map(rank => entryOf(this.#added[rank - 1])),
     )
     const rows = (await this.#client.call(`XPENDING jobs ${group.name} - + 100000`)) as PendingRow[]
-    group.read(owner, count, ranks, rows)
+    try {
+      group.read(owner, count, ranks, rows)
+    } catch (error) {
+      console.error(`COUNT ${count} gave ${ranks.join()}; the model had come to\n${group.describe()}`)
+      throw error
+    }
   }
 
   async #acknowledgeAll(group: FairGroup): Promise<void> {
@@ -259,6 +266,7 @@ export class FairModel implements Model {
 
   async #passSecond(): Promise<void> {
     await this.#host.pass(300)
+    for (const group of this.#groups) group.expire()
     await this.#host.pass(300)
     for (const group of this.#groups) if (!group.seesWindow) group.settle()
     await this.#checkRetention()
