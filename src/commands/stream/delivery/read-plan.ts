@@ -152,7 +152,7 @@ export class ReadPlan {
       else this.#admit({ id, entry, row: undefined, isRetry: false, route: '' })
       this.#spend(entry)
     }
-    // Retries need no room, and must not wait for the turn of an entry that does.
+    // Retries need no room, and must not wait behind more tenants that do than the turns look at.
     if (lacksRoom && this.isEmpty) this.#addQueue(Queue.Due, nowMs)
   }
 

@@ -4,6 +4,7 @@
 import { compareIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Allowance, TenantShare } from './allowance.js'
+import { Queue } from './hold.js'
 import { subQueueOf, tenantOf } from './route.js'
 import type { Route } from './route.js'
 import { Section } from './scheduler.js'
@@ -11,7 +12,7 @@ import type { Scheduler } from './scheduler.js'
 import type { SubQueueCursor } from './sub-queues.js'
 import type { Tenants } from './tenants.js'
 
-/** Ready sub-queues that give nothing, while the timer is catching up with a trim or with lower limits. */
+/** Ready sub-queues that give nothing: they lack room, or the timer has yet to catch up with a trim or lower limits. */
 const FRUITLESS_MAX = 1000
 
 export interface Turn {
@@ -29,9 +30,12 @@ interface OpenQueue {
 
 export class Turns {
   readonly taken: Turn[] = []
+  /** Whether it passed over an entry for want of room. */
+  lacksRoom = false
   readonly #floor: StreamId
+  #retriesLeft: number
 
-  /** @param firstDeliveriesMax it stops at the first entry beyond them that is no retry */
+  /** @param firstDeliveriesMax beyond them it takes only retries */
   constructor(
     private readonly scheduler: Scheduler,
     private readonly allowance: Allowance,
@@ -39,15 +43,12 @@ export class Turns {
     private firstDeliveriesMax: number,
   ) {
     this.#floor = scheduler.backlog.floor
+    this.#retriesLeft = scheduler.length(Queue.Due)
     this.#takeAll()
   }
 
-  get lacksRoom(): boolean {
-    return this.firstDeliveriesMax < 0
-  }
-
   get #isOver(): boolean {
-    return this.taken.length >= this.max || this.lacksRoom || this.allowance.tokens < 1
+    return this.taken.length >= this.max || (this.lacksRoom && this.#retriesLeft === 0) || this.allowance.tokens < 1
   }
 
   #takeAll(): void {
@@ -81,7 +82,11 @@ export class Turns {
       }
       const { id, section } = queue.members
       if (id === undefined || queue.share.tokens < 1 || queue.share.room < 1) return false
-      if (section !== Section.Retry && --this.firstDeliveriesMax < 0) return false
+      if (section === Section.Retry) this.#retriesLeft--
+      else if (--this.firstDeliveriesMax < 0) {
+        this.lacksRoom = true
+        return false
+      }
       this.allowance.take(queue.share, true)
       this.taken.push({ id, section })
       queue.members.next()
