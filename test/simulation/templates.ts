@@ -47,6 +47,15 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       XPENDING $stream $group; 3x XPENDING $stream $group |IDLE,$idle - + $many |$consumer
       XINFO GROUPS $stream; XINFO CONSUMERS $stream $group; XINFO STREAM $stream FULL`,
   },
+  fair: {
+    fill: `EVAL $xaddTenants 1 $stream $many $count & XGROUP CREATE $same g0 0 & XCFGSET $same GROUP g0 $routing`,
+    commands: `
+      8x XADD $stream * f $member level $count; 2x XSCHEDULE $stream IN $count f $member
+      3x XCFGSET $stream GROUP $group $routing; 4x XCFGSET $stream GROUP $group $fairness
+      XCFGSET $stream GROUP $group FAIRBY f $tenantLimit; 2x XTENANTS $stream $group |BY,SIZE|BY,AGE |COUNT,$count
+      8x XREADGROUP GROUP g0 $consumer COUNT $count STREAMS $stream >; XCFGSET $stream MAXLEN 0|$many|NONE
+      XDEL $stream *$id`,
+  },
   crowd: {
     fill: `EVAL $xaddMany 1 $stream $many v & EVAL $manyGroups|$manyConsumers 1 $same 70|270`,
     commands: `
@@ -167,6 +176,10 @@ export const MACROS: Readonly<Record<string, string>> = {
   firstDelivery: 'XREADGROUP,GROUP,g2,c0,COUNT,$count,STREAMS,$same,>|XCLAIM,$same,g2,c0,0,$id,FORCE',
   policy: '|KEEPREF|DELREF|ACKED',
   delivery: 'ACKWAIT,$many|ACKWAIT,NONE|MAXDELIVER,2|BACKOFF,1,50|MAXPENDING,$many|ORDERBY,f|ORDERBY,f|ORDERBY,NONE',
+  routing: 'FAIRBY,f|FAIRBY,f|FAIRBY,level|FAIRBY,NONE|PRIORITYBY,level|PRIORITYBY,NONE|$filter|FILTER,NONE',
+  filter: 'FILTER,f,3,m1,m2,$member|FILTER,level,2,1,$count',
+  fairness: 'RATE,$many,$ms|RATE,NONE|PAUSE,$idle|PAUSE,NONE|$tenantLimit|$tenantLimit',
+  tenantLimit: 'WEIGHT,$member,$count|WEIGHT,NONE|MAXPENDINGPER,$count|MAXPENDINGPER,NONE|RATEPER,$count,$ms|RATEPER,NONE',
   when: '||||NX|XX|GT|LT',
   side: 'LEFT|RIGHT',
   group: 'g0|g0|g0|g1|g2',
@@ -184,6 +197,8 @@ const MEMBER = `'m' .. i .. (i % 2 == 0 and '' or ARGV[2])`
 export const SCRIPTS: Readonly<Record<string, string>> = {
   call: 'return redis.call(unpack(ARGV))',
   xaddMany: `${repeated(`redis.call('XADD', k, '*', 'f', ARGV[2])`)}
+    return redis.call('XRANGE', k, '-', '+', 'COUNT', 9)`,
+  xaddTenants: `${repeated(`redis.call('XADD', k, '*', 'f', 'm' .. i % ARGV[2], 'level', i % 3)`)}
     return redis.call('XRANGE', k, '-', '+', 'COUNT', 9)`,
   hsetMany: repeated(`redis.call('HSET', k, 'm' .. i, ARGV[2])`),
   rpushMany: repeated(`redis.call('RPUSH', k, ${MEMBER})`),
