@@ -7,6 +7,7 @@ import { findingText } from '../../src/integrity/finding-text.js'
 import { checkFolder } from '../../src/cli/admin/folder-check.js'
 import type { ConfigValues } from '../../src/config/config-options.js'
 import type { PackedStore } from '../../src/storage/packed/packed-store.js'
+import type { StreamValue } from '../../src/types/stream/stream-api.js'
 import { randomBound } from '../support/packed-bound.js'
 import { Seeded } from '../support/seeded.js'
 import type { EventLoop } from './event-loop.js'
@@ -54,6 +55,7 @@ export class Simulation {
   #reference!: Instance
   #crashes = 0
   #lastReply = ''
+  #hasOldTimers = false
   /** Blocked, or stalled in a long reply. */
   readonly #waiting: Exchange[] = []
   /** Chances per command, drawn anew at each start. */
@@ -151,6 +153,7 @@ export class Simulation {
     const values = { ...randomConfig(rng), packedMaxBytes: this.#options.bound ?? randomBound(rng), dir: this.#dir }
     this.#subject = await this.#loop.settle(Instance.start(values, this.#loop.clock(rng.pick([5, 200, 2000]))))
     this.#cleaning = undefined
+    this.#hasOldTimers = true
     this.#packed.blockBytes = rng.pick([1300, 4000, this.#packed.blockBytes])
     // These limits change what later commands do, so the reference takes them over.
     const limits = Object.entries(values).filter(([name]) => name.startsWith('stream'))
@@ -165,8 +168,25 @@ export class Simulation {
     if (this.#waiting.length > 0) return
     this.#options.note('timers')
     this.#loop.advance(pauseMs)
+    if (this.#hasOldTimers) this.#alignIndexTimers()
     for (const { server } of [this.#subject, this.#reference]) server.timers.runDue()
     await this.#loop.turn()
+  }
+
+  /**
+   * A restart brings back timers that had fired. Whether a group indexes before or after its stream trims may change
+   * its last delivered ID and its turns, so both servers let the groups go first.
+   */
+  #alignIndexTimers(): void {
+    this.#hasOldTimers = false
+    for (const db of this.#reference.server.keyspace.databases) {
+      for (const { name, type, value } of db.keys()) {
+        if (type !== 'stream' || (value as StreamValue).policy?.hasIndexedGroups !== true) continue
+        const twin = this.#subject.server.keyspace.databases[db.index].held(name)?.value
+        const groups = [value, twin].flatMap(stream => (stream as StreamValue | undefined)?.groups() ?? [])
+        for (const { delivery } of groups) if (delivery?.isIndexed === true) delivery.record.wakeAt(0)
+      }
+    }
   }
 
   /** Background work between two commands. */
