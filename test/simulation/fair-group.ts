@@ -128,6 +128,8 @@ export class FairGroup {
   }
 
   forget(job: Job, by: 'command' | 'retention'): void {
+    // Its tenant may have no other entry in the index yet.
+    if (this.needs(job, 'possibly')) this.#shares.reset()
     this.unread.delete(job)
     const item = this.pending.get(job)
     if (item === undefined || item.isRedriven === true) return
@@ -153,10 +155,12 @@ export class FairGroup {
     }
   }
 
-  redrive(): number {
+  /** A letter stays while its entry is pending, and may while it is unread. Returns how many went. */
+  redrive(rows: readonly PendingRow[]): number {
     const before = this.letters.length
     this.letters = this.letters.filter(job => {
-      if (this.pending.has(job)) return true
+      if (this.pending.has(job) || (this.unread.has(job) && !rows.some(([id]) => parseInt(id) === job.rank)))
+        return true
       this.pending.set(job, { job, state: 'held', owner: '', deliveries: 0, atMs: 0, isRedriven: true })
       if (this.unread.has(job)) this.add(job)
       this.host.note('redriven')
@@ -242,7 +246,7 @@ export class FairGroup {
     }
     // At MAXPENDING, retries pass the entries that have no room.
     if (this.#room('surely') <= 0) this.#shares.reset()
-    else if (this.#shares.serve(queue, this.weights.get(queue.tenant) ?? 1)) this.host.note('contested turn')
+    else if (this.#shares.serve(queue, tenant => this.weights.get(tenant) ?? 1)) this.host.note('contested turn')
   }
 
   #deliver(item: Item, owner: string): void {

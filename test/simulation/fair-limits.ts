@@ -72,14 +72,17 @@ export class Shares {
   }
 
   /** Returns whether some other tenant was waiting for its turn. */
-  serve(queue: Queue, weight: number): boolean {
+  serve(queue: Queue, weightOf: (tenant: string) => number): boolean {
+    const weight = weightOf(queue.tenant)
     let isContested = false
     for (const [pair, lead] of this.#leads) {
       if (nameOf(lead.other) === nameOf(queue)) lead.turns = Math.max(lead.turns - 1 / weight, 0)
       if (nameOf(lead.one) !== nameOf(queue)) continue
       isContested = true
       lead.turns += 1 / weight
-      assert.ok(lead.turns <= 1 + ROUNDING, `shares: of ${pair}, the first is ${lead.turns} turns ahead`)
+      // A newcomer may interrupt a turn, whose rest then counts as the whole.
+      const turnsMax = 2 - 1 / weightOf(lead.other.tenant)
+      assert.ok(lead.turns <= turnsMax + ROUNDING, `shares: of ${pair}, the first is ${lead.turns} turns ahead`)
     }
     return isContested
   }

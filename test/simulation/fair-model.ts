@@ -73,7 +73,7 @@ export class FairModel implements Model {
       [12, () => this.#passSecond()],
       [4, () => this.#configure(group, this.#draw(OPTION_NAMES.filter(() => rng.chance(0.2))))],
       [1, () => this.#pause(group)],
-      [2, () => this.#client.expect(`XREDRIVE jobs ${group.name}`, group.redrive())],
+      [2, () => this.#redrive(group)],
       [1, () => this.#retain(rng.pick([0, 6, 25, Infinity]), rng.chance(0.3))],
       [1, () => this.#setId(group)],
       [1, () => this.#client.move()],
@@ -87,7 +87,7 @@ export class FairModel implements Model {
     await this.#client.expect('XRANGE jobs - +', [...this.#jobs].map(entryOf))
     await this.#checkLag()
     for (const group of this.#groups) {
-      await this.#client.expect(`XPENDING jobs ${group.name} - + 100000`, group.rows())
+      assert.deepEqual(await this.#pendingRows(group), group.rows())
       const letters = (await this.#client.call(`XRANGE dead-${group.name} - +`)) as Entries
       assert.deepEqual(
         letters.map(([, words]) => parseInt(fieldIn(words, 'dead.id') as string)).sort((a, b) => a - b),
@@ -192,13 +192,22 @@ export class FairModel implements Model {
       entries,
       ranks.map(rank => entryOf(this.#added[rank - 1])),
     )
-    const rows = (await this.#client.call(`XPENDING jobs ${group.name} - + 100000`)) as PendingRow[]
+    const rows = await this.#pendingRows(group)
     try {
       group.read(owner, count, ranks, rows)
     } catch (error) {
       console.error(`COUNT ${count} gave ${ranks.join()}; the model had come to\n${group.describe()}`)
       throw error
     }
+  }
+
+  async #pendingRows({ name }: FairGroup): Promise<PendingRow[]> {
+    return (await this.#client.call(`XPENDING jobs ${name} - + 100000`)) as PendingRow[]
+  }
+
+  async #redrive(group: FairGroup): Promise<void> {
+    const count = await this.#client.call(`XREDRIVE jobs ${group.name}`)
+    assert.equal(count, group.redrive(await this.#pendingRows(group)))
   }
 
   async #acknowledgeAll(group: FairGroup): Promise<void> {

@@ -179,7 +179,8 @@ export const MACROS: Readonly<Record<string, string>> = {
   routing: 'FAIRBY,f|FAIRBY,f|FAIRBY,level|FAIRBY,NONE|PRIORITYBY,level|PRIORITYBY,NONE|$filter|FILTER,NONE',
   filter: 'FILTER,f,3,m1,m2,$member|FILTER,level,2,1,$count',
   fairness: 'RATE,$many,$ms|RATE,NONE|PAUSE,$idle|PAUSE,NONE|$tenantLimit|$tenantLimit',
-  tenantLimit: 'WEIGHT,$member,$count|WEIGHT,NONE|MAXPENDINGPER,$count|MAXPENDINGPER,NONE|RATEPER,$count,$ms|RATEPER,NONE',
+  tenantLimit:
+    'WEIGHT,$member,$count|WEIGHT,NONE|MAXPENDINGPER,$count|MAXPENDINGPER,NONE|RATEPER,$count,$ms|RATEPER,NONE',
   when: '||||NX|XX|GT|LT',
   side: 'LEFT|RIGHT',
   group: 'g0|g0|g0|g1|g2',
