@@ -108,6 +108,19 @@ export function streamVersion(stream: StreamValue, dialect: Dialect, isDump = fa
   return dialect.activeTimes ? RDB_VERSION.ACTIVE_TIMES : RDB_VERSION.BASE
 }
 
+/** The idempotence state, and optionally the groups, on a stream that has never had an entry. Needs Redis 8.8. */
+export function writeWithoutEntries(writer: RdbWriter, stream: StreamValue, withGroups: boolean): void {
+  writer.type(LISTPACKS_5)
+  writer.needsVersion(RDB_VERSION.RELEASED)
+  writer.length(0) // nodes
+  writer.length(0) // entries
+  for (let i = 0; i < 3; i++) writer.id(ID_MIN) // last, first and greatest deleted
+  writer.length(0) // entries ever added
+  if (withGroups) writeGroups(writer, stream, RDB_VERSION.RELEASED)
+  else writer.length(0)
+  writeIdempotence(writer, stream)
+}
+
 function writeNodes(writer: RdbWriter, stream: StreamValue): void {
   let nodes = 0
   for (const node of stream.macroNodes()) if (node.live > 0) nodes++

@@ -4,7 +4,9 @@ import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { aofFile, rdbFile, text } from '../migration/handmade.js'
-import { differences, REDIS7, SAMPLE, startRedis } from '../migration/peers.js'
+import { differences, REDIS7, REDIS8, SAMPLE, startRedis } from '../migration/peers.js'
+import { words } from '../replication/harness.js'
+import { RespClient } from '../support/resp-client.js'
 import { tempDir } from '../support/temp-dir.js'
 import { needsEtcd, startCluster } from './harness.js'
 
@@ -55,6 +57,38 @@ t.test('import', { skip: needsEtcd.skip || REDIS7.skip }, async t => {
       0: /key "b" of database 0: missing/,
       1: /library "l": missing/,
     })
+  })
+
+  await t.test("a large stream keeps its IDMP window and its consumers' times", { skip: REDIS8.skip }, async t => {
+    const source = await startRedis(t, REDIS8)
+    await source.client.text('EVAL', LARGE, 0)
+    const [, , id] = await source.client.lines([
+      'DEL large-hash',
+      'XCFGSET large}stream IDMP-DURATION 86400 IDMP-MAXSIZE 500',
+      'XADD large}stream IDMP producer once * a b',
+      'XGROUP CREATE large}stream g 0',
+      'XGROUP CREATECONSUMER large}stream g unused',
+      'XREADGROUP GROUP g c COUNT 4 STREAMS large}stream >',
+      'XNACK large}stream g FAIL IDS 1 3',
+      'XDEL large}stream 2',
+      'SAVE',
+    ])
+    t.match(await run(join(source.dir, 'dump.rdb'), '--replace'), {
+      status: 0,
+      out: /no differences/,
+      err: /large key/,
+    })
+    const clients = await Promise.all(cluster.nodes.map(({ port }) => RespClient.connect(port)))
+    const found = await Promise.all(clients.map(client => client.text('EXISTS', 'large}stream')))
+    const owner = clients[found.indexOf(':1\r\n')]
+    const state = async (client: RespClient): Promise<string[] | null> =>
+      words(await client.text('XINFO', 'STREAM', 'large}stream', 'FULL', 'COUNT', 1)).match(
+        /(seen-time|active-time|idmp-\w+|.ids-\w+|pel-count|nacked-count) \S+/g,
+      )
+    const expected = await state(source.client)
+    t.ok(expected?.includes('iids-tracked 1') && expected.includes('active-time -1'))
+    t.same(await state(owner), expected)
+    t.equal(await owner.text('XADD', 'large}stream', 'IDMP', 'producer', 'once', '*', 'a', 'b'), id)
   })
 
   t.same(readdirSync(scratch), [])

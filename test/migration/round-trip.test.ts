@@ -3,10 +3,17 @@
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { Redis } from 'ioredis'
 import t from 'tap'
 import { exportTool } from '../../src/cli/admin/export.js'
 import { dumpStreamTool } from '../../src/cli/admin/stream-dump.js'
-import { loadStreamTool } from '../../src/cli/admin/stream-load.js'
+import { loadStreamTool, StreamLoad, verified } from '../../src/cli/admin/stream-load.js'
+import { streamBase } from '../../src/cli/cluster/key-copy.js'
+import { StoredKeys } from '../../src/keyspace/stored-keys.js'
+import { placesIn } from '../../src/storage/data-folder.js'
+import { Environment } from '../../src/storage/lmdb/environment.js'
+import { ReadRows } from '../../src/storage/read-rows.js'
+import type { StreamValue } from '../../src/types/stream/stream-api.js'
 import { encodeCommand } from '../support/resp-client.js'
 import { SEED, Seeded } from '../support/seeded.js'
 import { tempDir } from '../support/temp-dir.js'
@@ -112,6 +119,32 @@ function check(product: Product, seed: number): void {
 }
 
 for (const product of PRODUCTS) for (let seed = SEED; seed < SEED + ROUNDS; seed++) check(product, seed)
+
+for (let seed = SEED; seed < SEED + ROUNDS; seed++) {
+  t.test(`in parts, as cluster import copies a large stream (SEED=${seed})`, async t => {
+    const rng = new Seeded(seed)
+    const [source, target] = await Promise.all([startMillrace(t), startMillrace(t)])
+    const window = ['XADD s0 IDMP p first * a b', 'XCFGSET s0 IDMP-DURATION 86400', 'XADD s0 IDMP p i * a b']
+    const [, , id] = await source.client.lines(window)
+    await source.client.lines([...STREAMS.slice(1).flatMap(key => randomLines(rng, key, true)), 'SAVE'])
+    const dir = tempDir(t)
+    for (const key of STREAMS) await runTool(dumpStreamTool, source.dir, key, join(dir, key))
+    const store = new Environment(placesIn(source.dir).store, 'read')
+    const client = new Redis(target.port, '127.0.0.1')
+    t.teardown(() => (client.disconnect(), store.close()))
+    for (const bytesMax of [Infinity, 0]) {
+      for (const key of new StoredKeys(new ReadRows(store)).of(0)) {
+        if (key.type !== 'stream') continue
+        const [file, base] = [join(dir, key.name), streamBase(key.load() as StreamValue, bytesMax)]
+        await new StreamLoad(client, file, verified(file), Buffer.from(key.name), base).run(true, true)
+      }
+      const found = await differences(source, target, '--retries', '0')
+      const isOfStream = (line: string): boolean => /^key "s\d/.test(line) && !line.includes('entries-added is -')
+      t.same(found.filter(isOfStream), [], bytesMax === 0 ? 'groups by commands' : 'groups by RESTORE')
+      t.same(await target.client.lines(window.slice(2)), [id])
+    }
+  })
+}
 
 for (const product of PRODUCTS) {
   t.test(`what only others accept loads here and in ${product.name}`, { skip: product.skip }, async t => {

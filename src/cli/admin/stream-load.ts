@@ -1,6 +1,6 @@
 // `millrace load-stream`: a dumped stream into a running server, Millrace or Redis 7, by ordinary commands. The file is
 // verified first; the stream grows under a name of its own and takes the key when it is whole, so that nobody sees a
-// part of it. Not kept: when consumers were last seen, which no command can set.
+// part of it. Consumers' times and the idempotence state, which only RESTORE can set, are kept only with a StreamBase.
 
 import type { ChainableCommander, Redis } from 'ioredis'
 import RedisParser from 'redis-parser'
@@ -21,6 +21,7 @@ import { parsed, toolCommand } from './tool-arguments.js'
 const COMMANDS_PER_BATCH = 1000
 const IDS_PER_CLAIM = 1000
 const COUNT_MAX = String(2n ** 63n - 1n)
+const GROUP_CONTENTS: ReadonlySet<string> = new Set([SECTION.deleted, SECTION.consumer, SECTION.pending])
 
 interface Options extends ConnectionFlags {
   readonly key?: string
@@ -29,6 +30,13 @@ interface Options extends ConnectionFlags {
 }
 
 type Argument = string | number | Buffer
+
+/** A payload for RESTORE: the stream without its entries and counters. */
+export interface StreamBase {
+  readonly payload: Buffer
+  /** With their consumers and pending entries. */
+  readonly hasGroups: boolean
+}
 
 interface Heading {
   /** latin1 */
@@ -123,6 +131,7 @@ export class StreamLoad {
   readonly #heading: Heading
   readonly #target: Buffer
   readonly #key: Buffer
+  readonly #base: StreamBase | undefined
   #batch: ChainableCommander
   #queued = 0
   /** IDs that are pending and no entries: added as such for a while, ascending. */
@@ -132,13 +141,14 @@ export class StreamLoad {
   #leadingDeleted: number | undefined
   #group = ''
   #consumers: string[] = []
-  /** Of each group that knows its entries-read: what XGROUP SETID wants behind the key. */
+  /** For each group, the arguments of XGROUP SETID after the key. */
   readonly #progress: Argument[][] = []
   #pending = 0
   #hasPolicies = false
 
-  constructor(client: Redis, file: string, heading: Heading, key: Buffer) {
+  constructor(client: Redis, file: string, heading: Heading, key: Buffer, base?: StreamBase) {
     this.#client = client
+    this.#base = base
     this.#file = file
     this.#heading = heading
     this.#target = key
@@ -169,11 +179,10 @@ export class StreamLoad {
   }
 
   async #fill(): Promise<void> {
-    // A stream may be empty: only a group makes such a one.
-    this.#send('XGROUP', 'CREATE', this.#key, 'nobody', '0', 'MKSTREAM')
-    this.#send('XGROUP', 'DESTROY', this.#key, 'nobody')
+    this.#create()
     let afterEntries = false
     for (const { kind, body } of readStreamFile(this.#file)) {
+      if (this.#base?.hasGroups === true && GROUP_CONTENTS.has(kind)) continue
       if (kind === SECTION.deleted) this.#readDeleted(body)
       else if (kind === SECTION.entries) this.#entries(body)
       else if (kind === SECTION.group || kind === SECTION.end) {
@@ -189,6 +198,13 @@ export class StreamLoad {
     // Now that the stream knows how many were added: what a group says to have read is bounded by it.
     for (const progress of this.#progress) this.#send('XGROUP', 'SETID', this.#key, ...progress)
     await this.#flush()
+  }
+
+  #create(): void {
+    if (this.#base !== undefined) return this.#send('RESTORE', this.#key, 0, this.#base.payload)
+    // A stream may be empty: only a group makes such a one.
+    this.#send('XGROUP', 'CREATE', this.#key, 'nobody', '0', 'MKSTREAM')
+    this.#send('XGROUP', 'DESTROY', this.#key, 'nobody')
   }
 
   #setCounters(): void {
@@ -248,8 +264,9 @@ export class StreamLoad {
     const [name, lastDelivered, entriesRead] = [body.sizedText(), body.sizedText(), body.sizedText()]
     this.#group = name
     this.#consumers = []
-    this.#send('XGROUP', 'CREATE', this.#key, latin1(name), lastDelivered)
-    if (entriesRead !== '') this.#progress.push([latin1(name), lastDelivered, 'ENTRIESREAD', settable(entriesRead)])
+    if (this.#base?.hasGroups !== true) this.#send('XGROUP', 'CREATE', this.#key, latin1(name), lastDelivered)
+    const counter = entriesRead === '' ? [] : ['ENTRIESREAD', settable(entriesRead)]
+    this.#progress.push([latin1(name), lastDelivered, ...counter])
   }
 
   #createConsumer(body: ByteReader): void {

@@ -15,16 +15,21 @@ import { Config } from '../../config/config.js'
 import { Libraries } from '../../keyspace/libraries.js'
 import { countStoredKeys, StoredKeys } from '../../keyspace/stored-keys.js'
 import type { StoredKey } from '../../keyspace/stored-keys.js'
-import { dumpOf } from '../../rdb/dump-payload.js'
+import { dumpOf, sealed } from '../../rdb/dump-payload.js'
+import { DIALECTS } from '../../rdb/rdb-dialect.js'
 import { quotedName } from '../../rdb/rdb-loader.js'
+import { RdbWriter } from '../../rdb/rdb-writer.js'
+import { writeWithoutEntries } from '../../rdb/stream-rdb.js'
 import { placesIn } from '../../storage/data-folder.js'
 import { Environment } from '../../storage/lmdb/environment.js'
 import { ReadRows } from '../../storage/read-rows.js'
 import type { KeyValue } from '../../types/key-value.js'
+import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { Endpoint } from '../admin/endpoint.js'
 import { Progress } from '../admin/progress.js'
 import { dumpStream } from '../admin/stream-dump.js'
 import { StreamLoad, verified } from '../admin/stream-load.js'
+import type { StreamBase } from '../admin/stream-load.js'
 
 const CACHE_BYTES = 8 * 1024 * 1024
 const COMMANDS_IN_FLIGHT = 1024
@@ -79,12 +84,12 @@ class KeyCopy {
   async #copy({ name, expireAtMs }: StoredKey, value: KeyValue): Promise<void> {
     const node = this.cluster.nodeOf(name)
     const subject = `key ${quotedName(name)}`
-    const payload = smallDump(value)
+    const payload = ifSmall(() => dumpOf(value, RESTORE_BYTES_MAX, DIALECTS['8.8']))
     if (payload !== undefined) {
       return this.#send(node, ['RESTORE', name, wholeMs(expireAtMs), payload, 'REPLACE', 'ABSTTL'], subject)
     }
     this.output.err(`copying the large ${subject}\n`)
-    if (value.type === 'stream') return this.#copyStream(node, name, subject)
+    if (value.type === 'stream') return this.#copyStream(node, name, streamBase(value as StreamValue), subject)
     await this.#send(node, ['UNLINK', name], subject)
     for (const effect of exportValue(name, value, new Config().values)) {
       if (effect !== undefined && effect[0] !== NODE_LIMITS_COMMAND) await this.#send(node, effect, subject)
@@ -92,11 +97,12 @@ class KeyCopy {
     if (expireAtMs !== 0) await this.#send(node, ['PEXPIREAT', name, wholeMs(expireAtMs)], subject)
   }
 
-  async #copyStream(node: Redis, name: string, subject: string): Promise<void> {
+  async #copyStream(node: Redis, name: string, base: StreamBase, subject: string): Promise<void> {
     const file = this.streamFile
     await this.#drain()
     dumpStream(this.environment, 0, name, file, this.output)
-    await new StreamLoad(node, file, verified(file), Buffer.from(name, 'latin1')).run(true, true).catch(error => {
+    const load = new StreamLoad(node, file, verified(file), Buffer.from(name, 'latin1'), base)
+    await load.run(true, true).catch(error => {
       throw refusal(subject, error as Error)
     })
     rmSync(file)
@@ -124,9 +130,19 @@ class KeyCopy {
   }
 }
 
-function smallDump(value: KeyValue): Buffer | undefined {
+/** Commands can rebuild large groups, except for the consumers' times, but not the idempotence state. */
+export function streamBase(stream: StreamValue, bytesMax = RESTORE_BYTES_MAX): StreamBase {
+  const base = (hasGroups: boolean): StreamBase => {
+    const writer = new RdbWriter(hasGroups ? bytesMax : Infinity, DIALECTS['8.8'])
+    writeWithoutEntries(writer, stream, hasGroups)
+    return { payload: sealed(writer), hasGroups }
+  }
+  return ifSmall(() => base(true)) ?? base(false)
+}
+
+function ifSmall<T>(dump: () => T): T | undefined {
   try {
-    return dumpOf(value, RESTORE_BYTES_MAX)
+    return dump()
   } catch (error) {
     if (error instanceof ReplyError) return undefined
     throw error
