@@ -1,5 +1,6 @@
 // Real Redis and Valkey servers, the migration tools, and random data for them.
 
+import { execFileSync } from 'node:child_process'
 import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ToolRun } from '../../src/base/tool.js'
@@ -20,9 +21,15 @@ function product(name: string, target: string, binary: string | undefined, varia
   return { name, target, binary, skip: binary === undefined && `name its server in ${variable}` }
 }
 
+/** Releases before 9 read what Redis 7.2 reads. */
+function valkey(binary: string | undefined): ReturnType<typeof product> {
+  const version = binary === undefined ? '9' : /v=(\d+\.\d+)/.exec(execFileSync(binary, ['--version']).toString())![1]
+  return product(`Valkey ${version}`, parseInt(version, 10) >= 9 ? 'valkey-9' : '7.2', binary, 'VALKEY_SERVER')
+}
+
 export const REDIS7 = product('Redis 7.0', '7.0', findRedisServer(), 'REDIS_SERVER')
 export const REDIS8 = product('Redis 8.8', '8.8', process.env.REDIS8_SERVER, 'REDIS8_SERVER')
-export const VALKEY = product('Valkey 9', 'valkey-9', process.env.VALKEY_SERVER, 'VALKEY_SERVER')
+export const VALKEY = valkey(process.env.VALKEY_SERVER)
 export const PRODUCTS = [REDIS7, REDIS8, VALKEY]
 export type Product = typeof REDIS7
 

@@ -4,7 +4,7 @@ import t from 'tap'
 import { words } from '../replication/harness.js'
 import { SEED, seeded } from '../support/seeded.js'
 import type { Seeded } from '../support/seeded.js'
-import { differences, PRODUCTS, startMillrace, startRedis, VALKEY } from './peers.js'
+import { differences, PRODUCTS, startMillrace, startRedis } from './peers.js'
 
 const ROUNDS = 40 * Number(process.env.MIGRATION_ROUNDS ?? 1)
 
@@ -38,7 +38,7 @@ for (const product of PRODUCTS) {
   t.test(`as ${product.name} (SEED=${SEED})`, { skip: product.skip }, async t => {
     const [peer, millrace] = await Promise.all([startRedis(t, product), startMillrace(t)])
     const rng = seeded()
-    const lines = Array.from({ length: ROUNDS }, (_, round) => searches(rng, round, product === VALKEY)).flat()
+    const lines = Array.from({ length: ROUNDS }, (_, round) => searches(rng, round, product.target === 'valkey-9')).flat()
     const replies = await peer.client.lines(lines)
     t.same(await millrace.client.lines(lines), replies)
     t.notMatch(replies.join(''), /^-/m)
