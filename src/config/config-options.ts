@@ -238,7 +238,7 @@ const memoryOptions = {
   'repl-redis-version': option(
     oneOf('auto', '7.0', '7.2', '7.4', '8.6', '8.8', 'valkey-9'),
     'auto',
-    'What to send to Redis replicas, which do not state their version. See [Migration](migration.md).',
+    'The version of Redis replicas and other readers that do not state theirs. See [Migration](migration.md).',
   ),
   'page-cache-bytes': option(
     budgetedSize(),

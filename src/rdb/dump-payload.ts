@@ -11,9 +11,10 @@ import type { KeyValue, TypeName } from '../types/key-value.js'
 import { CRC64_BYTES, hasCrc64, isAbsentCrc64, putCrc64 } from './crc64.js'
 import { hashCodec } from './hash-rdb.js'
 import { listCodec } from './list-rdb.js'
+import { VERSION_DEPENDENT } from './listpack.js'
 import { PayloadError } from './payload-error.js'
-import { RDB_VERSION, REDIS_VERSION_MAX } from './rdb-dialect.js'
-import type { Dialect } from './rdb-dialect.js'
+import { LOSSLESS, RDB_VERSION, REDIS_VERSION_MAX } from './rdb-dialect.js'
+import type { BackLengths, Dialect } from './rdb-dialect.js'
 import { RdbReader } from './rdb-reader.js'
 import type { ReadLimits } from './rdb-reader.js'
 import { RdbWriter } from './rdb-writer.js'
@@ -37,6 +38,18 @@ export function dumpOf(value: KeyValue, bytesMax: number, dialect?: Dialect): Bu
   const writer = new RdbWriter(bytesMax, dialect)
   writeValue(writer, value)
   return sealed(writer)
+}
+
+/**
+ * @param reader called only for the rare value whose encoding depends on the reader, if the dialect does not settle it
+ * @throws ReplyError as dumpOf()
+ */
+export function dumpFor(value: KeyValue, bytesMax: number, reader: () => BackLengths, dialect = LOSSLESS): Buffer {
+  const writer = new RdbWriter(bytesMax, dialect)
+  let dependsOnReader = false
+  writer.onLoss = what => void (dependsOnReader ||= what === VERSION_DEPENDENT)
+  writeValue(writer, value)
+  return dependsOnReader ? dumpOf(value, bytesMax, { ...dialect, ...reader() }) : sealed(writer)
 }
 
 /** @throws ReplyError as dumpOf() */

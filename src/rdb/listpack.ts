@@ -166,7 +166,8 @@ const back = Buffer.alloc(BACK_BYTES_MAX)
 
 /**
  * Before Redis 8.8 and Valkey 9.1, the back length of these sizes is padded with a zero byte. Each server reads only
- * its own form, whatever the RDB version.
+ * its own form, whatever the RDB version: it loads the other one, and crashes when the element is read. No encoding
+ * suits both, since such a string has only one header and the byte that pads it would end the listpack.
  */
 function isBoundarySize(size: number): boolean {
   return size === 16383 || size === 2097151 || size === 268435455

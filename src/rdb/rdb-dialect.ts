@@ -51,5 +51,22 @@ export type DialectName = keyof typeof DIALECTS
 /** Each value in the oldest form that holds its data. A consumer's active time is not worth a newer one. */
 export const LOSSLESS: Dialect = { ...redisDialect(REDIS_VERSION_MAX), activeTimes: false, shortBackLengths: undefined }
 
+export type BackLengths = Pick<Dialect, 'shortBackLengths' | 'marksBackLengths'>
+
+/** For a reader that has not stated its version. Without a name it is Redis 8.8, and others refuse what they get. */
+export function backLengthsFor(name: DialectName | 'auto'): BackLengths {
+  if (name === 'auto') return { shortBackLengths: true, marksBackLengths: true }
+  return { shortBackLengths: DIALECTS[name].shortBackLengths }
+}
+
+/** @param info the reply to INFO server. Returns undefined if it has no version. */
+export function backLengthsOfServer(info: string): BackLengths | undefined {
+  const valkey = /^valkey_version:(\d+)\.(\d+)\./m.exec(info)
+  const version = valkey ?? /^redis_version:(\d+)\.(\d+)\./m.exec(info)
+  if (version === null) return undefined
+  const [major, minor] = valkey === null ? [8, 8] : [9, 1]
+  return { shortBackLengths: (Number(version[1]) - major || Number(version[2]) - minor) >= 0 }
+}
+
 /** Owns the released entries of a group where XNACK is unknown. XPENDING shows the same name for both. */
 export const RELEASED_OWNER = ''

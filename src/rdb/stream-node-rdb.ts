@@ -100,6 +100,14 @@ export function writeNode(listpack: ListpackWriter, stream: StreamValue, node: M
 
 /** Whether a field or value has an encoding that depends on the reader. */
 export function hasBoundaryElement(stream: StreamValue): boolean {
+  // A node keeps the fields of its first entry even after that is deleted.
+  for (const { live, masterFields } of stream.macroNodes()) {
+    if (live === 0 || !masterFields) continue
+    for (const cursor = new WireCursor(Buffer.from(masterFields, 'latin1'), 0); cursor.at < masterFields.length;) {
+      cursor.bulk()
+      if (isBoundaryLength(cursor.to - cursor.from)) return true
+    }
+  }
   for (const slice of stream.range(ID_MIN, ID_MAX, Infinity)) {
     const cursor = new WireCursor(slice.bytes, slice.from)
     for (let i = 0; i < slice.entries; i++) {

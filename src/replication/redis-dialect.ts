@@ -1,6 +1,6 @@
 // Infers what a Redis or Valkey replica understands from its handshake. Only Valkey states its version.
 
-import { DIALECTS, LOSSLESS, RDB_VERSION } from '../rdb/rdb-dialect.js'
+import { backLengthsFor, DIALECTS, LOSSLESS, RDB_VERSION } from '../rdb/rdb-dialect.js'
 import type { Dialect, DialectName } from '../rdb/rdb-dialect.js'
 
 export interface Handshake {
@@ -9,7 +9,7 @@ export interface Handshake {
 }
 
 /** Up to 8.4, Redis would discard a transaction that has one of the newer commands. */
-const ANY_REDIS_8: Dialect = { ...DIALECTS['7.4'], shortBackLengths: true, marksBackLengths: true }
+const ANY_REDIS_8: Dialect = { ...DIALECTS['7.4'], ...backLengthsFor('auto') }
 
 export function dialectOf({ capabilities, version }: Handshake, configured: DialectName | 'auto'): Dialect {
   if (version?.startsWith('9.0.')) return { ...DIALECTS['valkey-9'], shortBackLengths: false }
@@ -17,11 +17,13 @@ export function dialectOf({ capabilities, version }: Handshake, configured: Dial
   if (configured !== 'auto') return DIALECTS[configured]
   if (capabilities.has('rdb-channel-repl')) return ANY_REDIS_8
   // Without psync2 it is a tool, such as redis-cli --rdb.
-  return capabilities.has('psync2') ? DIALECTS['7.0'] : LOSSLESS
+  return capabilities.has('psync2') ? DIALECTS['7.0'] : { ...LOSSLESS, ...backLengthsFor('auto') }
 }
 
 /** For a command stream that both must understand. */
 export function commonDialect(a: Dialect, b: Dialect): Dialect {
+  // A mark does not do here: a replica that refuses a command carries on without it.
+  const agree = a.shortBackLengths === b.shortBackLengths && a.marksBackLengths !== true && b.marksBackLengths !== true
   return {
     version: Math.min(redisVersion(a), redisVersion(b)),
     activeTimes: a.activeTimes && b.activeTimes,
@@ -29,8 +31,7 @@ export function commonDialect(a: Dialect, b: Dialect): Dialect {
     idempotence: a.idempotence && b.idempotence,
     releasedEntries: a.releasedEntries && b.releasedEntries,
     serverApi: a.serverApi && b.serverApi,
-    shortBackLengths: a.shortBackLengths && b.shortBackLengths,
-    marksBackLengths: a.marksBackLengths ?? b.marksBackLengths,
+    shortBackLengths: agree ? a.shortBackLengths : undefined,
   }
 }
 

@@ -59,7 +59,7 @@ export function encodeSnapshot(
 /** Turns effects into commands that every replica of one command stream understands. */
 export class Translator {
   readonly #parts: ReplicationParts
-  #dialect: Dialect = DIALECTS['8.8']
+  #dialect: Dialect | undefined
 
   constructor(parts: ReplicationParts) {
     this.#parts = parts
@@ -67,11 +67,12 @@ export class Translator {
 
   addReplica(replica: Handshake): void {
     if (replica.snapshotOnly) return
-    this.#dialect = commonDialect(this.#dialect, dialectOf(replica, this.#parts.config.values.replRedisVersion))
+    const dialect = dialectOf(replica, this.#parts.config.values.replRedisVersion)
+    this.#dialect = commonDialect(this.#dialect ?? { ...dialect, serverApi: false }, dialect)
   }
 
   /** `effect.buffer` holds exactly the effect, and may be returned. */
   translate(database: number, effect: Request, nowMs: number): Iterable<Buffer> {
-    return toRedis(effect, this.#parts.executor.keyspace.database(database), nowMs, this.#dialect)
+    return toRedis(effect, this.#parts.executor.keyspace.database(database), nowMs, this.#dialect ?? DIALECTS['8.8'])
   }
 }

@@ -8,7 +8,7 @@ import { outcomeAsCommands } from '../commands/stream/stream-outcomes.js'
 import { isPolicyEffect } from '../commands/stream/stream-policy.js'
 import { UPSTREAM_COMMAND } from '../commands/table/replication.js'
 import type { Database } from '../keyspace/keyspace.js'
-import { dumpOf, lacksChecksum, versionOf } from '../rdb/dump-payload.js'
+import { dumpFor, lacksChecksum, versionOf } from '../rdb/dump-payload.js'
 import { decodeLibraries, encodeLibraries } from '../rdb/libraries-payload.js'
 import { withServerAlias } from '../rdb/portable-library.js'
 import type { Dialect } from '../rdb/rdb-dialect.js'
@@ -19,6 +19,10 @@ import { argumentsOf, encodeCommand, keywordAt, streamOf } from './command-parts
 import type { Command, Effect } from './command-parts.js'
 import { conditionalSet, deleteFields, expireFields, persistFields, setFields, setStrings } from './relayed-to-redis.js'
 import { addOrTrim, deletion, delivery, release } from './stream-to-redis.js'
+
+const RDB_STRING = 0
+/** LZF shrinks 264 bytes to 3 at best, so a shorter payload holds no element of 16,378 bytes. */
+const BOUNDARY_PAYLOAD_BYTES_MIN = 186
 
 /** Returns undefined for an effect that needs no change. */
 type Translation = (effect: Effect) => Command[] | undefined
@@ -69,6 +73,10 @@ function needsFullSync(): never {
   throw new Error('a stream is being imported from another shard')
 }
 
+function unknownEncoding(): never {
+  throw new Error("a stream element's encoding depends on the replica's version")
+}
+
 function aggregate(effect: Effect): Command[] | undefined {
   for (let i = 4; i < effect.request.argc; i++) if (effect.request.is(i, 'COUNT')) return byValue(effect, 1)
   return undefined
@@ -76,7 +84,10 @@ function aggregate(effect: Effect): Command[] | undefined {
 
 function restore(effect: Effect): Command[] | undefined {
   const payload = effect.request.bytes(3)
-  return versionOf(payload) <= effect.dialect.version && !lacksChecksum(payload) ? undefined : byValue(effect, 1)
+  // A listpack may have a back length that would crash the replica; see isBoundarySize in listpack.ts.
+  const isPortable = payload[0] === RDB_STRING || payload.length < BOUNDARY_PAYLOAD_BYTES_MIN
+  const isReadable = versionOf(payload) <= effect.dialect.version && !lacksChecksum(payload)
+  return isPortable && isReadable ? undefined : byValue(effect, 1)
 }
 
 /** Most servers refuse a last ID below their greatest deleted one, so that is lowered first. */
@@ -96,7 +107,7 @@ function byValue({ request, db, dialect }: Effect, keyAt: number): Command[] {
   if (entry === undefined) return [['DEL', key]]
   const { value } = entry
   // Redis and Valkey share the commands for field expiry, but not its encoding.
-  const payload = dumpOf(value, Infinity, { ...dialect, fieldExpiry: false })
+  const payload = dumpFor(value, Infinity, unknownEncoding, { ...dialect, fieldExpiry: false })
   const commands: Command[] = [['RESTORE', key, wholeMs(entry.expireAtMs), payload, 'REPLACE', 'ABSTTL']]
   if (value instanceof HashValue && dialect.fieldExpiry && value.soonestExpiryMs !== 0) {
     value.each(field => {

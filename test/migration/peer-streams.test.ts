@@ -13,7 +13,7 @@ import { RespClient } from '../support/resp-client.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import type { Teardown } from '../support/temp-dir.js'
-import { differences, payloadOf, PRODUCTS, REDIS7, startRedis } from './peers.js'
+import { differences, payloadOf, PRODUCTS, REDIS7, REDIS8, startRedis } from './peers.js'
 
 const EAGER = ['--repl-diskless-sync-delay', '0']
 const RENAMES = '--rename-command LPUSH push --rename-command DEL drop'.split(' ')
@@ -89,6 +89,34 @@ for (const product of PRODUCTS) {
   })
 }
 
+t.test('a RESTORE reaches each replica in its own form', { skip: REDIS7.skip || REDIS8.skip }, async t => {
+  const [primary, origin, recent, old] = await Promise.all([
+    startProcess(t),
+    startRedis(t, REDIS7),
+    startRedis(t, REDIS8),
+    startRedis(t, REDIS7),
+  ])
+  const long = 'x'.repeat(16_378)
+  await origin.client.lines(['CONFIG SET hash-max-listpack-value 20000', `HSET h a ${long}`, `XADD s 1 a ${long}`])
+  const restore = async (prefix: string): Promise<void> => {
+    for (const key of ['h', 's']) {
+      await primary.client.text('RESTORE', prefix + key, 0, payloadOf(await origin.client.command('DUMP', key)))
+    }
+  }
+  await primary.client.text('CONFIG', 'SET', 'repl-redis-version', '8.8')
+  await follow(recent, primary)
+  await restore('alone:')
+  await settle(primary, recent)
+  t.same([await differences(primary, recent), (await info(primary.client)).sync_full], [[], '1'])
+  await primary.client.text('CONFIG', 'SET', 'repl-redis-version', 'auto')
+  await follow(old, primary)
+  await restore('mixed:')
+  for (const replica of [recent, old]) {
+    await settle(primary, replica)
+    t.same(await differences(primary, replica), [])
+  }
+})
+
 t.test('a Redis 8 that does not state its version gets no command of 8.6', async t => {
   const { server, connect } = await startInProcess(t, tempDir(t))
   await (await connect()).text('XADD', 's', 'IDMP', 'p', 'i', '*', 'a', '1')
@@ -101,20 +129,29 @@ t.test('a Redis 8 that does not state its version gets no command of 8.6', async
   t.same(sent('8.8'), ['XADD s 1-0 a 1', 'XIDMPRECORD s p i 1-0'])
 })
 
-t.test('its snapshot has the version of 8.8 only if an older one would misread it', async t => {
-  const node = await startNode(t)
-  const dialect = dialectOf({ capabilities: new Set(['psync2', 'rdb-channel-repl']) }, 'auto')
-  const versionAfter = async (...commands: string[]): Promise<number> => {
-    await node.say(...commands, 'SAVE')
-    const store = new Environment(placesIn(node.dir).store, 'read')
-    const { version } = exportRdb(store, { dialect, write: () => undefined, onLoss: () => undefined })
-    await store.close()
-    return version
-  }
-  const long = 'x'.repeat(16_378)
-  t.equal(await versionAfter('HSETEX h EX 9999 FIELDS 1 a 1', `RPUSH l ${long}`, `XADD s IDMP p i * a y${long}`), 12)
-  t.equal(await versionAfter('SELECT 1', `XADD s * a ${long}`), 14)
-})
+for (const [reader, capabilities] of Object.entries({ 'Redis 8': ['psync2', 'rdb-channel-repl'], 'a tool': ['eof'] })) {
+  t.test(`the snapshot for ${reader} has the version of 8.8 only if an older one would misread it`, async t => {
+    const node = await startNode(t)
+    const dialect = dialectOf({ capabilities: new Set(capabilities) }, 'auto')
+    const versionAfter = async (...commands: string[]): Promise<number> => {
+      await node.say(...commands, 'SAVE')
+      const store = new Environment(placesIn(node.dir).store, 'read')
+      const { version } = exportRdb(store, { dialect, write: () => undefined, onLoss: () => undefined })
+      await store.close()
+      return version
+    }
+    const long = 'x'.repeat(16_378)
+    t.equal(
+      await versionAfter(
+        'HSETEX h EX 9999 FIELDS 1 a 1',
+        `RPUSH l ${long}`,
+        `XADD s ${reader === 'a tool' ? '' : 'IDMP p i'} * a y${long}`,
+      ),
+      12,
+    )
+    t.equal(await versionAfter('SELECT 1', `XADD s * a ${long}`), 14)
+  })
+}
 
 t.test("scripts find the API under Valkey's name too", async t => {
   const { client } = await startNode(t)

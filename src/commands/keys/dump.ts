@@ -3,8 +3,10 @@
 // keyspace changes, so that a bad one leaves no trace.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
-import { dumpOf, isIntact, valueOf } from '../../rdb/dump-payload.js'
+import { dumpFor, isIntact, valueOf } from '../../rdb/dump-payload.js'
 import { PayloadError } from '../../rdb/payload-error.js'
+import { backLengthsFor } from '../../rdb/rdb-dialect.js'
+import type { BackLengths } from '../../rdb/rdb-dialect.js'
 import type { KeyValue } from '../../types/key-value.js'
 import type { Args } from '../table/args.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
@@ -43,7 +45,8 @@ const dump = defineCommand({
   run(ctx, key) {
     const entry = ctx.db.find(key)
     if (entry === undefined) return ctx.reply.nullBulk()
-    ctx.reply.bulk(dumpOf(entry.value, ctx.settings.protoMaxBulkLen))
+    const reader = (): BackLengths => backLengthsFor(ctx.server.config.values.replRedisVersion)
+    ctx.reply.bulk(dumpFor(entry.value, ctx.settings.protoMaxBulkLen, reader))
   },
 })
 

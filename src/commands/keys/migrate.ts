@@ -5,7 +5,9 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { WorkingMemory } from '../../base/working-memory.js'
 import { requestOf } from '../../resp/request.js'
 import type { Request } from '../../resp/request.js'
-import { dumpOf } from '../../rdb/dump-payload.js'
+import { dumpFor } from '../../rdb/dump-payload.js'
+import { backLengthsFor, backLengthsOfServer } from '../../rdb/rdb-dialect.js'
+import type { BackLengths } from '../../rdb/rdb-dialect.js'
 import { entriesLeftOut } from '../../rdb/stream-rdb.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
@@ -18,6 +20,8 @@ const KEY_AT = 3
 const OPTIONS_FROM = 6
 const TIMEOUT_MS_DEFAULT = 1000
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
+/** More than INFO server has, so that the reply ends when the other server closes the connection. */
+const INFO_LINES_MAX = 200
 const NEEDS_EMPTY_KEY = 'ERR When using MIGRATE KEYS option, the key argument must be set to the empty string'
 const FAILURES: Record<NonNullable<ExchangeResult['failed']>, string> = {
   connecting: 'IOERR error or timeout connecting to the client',
@@ -101,7 +105,23 @@ interface Leaving {
   readonly command: Buffer
 }
 
-function leavingKeys(ctx: CommandContext, { keys, replace, copy }: MigrateOptions): Leaving[] {
+function login({ auth }: MigrateOptions): Buffer[] {
+  return auth.length > 0 ? [requestOf(['AUTH', ...auth]).buffer] : []
+}
+
+/** Asks the other server for its version. If it does not tell, it gets what DUMP gives. */
+function backLengthsOfTarget({ server }: CommandContext, options: MigrateOptions): BackLengths {
+  const request = Buffer.concat([...login(options), requestOf(['INFO', 'server']).buffer, requestOf(['QUIT']).buffer])
+  const { reply } = server.exchange(options.host, options.port, options.timeoutMs, request, INFO_LINES_MAX)
+  // Valkey's own version follows the Redis version that it claims, so half a reply would mislead.
+  const stated = reply.includes('\r\n+OK\r\n') ? backLengthsOfServer(reply.toString('latin1')) : undefined
+  return stated ?? backLengthsFor(server.config.values.replRedisVersion)
+}
+
+function leavingKeys(ctx: CommandContext, options: MigrateOptions): Leaving[] {
+  const { keys, replace, copy } = options
+  let backLengths: BackLengths | undefined
+  const reader = (): BackLengths => (backLengths ??= backLengthsOfTarget(ctx, options))
   const leaving: Leaving[] = []
   const budget = new WorkingMemory()
   for (const key of keys) {
@@ -110,11 +130,11 @@ function leavingKeys(ctx: CommandContext, { keys, replace, copy }: MigrateOption
     const lost = !copy && entry.type === 'stream' ? entriesLeftOut(entry.value as StreamValue).at(0) : undefined
     if (lost !== undefined) throw new ReplyError(`ERR MIGRATE would lose ${lost}: use COPY, or millrace dump-stream`)
     const ttlMs = entry.expireAtMs === 0 ? 0 : Math.max(1, entry.expireAtMs - ctx.nowMs)
-    const payload = dumpOf(entry.value, ctx.server.config.values.protoMaxBulkLen)
+    const payload = dumpFor(entry.value, ctx.server.config.values.protoMaxBulkLen, reader)
     // Each payload is held twice: alone, and in the joined request.
     budget.charge(2 * (payload.length + key.length))
-    const options = replace ? ['REPLACE'] : []
-    leaving.push({ key, command: requestOf(['RESTORE', key, ttlMs, payload, ...options]).buffer })
+    const flags = replace ? ['REPLACE'] : []
+    leaving.push({ key, command: requestOf(['RESTORE', key, ttlMs, payload, ...flags]).buffer })
   }
   return leaving
 }
@@ -129,9 +149,7 @@ function linesOf(reply: Buffer): string[] {
 function runMigrate(ctx: CommandContext, options: MigrateOptions): void {
   const leaving = leavingKeys(ctx, options)
   if (leaving.length === 0) return ctx.reply.status('NOKEY')
-  const before: Buffer[] = []
-  if (options.auth.length > 0) before.push(requestOf(['AUTH', ...options.auth]).buffer)
-  before.push(requestOf(['SELECT', options.database]).buffer)
+  const before = [...login(options), requestOf(['SELECT', options.database]).buffer]
   const request = Buffer.concat([...before, ...leaving.map(({ command }) => command)])
   const { host, port, timeoutMs } = options
   const { failed, reply } = ctx.server.exchange(host, port, timeoutMs, request, before.length + leaving.length)
