@@ -77,8 +77,9 @@ function protocolOptions(values: ConfigValues): SecureContextOptions & { secureO
   // Node takes both lists as one, and tells the suites of TLS 1.3 by their prefix.
   const isSuite = (name: string): boolean => name.startsWith('TLS_')
   const defaults = DEFAULT_CIPHERS.split(':')
-  const suites = values.tlsCiphersuites === '' ? defaults.filter(isSuite) : values.tlsCiphersuites.split(':')
-  if (!suites.every(isSuite)) throw new UsageError('tls-ciphersuites: the name of a TLS 1.3 suite begins with TLS_')
+  // As in Redis, each directive passes over the other's names, so that one list can serve both.
+  const suites = (values.tlsCiphersuites === '' ? defaults : values.tlsCiphersuites.split(':')).filter(isSuite)
+  if (suites.length === 0) throw new UsageError('tls-ciphersuites: the name of a TLS 1.3 suite begins with TLS_')
   const ciphers = (values.tlsCiphers === '' ? defaults : values.tlsCiphers.split(':')).filter(name => !isSuite(name))
   if (ciphers.length === 0) throw new UsageError('tls-ciphers: TLS 1.3 suites belong in tls-ciphersuites')
   const minVersion = VERSIONS.find(version => wanted.includes(version))![0]

@@ -113,6 +113,14 @@ t.test('TLS', NEEDS_OPENSSL, async t => {
     t.equal((await probe({ ciphers: `${b}:${a}` })).cipher, a)
   })
 
+  t.test('one list serves both cipher directives', async t => {
+    const [suite, cipher] = ['TLS_AES_128_GCM_SHA256', 'ECDHE-ECDSA-AES128-GCM-SHA256']
+    const list = `${suite}:${cipher}`
+    await set('tls-protocols', 'TLSv1.2 TLSv1.3', 'tls-ciphers', list, 'tls-ciphersuites', list)
+    t.same([(await probe()).cipher, (await probe(TLS12)).cipher], [suite, cipher])
+    t.match(await set('tls-ciphersuites', cipher), /Unable to update TLS configuration/)
+  })
+
   t.test('sessions resume by ticket and by ID, unless caching is off or the CA changed', async t => {
     const byId = { ...TLS12, secureOptions: constants.SSL_OP_NO_TICKET }
     for (const caching of ['no', 'yes']) {
