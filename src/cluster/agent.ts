@@ -311,6 +311,7 @@ export class ClusterAgent implements LocalNode {
     const { shard } = this
     // This is the fence: from here on, the node answers no round of an earlier epoch.
     const linkEnded = replication.assign(primary)
+    if (shard?.primary !== this.id) replication.endWaits()
     if (this.topology === NO_TOPOLOGY) return new Pending(this.#values, this.#assignment)
     if (shard === undefined) return SPARE
     if (this.#halt !== undefined) return new Pending(this.#values, printable(this.#halt))

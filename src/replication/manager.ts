@@ -140,6 +140,11 @@ export class ReplicationManager implements Replication, DatasetObserver {
     return ended
   }
 
+  /** A node that is no longer the primary has no replicas to wait for. */
+  endWaits(): void {
+    for (const session of this.#waits.sessions) this.#parts.executor.runner.waits.unblock(session, 'error', DEMOTED)
+  }
+
   // --- what commands see
 
   get isReplica(): boolean {

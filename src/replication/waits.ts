@@ -54,6 +54,11 @@ export class Waits {
     }
   }
 
+  /** The clients that are still waiting. */
+  get sessions(): ClientSession[] {
+    return [...this.#waiting].filter(([session, { wait }]) => session.waiter?.wait === wait).map(([session]) => session)
+  }
+
   /** Once a second: a replica that has connected since was not asked. */
   tick(): void {
     this.check()

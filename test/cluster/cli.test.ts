@@ -14,6 +14,7 @@ import { Gateway } from '../../src/cluster/etcd/gateway.js'
 import { makeCertificates, NEEDS_OPENSSL } from '../net/tls/fixture.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
+import { NodeClient } from './client.js'
 import { ClusterNode, needsEtcd, runCli, startCluster, startEtcd, until } from './harness.js'
 import { reservePort } from './network.js'
 
@@ -89,7 +90,12 @@ t.test('one shard', needsEtcd, async t => {
   })
 
   await t.test('failover takes the replica or the primary', async t => {
+    const waiter = new NodeClient(a.port)
+    await waiter.call('XTRIM', 's', 'MAXLEN', 100)
+    const waiting = waiter.call('WAIT', 5, 0).catch(String)
+    await until('the client waits', async () => (await a.info()).blocked_clients === '1')
     t.match(await cluster.cli('failover', b.address), { status: 0, out: `${b.address} is the primary` })
+    t.match(await waiting, /UNBLOCKED/)
     t.equal(await b.call('XADD', 's', '1-*', 'f', 'v'), '1-2')
     await cluster.healthy()
     t.match(await cluster.cli('failover', b.address), { status: 0, out: `${a.address} is the primary` })
