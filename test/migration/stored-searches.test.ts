@@ -38,7 +38,9 @@ for (const product of PRODUCTS) {
   t.test(`as ${product.name} (SEED=${SEED})`, { skip: product.skip }, async t => {
     const [peer, millrace] = await Promise.all([startRedis(t, product), startMillrace(t)])
     const rng = seeded()
-    const lines = Array.from({ length: ROUNDS }, (_, round) => searches(rng, round, product.target === 'valkey-9')).flat()
+    const lines = Array.from({ length: ROUNDS }, (_, round) =>
+      searches(rng, round, product.target === 'valkey-9'),
+    ).flat()
     const replies = await peer.client.lines(lines)
     t.same(await millrace.client.lines(lines), replies)
     t.notMatch(replies.join(''), /^-/m)

@@ -70,6 +70,7 @@ export class SlotWriter {
       const frame = this.#frames.next()
       if (frame === undefined) return false
       this.#admit(frame.effect)
+      if (frame.effect.is(0, 'FUNCTION')) this.#deleteStaleLibraries(frame.nowMs, frame.effect)
       this.#write(frame.nowMs, frame.effect)
       return true
     })
@@ -116,6 +117,16 @@ export class SlotWriter {
     }
     const refusal = newKeyRefusal(keyspace, 0, row, effect)
     if (refusal !== undefined) throw new Error(refusal)
+  }
+
+  /** A shard without slots misses clients' FUNCTION commands, so its libraries yield to those of the source. */
+  #deleteStaleLibraries(nowMs: number, load: Request): void {
+    const { executor, log } = this.#parts
+    const code = Buffer.from(load.bytes(load.argc - 1))
+    for (const name of executor.server.scripts.conflictingLibraries(executor.keyspace.libraries, code)) {
+      log.notice(`Deleting the function library ${name}: a library that comes with the slots has one of its functions`)
+      this.#write(nowMs, requestOf(['FUNCTION', 'DELETE', name]))
+    }
   }
 
   #write(nowMs: number, effect: Request): void {

@@ -62,6 +62,9 @@ t.test('resharding', needsEtcd, async t => {
     await add()
     await cli('add', second.address)
     await cli('add', '--shard', second.address, third.address)
+    const library = (name: string, fn: string) => `#!lua name=${name}\nredis.register_function('${fn}', function() end)`
+    await until('the shard takes writes', () => second.call('FUNCTION', 'LOAD', 'REPLACE', library('stale', 'LENGTH')))
+    await until('it has both', () => second.call('FUNCTION', 'LOAD', 'REPLACE', library('unrelated', 'other')))
     t.match(await cli('rebalance', '--dry-run'), /Would move 8192 slots/)
     const blocked = new NodeClient(first.port).call('XREAD', 'BLOCK', 0, 'STREAMS', `{${KEY}}idle`, '$').catch(String)
     await until('the reader waits', async () => (await first.info()).blocked_clients === '1')
@@ -72,6 +75,10 @@ t.test('resharding', needsEtcd, async t => {
     t.match(await blocked, `MOVED ${SLOT} ${second.address}`)
     t.same(await stored(), ids)
     t.equal(await c.call(KEY, 'FCALL', 'length', 1, KEY), ids.length)
+    for (const node of [second, third]) {
+      const names = (await node.call<string[][]>('FUNCTION', 'LIST')).map(([, name]) => name)
+      t.same(names.sort(), ['lib', 'unrelated'], 'only the library in the way is deleted')
+    }
     t.ok(await isEmpty(first))
   })
 
