@@ -38,9 +38,10 @@ for (const [source, target] of [
     }
     await compare('the full sync')
     await primary.client.lines(NEWER_COMMANDS)
-    if (target === REDIS7) await primary.client.lines(['HPERSIST h FIELDS 2 b c'])
+    const lacksFieldExpiry = target.target !== 'valkey-9'
+    if (lacksFieldExpiry) await primary.client.lines(['HPERSIST h FIELDS 3 b c e'])
     await compare('newer commands')
-    const unsupported = target === REDIS7 ? /\bH(P?EXPIRE|[GS]ETEX)/ : /XNACK/
+    const unsupported = lacksFieldExpiry ? /XNACK|\bH(P?EXPIRE|[GS]ETEX)/ : /XNACK/
     await randomCommands(primary, seeded(), [...NOT_PROPAGATED, unsupported])
     await compare('random commands')
     t.equal((await info(await RespClient.connect(relay.port))).sync_full, '1')
