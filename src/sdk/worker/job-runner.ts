@@ -352,6 +352,11 @@ export class JobRunner {
     const { job } = held
     const reason = why.slice(0, REASON_LENGTH_MAX)
     try {
+      // The authority knows no owners: it would record as dead a job that another worker is running.
+      if (!(await group.mayGiveUp(job.entryId))) {
+        this.#release(held)
+        return this.#tellLost(job)
+      }
       await this.#bounded(settings.authority.markDead?.(job.id, reason))
       await this.#unregister(job)
       const letterId = await group.deadLetter(settings.deadLetters, {

@@ -161,6 +161,12 @@ export class StreamGroup {
     return { lost: lost.map(String), gone: gone.map(String) }
   }
 
+  /** Whether `deadLetter` would take the entry. If so its idle time restarts, so that this stays true for a while. */
+  async mayGiveUp(id: string): Promise<boolean> {
+    const [lost] = (await this.#run('heartbeat', [this.stream], [this.group, this.consumer, id])) as Buffer[][]
+    return lost.length === 0
+  }
+
   #renew(ids: readonly string[], counts: boolean): Promise<unknown[]> {
     const args = [this.group, this.consumer, Number(counts), ...ids]
     return this.#run('policy-renew', [this.stream], args) as Promise<unknown[]>
