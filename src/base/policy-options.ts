@@ -40,6 +40,10 @@ export interface GroupOptions {
   pauseMs: number | null
 }
 
+/** Why entries that could be delivered wait: the keyword of an option, in lower case. */
+export type GroupLimit = 'pause' | 'rate' | 'maxpending' | TenantLimit
+export type TenantLimit = 'maxpendingper' | 'rateper'
+
 export type OptionKind = 'count' | 'duration' | 'name' | 'choice' | 'range' | 'rate' | 'filter' | 'weights'
 
 export interface PolicyOption {

@@ -4,7 +4,7 @@ import { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
 import * as delivery from '../../src/sdk/delivery/index.js'
-import { listDeadLetters, MemoryAuthority, Worker } from '../../src/sdk/worker/index.js'
+import { listDeadLetters, MemoryAuthority, PermanentFailure, Worker } from '../../src/sdk/worker/index.js'
 import type { Job, WorkerOptions } from '../../src/sdk/worker/index.js'
 import { findRedisServer, startRedisServer } from '../support/redis-server.js'
 import { groupRig } from './group-rig.js'
@@ -77,6 +77,72 @@ for (const options of [
   })
 }
 
+for (const options of [
+  { protocol: 2 },
+  { keyPrefix: 'app:', protocol: 3, replyMapping: 'resp3', stringNumbers: true },
+]) {
+  t.test(`scheduling options and tenants, with ${JSON.stringify(options)}`, async t => {
+    const { port, pass } = await groupRig(t, '', '')
+    const redis = connect(t, port, options)
+    await redis.xgroup('CREATE', 'q', 'g', 0, 'MKSTREAM')
+    t.strictSame(await delivery.listTenants(redis, 'q', 'g'), [])
+    const policy = {
+      fairBy: 'tenant',
+      weights: { größe: 3, 7: 2 },
+      priorityBy: 'level',
+      maxPendingPer: 1,
+      rate: { count: 100, periodMs: 1000 },
+      ratePer: { count: 10, periodMs: 500 },
+      filter: { field: 'type', values: ['1', 'none'] },
+      pauseMs: 5000,
+    }
+    await delivery.setGroupPolicy(redis, 'q', 'g', policy)
+    await redis.xadd('q', '1-0', 'type', 1)
+    for (const id of ['2-0', '3-0', '4-0']) await redis.xadd('q', id, 'type', 1, 'tenant', 'größe')
+    await redis.xadd('q', '5-0', 'type', 2)
+    pass(1000)
+    const status = await delivery.getGroupPolicy(redis, 'q', 'g')
+    t.hasStrict(status, { ...policy, pauseMs: 4000, limitedBy: 'pause', weightedTenants: 2 })
+    t.hasStrict(status, { filtered: 1, tenants: 2, indexed: 4, unindexed: 0, tenantsAtRateper: 0 })
+    t.strictSame(await delivery.listTenants(redis, 'q', 'g', { by: 'age', count: 1 }), [
+      { value: null, waiting: 1, inFlight: 0, weight: 1, oldestId: '1-0', limitedBy: null },
+    ])
+
+    await delivery.setGroupPolicy(redis, 'q', 'g', { pauseMs: null, weights: { 7: null } })
+    await redis.xreadgroup('GROUP', 'g', 'ann', 'STREAMS', 'q', '>')
+    t.strictSame(await delivery.listTenants(redis, 'q', 'g', { count: 1 }), [
+      { value: 'größe', waiting: 2, inFlight: 1, weight: 3, oldestId: '3-0', limitedBy: 'maxpendingper' },
+    ])
+    const limited = await delivery.getGroupPolicy(redis, 'q', 'g')
+    t.hasStrict(limited, { limitedBy: 'maxpendingper', tenantsAtMaxpendingper: 1, pauseMs: null })
+    t.strictSame(limited.weights, { größe: 3 })
+    const cleared = Object.fromEntries(Object.keys(policy).map(option => [option, null]))
+    await delivery.setGroupPolicy(redis, 'q', 'g', cleared)
+    t.hasStrict(await delivery.getGroupPolicy(redis, 'q', 'g'), cleared)
+  })
+
+  t.test(`owners and resends, with ${JSON.stringify(options)}`, async t => {
+    const { port, pass } = await groupRig(t, '', '')
+    const redis = connect(t, port, options)
+    const send = (id: string) => delivery.schedule(redis, 'q', { inMs: 5 }, { n: 1 }, { producer: 'p', id })
+    const tokens = [await send('a'), await send('a'), await send('b')]
+    t.same([tokens[1], new Set(tokens).size], [tokens[0], 2])
+    await t.rejects(send(undefined as never), /expected a producer and an id/)
+    await redis.xgroup('CREATE', 'q', 'g', 0)
+    await delivery.setGroupPolicy(redis, 'q', 'g', { ackWaitMs: 100 })
+    pass(5)
+    const ids = (await redis.xrange('q', '-', '+')).map(([id]) => id)
+    for (const name of ['ann', 'bob']) await redis.xreadgroup('GROUP', 'g', name, 'COUNT', 1, 'STREAMS', 'q', '>')
+    pass(60)
+    t.strictSame(await delivery.extend(redis, 'q', 'g', 'ann', ids), [true, false])
+    t.strictSame(await delivery.extend(redis, 'q', 'g', 'ann', []), [])
+    t.equal(await delivery.nack(redis, 'q', 'g', ids[1], { owner: 'ann' }), 0)
+    pass(60)
+    t.hasStrict(await delivery.getGroupPolicy(redis, 'q', 'g'), { timedOut: 1, inFlight: 1 })
+    t.equal(await delivery.nack(redis, 'q', 'g', ids, { owner: 'ann', delayMs: 5 }), 1)
+  })
+}
+
 for (const [name, binary] of [
   ['Millrace', ''],
   ['Redis', findRedisServer()],
@@ -115,4 +181,36 @@ t.test('a worker takes over from a dead one, and renews a redriven job whose ent
   await call('XTRIM s MAXLEN 0')
   await Promise.all([new Promise(resolve => worker.on('processed', resolve)), call('XREDRIVE s g')])
   t.same(deliveries, [2, 1])
+})
+
+for (const serverPolicy of [true, false]) {
+  for (const Failure of [Error, PermanentFailure]) {
+    t.test(`a late ${Failure.name} spares the next owner, with serverPolicy ${serverPolicy}`, async t => {
+      const { port, call } = await groupRig(t, '', '')
+      const authority = new MemoryAuthority()
+      const handler = async (job: Job): Promise<void> => {
+        if (job.fields.k === 'next') return
+        await call(`XCLAIM s g bob 0 ${job.entryId}`)
+        await call('XADD s 2-0 k next')
+        throw new Failure('late')
+      }
+      const options = { handler, authority, serverPolicy, backoffMs: () => 0 }
+      const worker = await startWorker(t, connect(t, port), options)
+      await Promise.all([new Promise(resolve => worker.on('processed', resolve)), call('XADD s 1-0 k first')])
+      await worker.stop()
+      t.same(await call('XPENDING s g - + 9'), [['1-0', 'bob', 0, 2]])
+      t.same([[...authority.dead], await call('EXISTS s:dead')], [[], 0])
+    })
+  }
+}
+
+t.test('a worker keeps the scheduling options of its group, and takes tenants in turns', async t => {
+  const { port, info } = await groupRig(t, 'FAIRBY k MAXPENDINGPER 1', 'aaaab')
+  const served: string[] = []
+  let finish: () => void
+  const finished = new Promise<void>(resolve => (finish = resolve))
+  await startWorker(t, connect(t, port), { handler: async job => void (served.push(job.fields.k) === 5 && finish()) })
+  await finished
+  t.equal(served.join(''), 'abaaa')
+  t.hasStrict(await info(), { fairby: 'k', maxpendingper: 1, maxdeliver: 5 })
 })

@@ -1,13 +1,15 @@
 // millrace/delivery: typed calls of the delivery policy commands, over an ioredis client. See docs/delivery.md.
 
 import { UsageError } from '../../base/errors.js'
+import { GROUP_OPTIONS, policyArguments } from '../../base/policy-options.js'
+import type { GroupOptions } from '../../base/policy-options.js'
 import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
-import { GROUP_OPTIONS, policyArguments, statusOf, STREAM_OPTIONS } from './policies.js'
-import type { GroupPolicy, GroupStatus, IdempotenceWindow, StreamPolicy, StreamStatus } from './policies.js'
+import { inCamelCase, statusOf, STREAM_AND_WINDOW_OPTIONS } from './policies.js'
+import type { GroupPolicy, GroupStatus, IdempotenceWindow, StreamPolicy, StreamStatus, Tenant } from './policies.js'
 
-export type { GroupPolicy, GroupStatus, IdempotenceWindow, RedisClient, StreamPolicy, StreamStatus }
+export type { GroupPolicy, GroupStatus, IdempotenceWindow, RedisClient, StreamPolicy, StreamStatus, Tenant }
 
 /** A delay, or a time as a Date or in Unix ms. */
 export type DueTime = { inMs: number; at?: never } | { at: Date | number; inMs?: never }
@@ -18,7 +20,16 @@ export interface ScheduledEntry {
   fields: Record<string, string>
 }
 
-export type NackOptions = { mode?: 'fail' | 'silent'; delayMs?: number } | { mode: 'fatal'; delayMs?: never }
+/** Identifies a request, so that it can be sent again. */
+export interface Idempotence {
+  producer: string
+  id: string
+}
+
+export type NackOptions = ({ mode?: 'fail' | 'silent'; delayMs?: number } | { mode: 'fatal'; delayMs?: never }) & {
+  /** Skips the entries that this consumer does not own. */
+  owner?: string
+}
 
 /** Options that are left out stay as they are; `null` clears one, except those of the window. */
 export async function setStreamPolicy(
@@ -26,11 +37,12 @@ export async function setStreamPolicy(
   key: string,
   policy: Partial<StreamPolicy & IdempotenceWindow>,
 ): Promise<void> {
-  await Connection.borrow(redis).textWithKey('XCFGSET', key, policyArguments(policy, STREAM_OPTIONS))
+  await Connection.borrow(redis).textWithKey('XCFGSET', key, policyArguments(STREAM_AND_WINDOW_OPTIONS, policy))
 }
 
 export async function getStreamPolicy(redis: RedisClient, key: string): Promise<StreamStatus> {
-  return statusOf(await Connection.borrow(redis).textWithKey('XCFGGET', key), STREAM_OPTIONS)
+  const reply = await Connection.borrow(redis).textWithKey<string[]>('XCFGGET', key)
+  return statusOf<StreamPolicy & IdempotenceWindow, StreamStatus>(reply, STREAM_AND_WINDOW_OPTIONS)
 }
 
 /** Options that are left out stay as they are; `null` clears one. */
@@ -44,30 +56,44 @@ export async function setGroupPolicy(
   const { deadLetter } = policy
   const prefixed =
     typeof deadLetter === 'string' ? { ...policy, deadLetter: connection.keyPrefix + deadLetter } : policy
-  await connection.textWithKey('XCFGSET', key, 'GROUP', group, policyArguments(prefixed, GROUP_OPTIONS))
+  await connection.textWithKey('XCFGSET', key, 'GROUP', group, policyArguments(GROUP_OPTIONS, prefixed))
 }
 
 export async function getGroupPolicy(redis: RedisClient, key: string, group: string): Promise<GroupStatus> {
   const connection = Connection.borrow(redis)
   const { keyPrefix } = connection
   const reply = await connection.textWithKey<string[]>('XCFGGET', key, 'GROUP', group)
-  type Flat = GroupStatus & { backoffMin: number | null; backoffMax: number }
-  const { backoffMin, backoffMax, ...status } = statusOf<Flat>(reply, GROUP_OPTIONS)
-  status.backoff = backoffMin === null ? null : { minMs: backoffMin, maxMs: backoffMax }
+  const status = statusOf<GroupOptions, GroupStatus>(reply, GROUP_OPTIONS)
   if (status.deadLetter?.startsWith(keyPrefix)) status.deadLetter = status.deadLetter.slice(keyPrefix.length)
   return status
 }
 
-/** Resolves with the token that cancels the entry. */
+/** Those with the most waiting entries, or with the oldest: 10 by default, at most 100. Empty without `fairBy`. */
+export async function listTenants(
+  redis: RedisClient,
+  key: string,
+  group: string,
+  { by = 'size', count }: { by?: 'size' | 'age'; count?: number } = {},
+): Promise<Tenant[]> {
+  const limit = count === undefined ? [] : ['COUNT', count]
+  const reply = await Connection.borrow(redis).textWithKey<string[][]>('XTENANTS', key, group, 'BY', by, limit)
+  return reply.map(fields => inCamelCase<Tenant>(pairsOf(fields)))
+}
+
+/** Resolves with the token that cancels the entry; for a resend with the same `idempotence`, with the first token. */
 export async function schedule(
   redis: RedisClient,
   key: string,
   { inMs, at }: DueTime,
   fields: Readonly<Record<string, string | Buffer | number>>,
+  idempotence?: Idempotence,
 ): Promise<string> {
   if ((inMs === undefined) === (at === undefined)) throw new UsageError('expected either inMs or at')
   const due = inMs === undefined ? ['AT', Math.ceil(Number(at))] : ['IN', Math.ceil(inMs)]
-  return Connection.borrow(redis).textWithKey('XSCHEDULE', key, due, Object.entries(fields).flat())
+  const once = idempotence === undefined ? [] : ['IDMP', idempotence.producer, idempotence.id]
+  // ioredis sends undefined as an empty string, which would make different requests look like resends.
+  if (once.some(word => word === undefined || word === null)) throw new UsageError('expected a producer and an id')
+  return Connection.borrow(redis).textWithKey('XSCHEDULE', key, once, due, Object.entries(fields).flat())
 }
 
 /** False when the entry was already added or cancelled. */
@@ -92,12 +118,28 @@ export async function nack(
   key: string,
   group: string,
   ids: string | readonly string[],
-  { mode = 'fail', delayMs }: NackOptions = {},
+  { mode = 'fail', delayMs, owner }: NackOptions = {},
 ): Promise<number> {
   const list = typeof ids === 'string' ? [ids] : ids
   if (list.length === 0) return 0
   const delay = delayMs === undefined ? [] : ['DELAY', Math.ceil(delayMs)]
-  return Connection.borrow(redis).textWithKey('XNACK', key, group, mode, 'IDS', list.length, list, delay)
+  const owned = owner === undefined ? [] : ['OWNER', owner]
+  return Connection.borrow(redis).textWithKey('XNACK', key, group, mode, 'IDS', list.length, list, delay, owned)
+}
+
+/** Restarts ACKWAIT. Resolves with a flag for each ID: false if the consumer does not own that entry. */
+export async function extend(
+  redis: RedisClient,
+  key: string,
+  group: string,
+  consumer: string,
+  ids: string | readonly string[],
+): Promise<boolean[]> {
+  const list = typeof ids === 'string' ? [ids] : ids
+  if (list.length === 0) return []
+  const connection = Connection.borrow(redis)
+  const reply = await connection.textWithKey<number[]>('XEXTEND', key, group, consumer, 'IDS', list.length, list)
+  return reply.map(flag => flag === 1)
 }
 
 /** Resolves with the number of dead letters that went back to the group. */

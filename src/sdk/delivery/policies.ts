@@ -1,18 +1,18 @@
-// The policies of streams and groups as objects, and their translation to XCFGSET and from XCFGGET.
+// The policies of streams and groups as objects, and their translation from XCFGGET and XTENANTS.
 
-import { UsageError } from '../../base/errors.js'
-import type { Argument } from '../client/connection.js'
+import { STREAM_OPTIONS, takeOptions } from '../../base/policy-options.js'
+import type {
+  FieldValue,
+  GroupLimit,
+  GroupOptions,
+  OptionTable,
+  StreamOptions,
+  TenantLimit,
+} from '../../base/policy-options.js'
 import { pairsOf } from '../client/replies.js'
 
 /** `null` means not set. */
-export interface StreamPolicy {
-  maxAgeMs: number | null
-  maxLen: number | null
-  maxBytes: number | null
-  drop: 'acked' | 'any' | null
-  maxBacklog: number | null
-  fsync: 'always' | null
-}
+export interface StreamPolicy extends StreamOptions {}
 
 /** How far back `XADD … IDMP` recognizes a resend. A change makes the stream forget the IDs that it knows. */
 export interface IdempotenceWindow {
@@ -34,19 +34,16 @@ export interface StreamStatus extends StreamPolicy, IdempotenceWindow {
   droppedUnfinished: number
 }
 
-/** `null` means not set. */
-export interface GroupPolicy {
-  ackWaitMs: number | null
-  maxDeliver: number | null
-  backoff: { minMs: number; maxMs: number } | null
-  deadLetter: string | null
-  maxPending: number | null
-  consumerTtlMs: number | null
-  orderBy: string | null
-  lookAhead: number | null
-}
+type SchedulingOptions = Pick<
+  GroupOptions,
+  'fairBy' | 'weights' | 'priorityBy' | 'maxPendingPer' | 'rate' | 'ratePer' | 'filter' | 'pauseMs'
+>
 
-export interface GroupStatus extends GroupPolicy {
+/** `null` means not set. */
+export interface GroupPolicy extends Omit<GroupOptions, keyof SchedulingOptions>, Partial<SchedulingOptions> {}
+
+/** `weights` has the first 1,000 of `weightedTenants`, and `pauseMs` is the time that remains. */
+export interface GroupStatus extends GroupOptions {
   inFlight: number
   retrying: number
   ready: number
@@ -63,51 +60,44 @@ export interface GroupStatus extends GroupPolicy {
   deleted: number
   redriven: number
   consumersExpired: number
+  filtered: number
+  weightedTenants: number
+  tenants: number
+  /** Undelivered entries in the scheduler's index, and those that it has yet to take in. */
+  indexed: number
+  unindexed: number
+  tenantsAtMaxpendingper: number
+  tenantsAtRateper: number
+  limitedBy: GroupLimit | null
 }
 
-export const STREAM_OPTIONS: readonly (keyof (StreamPolicy & IdempotenceWindow))[] = [
-  'maxAgeMs',
-  'maxLen',
-  'maxBytes',
-  'drop',
-  'maxBacklog',
-  'fsync',
-  'idmpDuration',
-  'idmpMaxsize',
-]
-export const GROUP_OPTIONS: readonly (keyof GroupPolicy)[] = [
-  'ackWaitMs',
-  'maxDeliver',
-  'backoff',
-  'deadLetter',
-  'maxPending',
-  'consumerTtlMs',
-  'orderBy',
-  'lookAhead',
-]
-
-function keywordOf(option: string): string {
-  return option.replace(/Ms$/, '').replace(/^idmp/, 'idmp-').toUpperCase()
+export interface Tenant {
+  /** Cut at 256 bytes. Null for the entries without the field. */
+  value: string | null
+  waiting: number
+  /** Null unless `maxPendingPer` or `ratePer` is set. */
+  inFlight: number | null
+  weight: number
+  oldestId: string | null
+  limitedBy: TenantLimit | null
 }
 
-/** @throws UsageError */
-export function policyArguments(
-  policy: Partial<StreamPolicy & IdempotenceWindow & GroupPolicy>,
-  options: readonly string[],
-): Argument[] {
-  return Object.entries(policy).flatMap(([option, value]) => {
-    if (!options.includes(option)) throw new UsageError(`unknown option '${option}'; expected ${options.join(', ')}`)
-    if (value === undefined) return []
-    if (value === null) return [keywordOf(option), 'NONE']
-    if (typeof value === 'object') return [keywordOf(option), value.minMs, value.maxMs]
-    if (/^none$/i.test(String(value))) throw new UsageError(`${option} cannot be '${value}'; use null to clear it`)
-    return [keywordOf(option), value]
-  })
+export const STREAM_AND_WINDOW_OPTIONS: OptionTable<StreamPolicy & IdempotenceWindow> = {
+  ...STREAM_OPTIONS,
+  idmpDuration: { keyword: 'IDMP-DURATION', kind: 'count', label: 'Resend window', summary: 'in seconds' },
+  idmpMaxsize: { keyword: 'IDMP-MAXSIZE', kind: 'count', label: 'Remembered IDs', summary: 'per producer' },
 }
 
-export function statusOf<Status>(reply: readonly string[], options: readonly string[]): Status {
-  const propertyOf = (field: string): string =>
-    options.find(option => keywordOf(option) === field.toUpperCase()) ??
-    field.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())
-  return Object.fromEntries(pairsOf(reply).map(([field, value]) => [propertyOf(field), value])) as Status
+export function inCamelCase<Result>(fields: Iterable<[string, FieldValue]>): Result {
+  const propertyOf = (field: string): string => field.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())
+  return Object.fromEntries(Array.from(fields, ([field, value]) => [propertyOf(field), value])) as Result
+}
+
+export function statusOf<Options, Status extends Options>(
+  reply: readonly string[],
+  table: OptionTable<Options>,
+): Status {
+  const fields = new Map<string, FieldValue>(pairsOf(reply))
+  const options = takeOptions(table, fields)
+  return { ...options, ...inCamelCase<Status>(fields) }
 }
