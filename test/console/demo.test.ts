@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import type { Test } from 'tap'
-import type { GroupRanking } from '../../src/http/api.js'
+import type { GetRoutes, GroupRanking } from '../../src/http/api.js'
 import { closingPort } from '../support/closing-port.js'
 import { tempDir } from '../support/temp-dir.js'
 import { within } from '../support/within.js'
@@ -36,6 +36,10 @@ t.test('the demo shows trouble, and leaves nothing behind after Ctrl+C', async t
   const [url] = /http:\/\/127\.0\.0\.1:\d+\//.exec(line)!
   t.match(await (await fetch(url)).text(), '<title>Millrace')
   await t.resolves(within('stuck, failing and slow groups', untilTrouble(url), 120_000))
+  const reply = await fetch(`${url}api/tenants?db=0&stream=reports&group=renderers`)
+  const [noisy, ...quiet] = ((await reply.json()) as GetRoutes['/api/tenants']['output']).tenants
+  t.equal(noisy.value, 'megacorp')
+  t.ok(noisy.waiting > quiet.reduce((sum, { waiting }) => sum + waiting, 0))
   t.equal(readdirSync(dir).length, 1)
   child.kill('SIGINT')
   t.same([await exited, await errors, readdirSync(dir)], [[0, null], '', []])

@@ -68,6 +68,7 @@ Clients: redis-cli -p ${port}
   orders      is healthy
   payments    has failing charges: redrive its dead letters
   thumbnails  has a worker that cannot keep up
+  reports     has a noisy tenant that holds up nobody else
   emails      lost its only worker
   audit       was trimmed while its entries were pending
 

@@ -1,4 +1,4 @@
-// The demo's data and traffic: a small shop whose consumer groups are healthy, slow, failing and abandoned.
+// The demo's data and traffic: a small shop whose consumer groups are healthy, slow, failing, flooded and abandoned.
 
 import { createHash } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
@@ -27,6 +27,7 @@ const PAYLOADS = {
   ],
   emails: n => ['to', `${nameOf(n)}@example.com`, 'subject', `Your order ${n} has shipped`],
   thumbnails: n => ['file', `photo-${n}.jpg`, 'sha256', createHash('sha256').update(String(n)).digest()],
+  reports: n => ['customer', n % 10 === 0 ? nameOf(n) : 'megacorp', 'report', `invoice-${n}.pdf`],
   audit: n => ['user', nameOf(n), 'action', 'login'],
 } satisfies Record<string, (n: number) => Fields>
 
@@ -48,6 +49,7 @@ export class Workload {
     await this.#healthy()
     await this.#failing()
     await this.#slow()
+    await this.#flooded()
     await this.#abandoned()
     await this.#trimmed()
     // The burst of seed data would set the scale of the plots.
@@ -91,6 +93,17 @@ export class Workload {
     await this.#seed('thumbnails', ['resizers'], 900, 7 * MINUTE_MS)
     this.#produce('thumbnails', 250)
     this.#consume('thumbnails', 'resizers', 'resizer-1', 700)
+  }
+
+  /** One customer sends nine entries in ten. The others take turns with it, so only its own entries wait. */
+  async #flooded(): Promise<void> {
+    await this.#seed('reports', ['renderers'], 1500, 3 * MINUTE_MS)
+    await setGroupPolicy(this.#redis, 'reports', 'renderers', {
+      fairBy: 'customer',
+      ratePer: { count: 10, periodMs: 1000 },
+    })
+    this.#produce('reports', 50)
+    for (const name of ['renderer-1', 'renderer-2']) this.#consume('reports', 'renderers', name, 10)
   }
 
   async #abandoned(): Promise<void> {
