@@ -1,25 +1,45 @@
-// The options of stream and group policies: their labels, and their conversion to and from text.
+// Converts the options of stream and group policies to and from the text of a form.
 
-import type { GroupPolicy, StreamPolicy } from '../../src/http/api.js'
+import { optionsIn } from '../../src/base/policy-options.js'
+import type { GroupOptions, OptionKind, OptionTable, Rate } from '../../src/base/policy-options.js'
 import { exactDuration, parseCount, parseDuration } from './format.js'
 
 interface Codec<T> {
+  readonly example?: string
   format(value: T): string
-  parse(text: string): T
-  readonly choices?: Readonly<Record<string, string>>
+  /** @param previous the text before the edit */
+  parse(text: string, previous: string): T
 }
 
-interface PolicyOption<T> extends Codec<T> {
-  readonly label: string
-  readonly hint: string
+type Value<Name extends keyof GroupOptions> = NonNullable<GroupOptions[Name]>
+
+const EMPTY_NAME = '""'
+
+/** A name in a list. The API reads `\xNN` as that byte, so separators and outer spaces can be escaped. */
+function listed(name: string): string {
+  if (name === '') return EMPTY_NAME
+  return name.replace(/[,="]|^ | $/g, character => `\\x${character.charCodeAt(0).toString(16)}`)
 }
 
-export type PolicyOptions<P> = { readonly [K in keyof P]: PolicyOption<NonNullable<P[K]>> }
+function unlisted(item: string): string {
+  const name = item.replace(/^ +| +$/g, '')
+  if (name === '') throw new Error(`A name is missing. Write an empty one as ${EMPTY_NAME}.`)
+  return name === EMPTY_NAME ? '' : name
+}
 
-const DURATION: Codec<number> = { format: exactDuration, parse: parseDuration }
-const COUNT: Codec<number> = { format: String, parse: parseCount }
-const NAME: Codec<string> = { format: String, parse: String }
-const BACKOFF: Codec<NonNullable<GroupPolicy['backoff']>> = {
+function parseWeights(text: string): Map<string, number> {
+  const items = text === '' ? [] : text.split(',')
+  return new Map(
+    items.map(item => {
+      const [, tenant, weight] = /^(.*)=(.*)$/.exec(item) ?? []
+      if (tenant === undefined) throw new Error('Enter tenants with their weights, such as acme = 3, globex = 2.')
+      return [unlisted(tenant), parseCount(weight)]
+    }),
+  )
+}
+
+const RANGE: Codec<Value<'backoff'>> = {
+  example: '1s to 5min',
   format: ({ minMs, maxMs }) => `${exactDuration(minMs)} to ${exactDuration(maxMs)}`,
   parse(text) {
     const [, min = text, max = text] = /^(.*?)to(.*)$/.exec(text) ?? []
@@ -27,57 +47,84 @@ const BACKOFF: Codec<NonNullable<GroupPolicy['backoff']>> = {
   },
 }
 
-function choice<T extends string>(choices: Record<T, string>): Codec<T> {
-  return { format: String, parse: text => text as T, choices: { '': 'Not set', ...choices } }
-}
-
-export const GROUP_OPTIONS: PolicyOptions<GroupPolicy> = {
-  ackWaitMs: { ...DURATION, label: 'Ack timeout', hint: 'ACKWAIT: time to acknowledge, such as 30s' },
-  maxDeliver: { ...COUNT, label: 'Max deliveries', hint: 'MAXDELIVER: attempts before an entry is given up' },
-  backoff: { ...BACKOFF, label: 'Backoff', hint: 'BACKOFF: delay before a retry, such as 1s to 5min' },
-  deadLetter: {
-    ...NAME,
-    label: 'Dead-letter stream',
-    hint: 'DEADLETTER: without it, entries that are given up are discarded',
+const RATE: Codec<Rate> = {
+  example: '100 per 1s',
+  format: ({ count, periodMs }) => `${count} per ${exactDuration(periodMs)}`,
+  parse(text) {
+    const [, count, period] = /^(.*?)per(.*)$/.exec(text) ?? []
+    if (count === undefined) throw new Error('Enter a number and a period, such as 100 per 1 s.')
+    return { count: parseCount(count), periodMs: parseDuration(period) }
   },
-  maxPending: { ...COUNT, label: 'Max pending', hint: 'MAXPENDING: new deliveries pause at this many' },
-  consumerTtlMs: { ...DURATION, label: 'Consumer expiry', hint: 'CONSUMERTTL: removes consumers idle for this long' },
-  orderBy: { ...NAME, label: 'Order by', hint: 'ORDERBY: one entry in flight per value of this field' },
-  lookAhead: { ...COUNT, label: 'Lookahead', hint: 'LOOKAHEAD: entries that may wait behind busy values' },
 }
 
-export const STREAM_OPTIONS: PolicyOptions<StreamPolicy> = {
-  maxAgeMs: { ...DURATION, label: 'Max age', hint: 'MAXAGE: deletes entries older than this, such as 7d' },
-  maxLen: { ...COUNT, label: 'Max length', hint: 'MAXLEN: deletes the oldest entries beyond this number' },
-  maxBytes: { ...COUNT, label: 'Max bytes', hint: 'MAXBYTES: deletes the oldest entries beyond this size' },
-  drop: {
-    ...choice({ acked: 'Acknowledged entries', any: 'Any entry' }),
-    label: 'Limits delete',
-    hint: 'DROP: acknowledged entries only, by default',
+const FILTER: Codec<Value<'filter'>> = {
+  example: 'type = order, refund',
+  format: ({ field, values }) => `${listed(field)} = ${values.map(listed).join(', ')}`,
+  parse(text) {
+    const [, field, values] = /^(.*?)=(.*)$/.exec(text) ?? []
+    if (field === undefined) throw new Error('Enter a field and its values, such as type = order, refund.')
+    return { field: unlisted(field), values: values.split(',').map(unlisted) }
   },
-  maxBacklog: { ...COUNT, label: 'Max backlog', hint: 'MAXBACKLOG: refuses entries while a group is this far behind' },
-  fsync: { ...choice({ always: 'Always' }), label: 'Sync writes', hint: 'FSYNC: replies wait for the disk' },
 }
 
-export interface PolicyRow extends PolicyOption<unknown> {
+const WEIGHTS: Codec<Value<'weights'>> = {
+  example: 'acme = 3, globex = 2',
+  format: weights =>
+    Object.entries(weights)
+      .map(([tenant, weight]) => `${listed(tenant)} = ${weight}`)
+      .join(', '),
+  /** Only the differences, since the server keeps the weight of a tenant that is left out. */
+  parse(text, previous) {
+    const [before, after] = [parseWeights(previous), parseWeights(text)]
+    const tenants = [...before.keys(), ...after.keys()].filter(tenant => before.get(tenant) !== after.get(tenant))
+    return Object.fromEntries(tenants.map(tenant => [tenant, after.get(tenant) ?? null]))
+  },
+}
+
+const CODECS: Readonly<Record<OptionKind, Codec<unknown>>> = {
+  count: { format: String, parse: parseCount },
+  duration: { example: '30s or 7d', format: exactDuration, parse: parseDuration },
+  name: { format: String, parse: String },
+  choice: { format: String, parse: String },
+  range: RANGE,
+  rate: RATE,
+  filter: FILTER,
+  weights: WEIGHTS,
+}
+
+export interface PolicyRow {
   readonly name: string
+  readonly kind: OptionKind
+  readonly label: string
+  readonly hint: string
+  readonly choices?: Readonly<Record<string, string>>
   /** Empty if the option is not set. */
   readonly text: string
 }
 
-export function policyRows<P>(options: PolicyOptions<P>, policy: P): PolicyRow[] {
-  return (Object.keys(options) as (keyof P & string)[]).map(name => {
-    const option: PolicyOption<unknown> = options[name]
-    return { ...option, name, text: policy[name] === null ? '' : option.format(policy[name]) }
+export function policyRows<Options>(table: OptionTable<Options>, policy: Options): PolicyRow[] {
+  return optionsIn(table).map(([name, { keyword, kind, label, summary, choices }]) => {
+    const { example, format } = CODECS[kind]
+    return {
+      name,
+      kind,
+      label,
+      hint: `${keyword}: ${summary}${example === undefined ? '' : `, such as ${example}`}`,
+      choices: choices && { '': 'Not set', ...choices },
+      text: policy[name] === null ? '' : format(policy[name]),
+    }
   })
 }
 
 /** Only the edited options, so that another operator's change to the others survives. */
 export function policyChanges(rows: readonly PolicyRow[], values: Readonly<Record<string, string>>): object {
   const changes: Record<string, unknown> = {}
-  for (const { name, label, text, parse } of rows) {
+  for (const { name, kind, label, text } of rows) {
+    if (values[name] === text) continue
     try {
-      if (values[name] !== text) changes[name] = values[name].trim() === '' ? null : parse(values[name])
+      const value = values[name].trim() === '' ? null : CODECS[kind].parse(values[name], text)
+      const hasSameWeights = kind === 'weights' && value !== null && Object.keys(value as object).length === 0
+      if (!hasSameWeights) changes[name] = value
     } catch (cause) {
       throw new Error(`${label}: ${(cause as Error).message}`, { cause })
     }

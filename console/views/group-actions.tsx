@@ -1,4 +1,4 @@
-// The dialogs that acknowledge, release, redrive and rewind a group's entries.
+// The dialogs that acknowledge, release, redrive and rewind a group's entries, and that pause and resume it.
 
 import type { ReactNode } from 'react'
 import type { GroupDetail } from '../../src/http/api.js'
@@ -6,7 +6,16 @@ import { Confirm } from '../components/dialog.js'
 import { Field } from '../components/form.js'
 import type { FormValues } from '../components/form.js'
 import { get, groupRef, post } from '../lib/client.js'
-import { entryCount, localTime, parseCount, parsePosition, plural, timeOfId } from '../lib/format.js'
+import {
+  entryCount,
+  exactDuration,
+  localTime,
+  parseCount,
+  parseDuration,
+  parsePosition,
+  plural,
+  timeOfId,
+} from '../lib/format.js'
 
 const REWIND_DEFAULT_MS = 300_000
 
@@ -126,6 +135,32 @@ export function RewindDialog({ group }: { group: GroupDetail }): ReactNode {
         defaultValue={suggested}
         required
       />
+    </Confirm>
+  )
+}
+
+export function PauseDialog({ group }: { group: GroupDetail }): ReactNode {
+  const run = async (values: FormValues): Promise<string> => {
+    const pauseMs = parseDuration(values.duration)
+    await post('/api/group-policy', { ...groupRef(group), policy: { pauseMs } })
+    return `Paused the group for ${exactDuration(pauseMs)}.`
+  }
+  return (
+    <Confirm title="Pause the group" target={group} verb="Pause" run={run}>
+      <p>Workers get no entries until the time is over or you resume. They can finish those that they hold.</p>
+      <Field label="Pause for" hint="Such as 30s, 10min or 2h" name="duration" defaultValue="1 h" required />
+    </Confirm>
+  )
+}
+
+export function ResumeDialog({ group }: { group: GroupDetail }): ReactNode {
+  const run = async (): Promise<string> => {
+    await post('/api/group-policy', { ...groupRef(group), policy: { pauseMs: null } })
+    return 'Resumed the group.'
+  }
+  return (
+    <Confirm title="Resume the group" target={group} verb="Resume" run={run}>
+      <p>Deliveries start again at once.</p>
     </Confirm>
   )
 }

@@ -14,10 +14,11 @@ import { bytes, capitalize, count, duration, plural } from '../lib/format.js'
 import { useGet } from '../lib/query.js'
 import { groupHref, streamHref, useRoute } from '../lib/route.js'
 import { DeadLetters } from './dead-letters.js'
-import { RedriveDialog, RewindDialog } from './group-actions.js'
+import { PauseDialog, RedriveDialog, ResumeDialog, RewindDialog } from './group-actions.js'
 import { Pending } from './pending.js'
 import { GroupPolicyCard } from './policy.js'
 import { Scheduled } from './scheduled.js'
+import { IndexingNotice, LimitNotice, Tenants } from './scheduling.js'
 
 const ago = (ms: number | null): string => (ms === null ? 'Never' : `${duration(ms)} ago`)
 const oldest = (ms: number | null): string => (ms === null ? 'none waiting' : `oldest ${duration(ms)}`)
@@ -53,7 +54,10 @@ function Consumers({ group }: { group: GroupDetail }): ReactNode {
 
 function Details({ group }: { group: GroupDetail }): ReactNode {
   const [reason, ...otherReasons] = group.reasons.map(capitalize)
+  const isFair = typeof group.policy?.fairBy === 'string'
+  const tenants = Number(group.counters.tenants)
   const tabs = [
+    ...(isFair ? [{ id: 'tenants', label: 'Tenants', total: tenants, content: <Tenants group={group} /> }] : []),
     { id: 'consumers', label: 'Consumers', total: group.consumers, content: <Consumers group={group} /> },
     { id: 'pending', label: 'Pending', total: group.pending, content: <Pending group={group} /> },
     { id: 'trimmed', label: 'Trimmed', total: group.trimmedPending, content: <Pending group={group} trimmedOnly /> },
@@ -71,6 +75,8 @@ function Details({ group }: { group: GroupDetail }): ReactNode {
           ))}
         </Notice>
       )}
+      <LimitNotice group={group} />
+      <IndexingNotice group={group} />
       <dl className="stats">
         <Stat
           label="Unread (lag)"
@@ -103,6 +109,11 @@ export function GroupView({ target }: { target: GroupRef }): ReactNode {
         {data && (
           <>
             {data.allowed.length === 0 && <Badge tone="neutral">Read-only</Badge>}
+            {data.policy?.pauseMs || data.limitedBy === 'pause' ? (
+              <ActionButton action="policy" on={data} label="Resume" dialog={<ResumeDialog group={data} />} primary />
+            ) : (
+              <ActionButton action="policy" on={data} label="Pause" dialog={<PauseDialog group={data} />} />
+            )}
             <ActionButton action="rewind" on={data} label="Rewind" dialog={<RewindDialog group={data} />} />
             <ActionButton
               action="redrive"

@@ -1,6 +1,7 @@
 // Shows and edits the policy of a stream or group, beside its counters.
 
 import type { ReactNode } from 'react'
+import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../src/base/policy-options.js'
 import type { Counters, GroupDetail, StreamDetail } from '../../src/http/api.js'
 import { ActionButton, Confirm } from '../components/dialog.js'
 import { Field } from '../components/form.js'
@@ -9,7 +10,7 @@ import { Card } from '../components/layout.js'
 import { Empty } from '../components/status.js'
 import { groupRef, post, streamRef } from '../lib/client.js'
 import { capitalize, count, localTime } from '../lib/format.js'
-import { GROUP_OPTIONS, policyChanges, policyRows, STREAM_OPTIONS } from '../lib/policy-options.js'
+import { policyChanges, policyRows } from '../lib/policy-options.js'
 import type { PolicyRow } from '../lib/policy-options.js'
 
 interface PolicyProps {

@@ -1,7 +1,9 @@
-// The JSON API that the console uses. Types only, without imports, so that browser code can use them.
+// The JSON API that the console uses. Types only, and none of Node.js, so that browser code can use them.
 //
 // GET takes its input as query parameters and POST as a JSON body. A failure has a 4xx or 5xx status and an ApiFailure.
 // `…AtMs` is Unix time by the server's clock; any other `…Ms` is a duration.
+
+import type { GroupLimit, GroupOptions, StreamOptions, TenantLimit } from '../base/policy-options.js'
 
 /**
  * A key, group, consumer or field name. Printable UTF-8 stands for itself, a backslash is doubled, and any other byte
@@ -91,6 +93,8 @@ export interface GroupHealth extends GroupRef {
   readonly severity: Severity
   /** Worst first, such as 'no consumer has read for 12 minutes'. Empty when the severity is 'ok'. */
   readonly reasons: readonly string[]
+  /** The option that holds entries back at the moment. */
+  readonly limitedBy: GroupLimit | null
   readonly lag: number
   readonly pending: number
   readonly consumers: number
@@ -140,25 +144,9 @@ export interface Paging {
 
 export type Action = 'add' | 'ack' | 'release' | 'redrive' | 'rewind' | 'trim' | 'policy'
 
-export interface StreamPolicy {
-  readonly maxAgeMs: number | null
-  readonly maxLen: number | null
-  readonly maxBytes: number | null
-  readonly drop: 'acked' | 'any' | null
-  readonly maxBacklog: number | null
-  readonly fsync: 'always' | null
-}
-
-export interface GroupPolicy {
-  readonly ackWaitMs: number | null
-  readonly maxDeliver: number | null
-  readonly backoff: { readonly minMs: number; readonly maxMs: number } | null
-  readonly deadLetter: Name | null
-  readonly maxPending: number | null
-  readonly consumerTtlMs: number | null
-  readonly orderBy: Name | null
-  readonly lookAhead: number | null
-}
+export type StreamPolicy = Readonly<StreamOptions>
+/** Its strings, and the keys of `weights`, are Names. */
+export type GroupPolicy = Readonly<GroupOptions>
 
 /** The counters of XCFGGET under their own names, such as 'in-flight' and 'scheduled'. */
 export type Counters = Readonly<Record<string, number | string | null>>
@@ -195,6 +183,17 @@ export interface GroupDetail extends GroupHealth {
   readonly policy: GroupPolicy | null
   readonly counters: Counters
   readonly allowed: readonly Action[]
+}
+
+export interface Tenant {
+  /** Cut at 256 bytes. Null for the entries without the field. */
+  readonly value: Name | null
+  readonly waiting: number
+  /** Null unless MAXPENDINGPER or RATEPER is set. */
+  readonly inFlight: number | null
+  readonly weight: number
+  readonly oldestId: EntryId | null
+  readonly limitedBy: TenantLimit | null
 }
 
 export interface Payload {
@@ -309,6 +308,8 @@ export interface GetRoutes {
   '/api/entry': Route<StreamRef & { id: EntryId }, Entry>
   '/api/scheduled': Route<StreamRef & Paging, Page<ScheduledEntry>>
   '/api/group': Route<GroupRef, GroupDetail>
+  /** The largest by default, or the oldest: 10, or `count` up to 100. Empty without FAIRBY. */
+  '/api/tenants': Route<GroupRef & { by?: 'size' | 'age'; count?: number }, { tenants: readonly Tenant[] }>
   '/api/pending': Route<GroupRef & Paging & { consumer?: Name; trimmedOnly?: boolean }, Page<PendingEntry>>
   /** Oldest first. Empty without a DEADLETTER policy. */
   '/api/dead-letters': Route<GroupRef & Paging, Page<DeadLetter>>

@@ -217,6 +217,50 @@ t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH
     t.equal((await getStreamPolicy(redis, 'mail')).maxAgeMs, 7 * 86_400_000)
   })
 
+  await t.test('a flood is traced to its tenant, limited, paused and resumed', async t => {
+    const noisy = '<img src=x onerror=alert(1)><b>noisy</b>'
+    const card = (name: string) => page.getByRole('region', { name }).locator('tbody tr').first()
+    await seed('reports', 1)
+    for (const n of [1, 2, 3]) await redis.xadd('reports', idAt(n), 'tenant', noisy)
+    await open('group', { stream: 'reports', group: 'workers', tab: 'policy' })
+    await sees(t, 'Delivery policy')
+    await button('Edit policy').click()
+    await page.getByLabel('Tenant field').fill('tenant')
+    await page.getByLabel('Weights').fill('acme = 3, a\\x2cb = 2')
+    await page.getByLabel('Rate per tenant').fill('1 per 1h')
+    await confirm('Save')
+    t.has(await getGroupPolicy(redis, 'reports', 'workers'), {
+      fairBy: 'tenant',
+      weights: { acme: 3, 'a,b': 2 },
+      ratePer: { count: 1, periodMs: 3_600_000 },
+    })
+    await link('Tenants').click()
+    await sees(t, card('Largest tenants').filter({ hasText: noisy }))
+    await sees(t, card('Oldest tenants').filter({ hasText: '(without the field)' }))
+    t.equal(await page.locator('img[onerror], b').count(), 0)
+
+    await button('Pause').click()
+    await page.getByLabel('Pause for').fill('150 min')
+    await confirm('Pause')
+    await sees(t, 'Paused for another 2 h')
+    t.equal(await read('reports', 9), null)
+    await button('Resume').click()
+    await confirm('Resume')
+    t.same(await readIds('reports', 9), [0, 1].map(idAt))
+    await sees(t, 'Entries wait for RATEPER 1 per 1 h')
+    await sees(t, card('Largest tenants').filter({ hasText: 'RATEPER' }))
+  })
+
+  await t.test('the progress of indexing is shown from a mocked reply', async t => {
+    await page.route('**/api/group?*', async route => {
+      const json = await (await route.fetch()).json()
+      await route.fulfill({ json: { ...json, counters: { reindexing: 1, indexed: 1000, unindexed: 3000 } } })
+    })
+    await sees(t, '1,000 entries indexed, 3,000 to go')
+    t.equal(await page.getByRole('progressbar').getAttribute('max'), '4000')
+    await page.unrouteAll({ behavior: 'wait' })
+  })
+
   await t.test('markup in names and payloads stays text', async t => {
     const markup = (role: string) => `<img src=x onerror=alert(1)><b>${role}</b>"&amp;#?/%2F+`
     const [stream, group, consumer, field, value] = ['stream', 'group', 'consumer', 'field', 'value'].map(markup)
@@ -317,7 +361,8 @@ t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH
     await link('Pending').click()
     await button('Select page').click()
     await sees(t, button('Deselect 1'))
-    for (const name of ['Acknowledge', 'Release', 'Redrive', 'Rewind']) t.ok(await button(name).isDisabled(), name)
+    for (const name of ['Acknowledge', 'Release', 'Redrive', 'Rewind', 'Pause'])
+      t.ok(await button(name).isDisabled(), name)
     await open('stream', { stream: 'public', tab: 'policy' })
     for (const name of ['Add entry', 'Trim', 'Edit policy']) t.ok(await button(name).isDisabled(), name)
     const status = await page.evaluate(

@@ -1,5 +1,6 @@
 // The routes that change data. Each runs one ordinary command.
 
+import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../base/policy-options.js'
 import { compareIds, formatId, ID_MIN, idOf, previousId } from '../../base/stream-id.js'
 import type { Action, NewField } from '../api.js'
 import { openGroup } from '../health/observation.js'
@@ -8,7 +9,7 @@ import { fromName } from '../names.js'
 import { notFound, readStream } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
 import type { Command, HttpClient } from './http-client.js'
-import { policyArguments } from './policies.js'
+import { changeArguments } from './policies.js'
 
 export function allowedActions({ server, client }: RequestContext, key: string, group = ''): Action[] {
   if (server.replication.isReplica && server.config.values.replicaReadOnly) return []
@@ -68,11 +69,12 @@ export const actionHandlers = {
     return counting(client, db, ['XTRIM', fromName(stream), ...limit, ...(ackedOnly ? ['ACKED'] : [])])
   },
   async '/api/stream-policy'({ client }, { db, stream, policy }) {
-    await client.run(db, ['XCFGSET', fromName(stream), ...policyArguments(policy)])
+    await client.run(db, ['XCFGSET', fromName(stream), ...changeArguments(STREAM_OPTIONS, policy)])
     return {}
   },
   async '/api/group-policy'({ client }, { db, stream, group, policy }) {
-    await client.run(db, ['XCFGSET', fromName(stream), 'GROUP', fromName(group), ...policyArguments(policy)])
+    const changes = changeArguments(GROUP_OPTIONS, policy)
+    await client.run(db, ['XCFGSET', fromName(stream), 'GROUP', fromName(group), ...changes])
     return {}
   },
 } satisfies Partial<Handlers>

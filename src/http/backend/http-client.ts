@@ -21,7 +21,7 @@ export interface ClientHost {
 /** Strings are latin1. */
 export type Command = readonly [name: string, ...args: (string | number | Buffer)[]]
 /** Strings are Names. */
-export type Scalar = string | number | null
+export type Reply = string | number | null | Reply[]
 
 const REPLY_BYTES_MAX = 1 << 20
 const FAILURE_CODES: readonly (readonly [RegExp, ApiFailure['code']])[] = [
@@ -62,8 +62,11 @@ export class HttpClient {
     if (refusal !== undefined) throw failureOf(refusal)
   }
 
-  /** Runs a command whose reply is short and not streamed. Resolves to its scalars once it is durable. */
-  async run(db: number, command: Command): Promise<Scalar[]> {
+  /**
+   * Runs a command whose reply is short and not streamed. Resolves once it is durable, to the elements of an array
+   * or to the one value of another reply.
+   */
+  async run(db: number, command: Command): Promise<Reply[]> {
     this.#check(db, command)
     let session: ClientSession | undefined
     let timer: NodeJS.Timeout | undefined
@@ -76,7 +79,8 @@ export class HttpClient {
       })
       const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0)
       if (bytes > REPLY_BYTES_MAX) throw new HttpError('refused', 'The reply is too large.')
-      return scalarsOf(Buffer.concat(chunks))
+      const reply = parseReply(Buffer.concat(chunks))
+      return Array.isArray(reply) ? reply : [reply]
     } finally {
       clearTimeout(timer)
       session?.onClose()
@@ -112,20 +116,21 @@ function failureOf(text: string): HttpError {
   return new HttpError(FAILURE_CODES.find(([pattern]) => pattern.test(text))?.[1] ?? 'refused', toName(text))
 }
 
-/** Flattens a whole RESP2 reply. @throws HttpError for an error reply */
-function scalarsOf(reply: Buffer): Scalar[] {
-  const scalars: Scalar[] = []
-  for (let at = 0, end = reply.indexOf('\r\n'); end >= 0; end = reply.indexOf('\r\n', at)) {
-    const [type, line] = [String.fromCharCode(reply[at]), reply.toString('latin1', at + 1, end)]
+/** Of a whole RESP2 reply. @throws HttpError for an error reply */
+function parseReply(bytes: Buffer): Reply {
+  let at = 0
+  const next = (): Reply => {
+    const end = bytes.indexOf('\r\n', at)
+    if (end < 0) throw new HttpError('refused', 'The reply is too large.')
+    const [type, line] = [String.fromCharCode(bytes[at]), bytes.toString('latin1', at + 1, end)]
     at = end + 2
     if (type === '-') throw failureOf(line)
-    if (type === '+') scalars.push(line)
-    else if (type === ':') scalars.push(Number(line))
-    else if (line === '-1') scalars.push(null)
-    else if (type === '$') {
-      scalars.push(bytesToName(reply.subarray(at, at + Number(line))))
-      at += Number(line) + 2
-    }
+    if (type === '+') return line
+    if (type === ':') return Number(line)
+    if (line === '-1') return null
+    if (type === '*') return Array.from({ length: Number(line) }, next)
+    at += Number(line) + 2
+    return bytesToName(bytes.subarray(end + 2, at - 2))
   }
-  return scalars
+  return next()
 }

@@ -1,65 +1,52 @@
-// Translates policies between the API and XCFGGET or XCFGSET.
+// Translates policies and tenants between the API and XCFGGET, XCFGSET or XTENANTS.
 
-import type { Counters, GroupPolicy, StreamPolicy } from '../api.js'
+import { optionsIn, policyArguments, takeOptions } from '../../base/policy-options.js'
+import type { FieldValue, OptionTable } from '../../base/policy-options.js'
+import type { Counters, Tenant } from '../api.js'
 import { HttpError } from '../http-error.js'
 import { fromName } from '../names.js'
-import type { Command, HttpClient, Scalar } from './http-client.js'
+import type { Command, HttpClient, Reply } from './http-client.js'
 
-const STREAM_OPTIONS: readonly (keyof StreamPolicy)[] = [
-  'maxAgeMs',
-  'maxLen',
-  'maxBytes',
-  'drop',
-  'maxBacklog',
-  'fsync',
-]
-const GROUP_OPTIONS: readonly (keyof GroupPolicy)[] = [
-  'ackWaitMs',
-  'maxDeliver',
-  'backoff',
-  'deadLetter',
-  'maxPending',
-  'consumerTtlMs',
-  'orderBy',
-  'lookAhead',
-]
-
-function keywordOf(option: string): string {
-  return option.replace(/Ms$/, '').toLowerCase()
+function fieldsOf(reply: readonly Reply[]): Map<string, FieldValue> {
+  const fields = new Map<string, FieldValue>()
+  for (let i = 0; i < reply.length; i += 2) fields.set(String(reply[i]), reply[i + 1] as FieldValue)
+  return fields
 }
 
 /** Of the group, or without one of the stream. */
-export async function readPolicy<Policy extends StreamPolicy | GroupPolicy>(
+export async function readPolicy<Options>(
   client: HttpClient,
+  table: OptionTable<Options>,
   db: number,
   key: string,
   group?: string,
-): Promise<{ policy: Policy | null; counters: Counters }> {
+): Promise<{ policy: Options | null; counters: Counters }> {
   const command: Command = group === undefined ? ['XCFGGET', key] : ['XCFGGET', key, 'GROUP', group]
   if (!client.may(command)) return { policy: null, counters: {} }
-  const reply = await client.run(db, command)
-  const counters: Record<string, Scalar> = {}
-  for (let i = 0; i < reply.length; i += 2) counters[String(reply[i])] = reply[i + 1]
-  const take = (field: string): Scalar => {
-    const value = counters[field]
-    delete counters[field]
-    return value
-  }
-  const backoff = { minMs: take('backoff-min'), maxMs: take('backoff-max') }
-  const options = (group === undefined ? STREAM_OPTIONS : GROUP_OPTIONS).map(option => {
-    if (option === 'backoff') return [option, backoff.minMs === null ? null : backoff]
-    return [option, take(keywordOf(option))]
-  })
-  return { policy: Object.fromEntries(options) as Policy, counters }
+  const fields = fieldsOf(await client.run(db, command))
+  const policy = takeOptions(table, fields)
+  return { policy, counters: Object.fromEntries(fields) as Counters }
 }
 
-export function policyArguments(policy: Partial<StreamPolicy & GroupPolicy>): (string | number)[] {
-  return Object.entries(policy).flatMap(([option, value]) => {
-    const keyword = keywordOf(option).toUpperCase()
-    if (value === null) return [keyword, 'NONE']
-    if (typeof value === 'number') return [keyword, value]
-    if (typeof value === 'object') return [keyword, value.minMs, value.maxMs]
-    if (/^none$/i.test(fromName(value))) throw new HttpError('bad-request', `${keyword} cannot take the name NONE.`)
-    return [keyword, fromName(value)]
-  })
+/** @throws HttpError */
+export function changeArguments<Options>(table: OptionTable<Options>, changes: Partial<Options>): (string | number)[] {
+  for (const [name, { keyword }] of optionsIn(table)) {
+    const value = changes[name]
+    if (typeof value === 'string' && /^none$/i.test(fromName(value))) {
+      throw new HttpError('bad-request', `${keyword} cannot take the name NONE.`)
+    }
+  }
+  return policyArguments(table, changes, fromName)
+}
+
+export function tenantOf(reply: Reply): Tenant {
+  const fields = fieldsOf(reply as Reply[])
+  return {
+    value: fields.get('value'),
+    waiting: fields.get('waiting'),
+    inFlight: fields.get('in-flight'),
+    weight: fields.get('weight'),
+    oldestId: fields.get('oldest-id'),
+    limitedBy: fields.get('limited-by'),
+  } as Tenant
 }

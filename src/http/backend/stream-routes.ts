@@ -2,9 +2,10 @@
 
 import { CorruptionError } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
+import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../base/policy-options.js'
 import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
 import type { GroupConsumer, StreamGroup } from '../../types/stream/stream-api.js'
-import type { ConsumerInfo, GroupHealth, GroupPolicy, Page, StreamPolicy, StreamSummary } from '../api.js'
+import type { ConsumerInfo, GroupHealth, Page, StreamSummary } from '../api.js'
 import type { Diagnosis } from '../health/diagnosis.js'
 import { describeGroup, worstFirst } from '../health/diagnosis.js'
 import { VISITS_MAX } from '../health/observation.js'
@@ -17,7 +18,7 @@ import { fromName, toName } from '../names.js'
 import { allowedActions } from './actions.js'
 import { notFound, PAGE_ITEMS, readStream, stuckMsOf } from './context.js'
 import type { Handlers, RequestContext } from './context.js'
-import { readPolicy } from './policies.js'
+import { readPolicy, tenantOf } from './policies.js'
 import { describeWorst } from './rankings.js'
 
 /** A search looks at this many keys, and at more while it has time. */
@@ -135,7 +136,7 @@ export const streamHandlers = {
         entriesAdded: Number(stream.entriesAdded),
       }
     })
-    const policy = await readPolicy<StreamPolicy>(client, db, key)
+    const policy = await readPolicy(client, STREAM_OPTIONS, db, key)
     return { ...detail, ...policy, nowMs: reader.nowMs(), allowed: allowedActions(ctx, key) }
   },
 
@@ -155,7 +156,13 @@ export const streamHandlers = {
         consumerList: client.may(['XINFO', 'CONSUMERS', key, name]) ? consumersOf(group, observation.atMs) : [],
       }
     })
-    const policy = await readPolicy<GroupPolicy>(client, db, key, name)
+    const policy = await readPolicy(client, GROUP_OPTIONS, db, key, name)
     return { ...detail, ...policy, allowed: allowedActions(ctx, key, name) }
+  },
+
+  async '/api/tenants'({ client }, { db, stream, group, by = 'size', count }) {
+    const limit = count === undefined ? [] : ['COUNT', count]
+    const reply = await client.run(db, ['XTENANTS', fromName(stream), fromName(group), 'BY', by, ...limit])
+    return { tenants: reply.map(tenantOf) }
   },
 } satisfies Partial<Handlers>

@@ -1,5 +1,6 @@
 // Judges a consumer group by its figures, says why, and ranks groups by trouble.
 
+import type { GroupLimit } from '../../base/policy-options.js'
 import type { GroupHealth, Severity } from '../api.js'
 import { toName } from '../names.js'
 import type { Observation } from './observation.js'
@@ -28,7 +29,15 @@ const UNITS = [
 
 const isBehind: Rule['applies'] = (group, stuckMs) => (group.oldestUnreadMs ?? 0) >= stuckMs
 const needsReader: Rule['applies'] = (group, stuckMs) =>
-  isBehind(group, stuckMs) || group.unowned > group.refusedLetters
+  !waitsForClock(group) && (isBehind(group, stuckMs) || group.unowned > group.refusedLetters)
+
+const LIMIT_REASONS: Readonly<Record<GroupLimit, string>> = {
+  pause: 'deliveries are paused by PAUSE',
+  rate: 'deliveries are limited by RATE',
+  maxpending: 'deliveries are paused at MAXPENDING',
+  maxpendingper: 'the waiting tenants are at MAXPENDINGPER',
+  rateper: 'the waiting tenants are limited by RATEPER',
+}
 
 /** Worst first. */
 const RULES: readonly Rule[] = [
@@ -55,13 +64,13 @@ const RULES: readonly Rule[] = [
   },
   {
     severity: 'warning',
-    applies: group => group.deadLetters > 0,
-    reason: group => `${counted(group.deadLetters, 'dead letter is', 'dead letters are')} waiting`,
+    applies: (group, stuckMs) => group.limitedBy === 'pause' || (group.limitedBy !== null && isBehind(group, stuckMs)),
+    reason: group => LIMIT_REASONS[group.limitedBy!],
   },
   {
     severity: 'warning',
-    applies: (group, stuckMs) => group.atMaxPending && isBehind(group, stuckMs),
-    reason: () => 'deliveries are paused at MAXPENDING',
+    applies: group => group.deadLetters > 0,
+    reason: group => `${counted(group.deadLetters, 'dead letter is', 'dead letters are')} waiting`,
   },
   {
     severity: 'warning',
@@ -84,6 +93,11 @@ const RULES: readonly Rule[] = [
     reason: group => `${counted(group.trimmedPending, 'pending entry was', 'pending entries were')} trimmed`,
   },
 ]
+
+/** No reader would get an entry. A cap on entries in flight is different: it lasts until workers finish them. */
+function waitsForClock({ limitedBy }: Observation): boolean {
+  return limitedBy === 'pause' || limitedBy === 'rate' || limitedBy === 'rateper'
+}
 
 /** How long consumers may work without reading: ACKWAIT, while they hold entries. */
 function busyMs({ pending, unowned, ackWaitMs }: Observation): number {
@@ -117,6 +131,7 @@ export function describeGroup(group: Observation, stuckMs: number): GroupHealth 
     group: toName(group.group),
     severity: rules[0]?.severity ?? 'ok',
     reasons: rules.map(rule => rule.reason(group)),
+    limitedBy: group.limitedBy,
     lag: group.lag,
     pending: group.pending,
     consumers: group.consumers,

@@ -1,6 +1,7 @@
 // Takes the figures of one consumer group, at a cost that does not grow with its backlog.
 
 import { unlessDamaged } from '../../base/errors.js'
+import type { GroupLimit } from '../../base/policy-options.js'
 import { formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
 import { PACKED } from '../../keyspace/key-entry.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
@@ -41,7 +42,7 @@ export interface Observation {
   readonly idleMs: number | null
   readonly firstPendingDeliveries: number
   readonly ackWaitMs: number
-  readonly atMaxPending: boolean
+  readonly limitedBy: GroupLimit | null
   readonly redelivered: number
   readonly deadLettered: number
   readonly deadLetters: number
@@ -71,7 +72,6 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
   const [first] = group.pendingRange(ID_MIN, ID_MAX)
   const deadLettered = record?.counter('dead-lettered') ?? 0
   const letters = deadLettered - (record?.counter('redriven') ?? 0)
-  const active = group.pendingCount - group.releasedCount + (scheduler?.retryCount ?? 0)
   return {
     db,
     key,
@@ -91,12 +91,20 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
     idleMs: age(lastReadMs(reader, at, group, atMs)),
     firstPendingDeliveries: Number(first?.deliveries ?? 0),
     ackWaitMs: policy.ackWait ?? 0,
-    atMaxPending: active >= (policy.maxPending ?? Infinity),
+    limitedBy: limitOf(group, atMs),
     redelivered: record?.counter('redelivered') ?? 0,
     deadLettered,
     deadLetters: letters > 0 ? Math.min(letters, lengthOf(reader, db, policy.deadLetter)) : 0,
     refusedLetters: scheduler?.length(Queue.Dead) ?? 0,
   }
+}
+
+/** The limit of some tenants does not explain why others wait, and must not hide that workers are missing. */
+function limitOf({ delivery }: StreamGroup, nowMs: number): GroupLimit | null {
+  const limit = delivery?.limitedBy(nowMs) ?? null
+  if (limit !== 'maxpendingper' && limit !== 'rateper') return limit
+  const { tenants, backlog } = delivery!.scheduler
+  return tenants.readyCount + backlog.tailCount > 0 ? null : limit
 }
 
 /** Tells a group with unread entries from an earlier one of its name. */

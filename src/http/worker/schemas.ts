@@ -1,5 +1,7 @@
 // JSON schemas of the routes' inputs. An unknown property is an error.
 
+import { GROUP_OPTIONS, optionsIn, STREAM_OPTIONS } from '../../base/policy-options.js'
+import type { OptionKind, OptionTable } from '../../base/policy-options.js'
 import type { GetRoutes, PostRoutes } from '../api.js'
 import { NAME_BYTES_MAX } from '../names.js'
 
@@ -19,11 +21,6 @@ function list(items: Schema, maxItems = 1000): Schema {
   return { type: 'array', items, minItems: 1, maxItems }
 }
 
-function policy(options: Properties): Schema {
-  const nullable = Object.entries(options).map(([option, schema]) => [option, { ...schema, nullable: true }])
-  return { ...object({}, Object.fromEntries(nullable)), minProperties: 1 }
-}
-
 const text = { type: 'string' }
 const flag = { type: 'boolean' }
 const whole = integer(0)
@@ -32,6 +29,28 @@ const id = { ...text, pattern: '^\\d{1,20}(-\\d{1,20})?$' }
 const stream = { db: whole, stream: name }
 const group = { ...stream, group: name }
 const paging = { cursor: id, count: integer(1, 200) }
+
+const OPTION_SCHEMAS: Record<OptionKind, Schema> = {
+  count: whole,
+  duration: whole,
+  name,
+  choice: name,
+  range: object({ minMs: whole, maxMs: whole }),
+  rate: object({ count: whole, periodMs: whole }),
+  filter: object({ field: name, values: list(name) }),
+  weights: {
+    type: 'object',
+    propertyNames: name,
+    additionalProperties: { ...whole, nullable: true },
+    minProperties: 1,
+    maxProperties: 1000,
+  },
+}
+
+function policy<Options>(table: OptionTable<Options>): Schema {
+  const nullable = optionsIn(table).map(([option, { kind }]) => [option, { ...OPTION_SCHEMAS[kind], nullable: true }])
+  return { ...object({}, Object.fromEntries(nullable)), minProperties: 1 }
+}
 
 export const METRICS_SCHEMA: Schema = object({}, { stream: list(name, 16) })
 
@@ -46,6 +65,7 @@ export const GET_SCHEMAS: Record<keyof GetRoutes, Schema> = {
   '/api/entry': object({ ...stream, id }),
   '/api/scheduled': object(stream, paging),
   '/api/group': object(group),
+  '/api/tenants': object(group, { by: { enum: ['size', 'age'] }, count: integer(1, 100) }),
   '/api/pending': object(group, { ...paging, consumer: name, trimmedOnly: flag }),
   '/api/dead-letters': object(group, paging),
 }
@@ -62,23 +82,8 @@ export const POST_SCHEMAS: Record<keyof PostRoutes, Schema> = {
   '/api/redrive': object(group, { count: integer(1) }),
   '/api/rewind': object({ ...group, toMs: whole }),
   '/api/trim': object(stream, { maxLen: whole, minId: id, ackedOnly: flag }),
-  '/api/stream-policy': object({
-    ...stream,
-    policy: policy({ maxAgeMs: whole, maxLen: whole, maxBytes: whole, drop: name, maxBacklog: whole, fsync: name }),
-  }),
-  '/api/group-policy': object({
-    ...group,
-    policy: policy({
-      ackWaitMs: whole,
-      maxDeliver: whole,
-      backoff: object({ minMs: whole, maxMs: whole }),
-      deadLetter: name,
-      maxPending: whole,
-      consumerTtlMs: whole,
-      orderBy: name,
-      lookAhead: whole,
-    }),
-  }),
+  '/api/stream-policy': object({ ...stream, policy: policy(STREAM_OPTIONS) }),
+  '/api/group-policy': object({ ...group, policy: policy(GROUP_OPTIONS) }),
 }
 
 /**
