@@ -21,6 +21,7 @@ import { writeFields } from './stream-policy.js'
 /** A backlog of this size is indexed before XCFGSET replies. */
 const INDEXED_AT_ONCE = 4096
 const WEIGHTS_LISTED_MAX = 1000
+const WEIGHT_BYTES_LISTED_MAX = 256 << 10
 /** The options that XCFGGET lists before the counters, since clients may know those by their position. */
 const LEADING_OPTIONS = 8
 
@@ -86,7 +87,10 @@ function unindexedCount({ policy, scheduler: { backlog } }: GroupDelivery): numb
 function shownOptions(delivery: GroupDelivery | undefined, nowMs: number): GroupOptions {
   const policy = delivery?.policy ?? {}
   const weights: [string, number][] = []
-  for (const pair of delivery?.scheduler.tenants.weights() ?? []) if (weights.push(pair) === WEIGHTS_LISTED_MAX) break
+  let bytes = 0
+  for (const pair of delivery?.scheduler.tenants.weights() ?? []) {
+    if (weights.push(pair) === WEIGHTS_LISTED_MAX || (bytes += pair[0].length) >= WEIGHT_BYTES_LISTED_MAX) break
+  }
   return {
     ...optionsOf(policy),
     lookAhead: policy.orderBy === undefined || needsIndex(policy) ? null : (policy.lookAhead ?? LOOK_AHEAD_DEFAULT),

@@ -1,6 +1,7 @@
 // A consumer group under a delivery policy. It observes the PEL, so every command that changes a pending entry keeps
 // the scheduler and the timer right. Decisions are made in commands/stream/delivery.
 
+import type { GroupLimit } from '../../../base/policy-options.js'
 import { formatId, getId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { oneMore } from '../count.js'
@@ -32,8 +33,6 @@ const RATE_USED_AT = 'rate-used-at'
 
 /** lag() applies FILTER to so many entries that are not indexed yet. */
 const FILTERED_TAIL_MAX = 512
-
-export type LimitName = 'pause' | 'rate' | 'maxpending' | 'maxpendingper' | 'rateper'
 
 /** The group, as far as its policy looks at it. */
 export interface PolicyGroup extends Reader {
@@ -199,7 +198,7 @@ export class GroupDelivery implements PelObserver {
   }
 
   /** The limit that keeps waiting entries from a reader. */
-  limitedBy(nowMs: number): LimitName | undefined {
+  limitedBy(nowMs: number): GroupLimit | undefined {
     if (this.pausedForMs(nowMs) > 0) return 'pause'
     const { scheduler } = this
     const { tenants, backlog } = scheduler

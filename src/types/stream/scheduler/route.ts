@@ -1,5 +1,5 @@
-// What the fields of an entry say about its delivery: its lane for ORDERBY, and its sub-queue for PRIORITYBY and FAIRBY.
-// Layout: docs/format/delivery.md.
+// What the fields of an entry say about its delivery: its lane for ORDERBY, and its sub-queue for PRIORITYBY and
+// FAIRBY. Layout: docs/format/delivery.md.
 
 import { createHash } from 'node:crypto'
 import { FieldFinder } from '../delivery/entry-fields.js'
