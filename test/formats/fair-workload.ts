@@ -23,6 +23,8 @@ export function fairCommands(key: string): string[] {
 
 export const writeFair = (client: Redis, key: string) => run(client, ...fairCommands(key))
 
+export const scheduleOnce = (key: string) => `XSCHEDULE ${key} IDMP producer 1 IN ${2 * FAIR_PAUSE_MS} k a`
+
 /** What the group then delivers: first by its priority, and by tenant in this order. */
 export const FAIR_REST = { first: '10', a: '1 3 4 5', b: '7', c: '10 9' }
 

@@ -18,7 +18,7 @@ import { startInProcess } from '../support/in-process.js'
 import { tempDir } from '../support/temp-dir.js'
 import { unpack } from './archive.js'
 import { deltaValuesOf } from './delta-workload.js'
-import { FAIR_PAUSE_MS, FAIR_REST, restOf } from './fair-workload.js'
+import { FAIR_PAUSE_MS, FAIR_REST, restOf, scheduleOnce } from './fair-workload.js'
 import { policiesOf, POLICY_DELAY_MS, POLICY_KEYS } from './policy-workload.js'
 import { run, stateOf, streamOf } from './workload.js'
 
@@ -124,6 +124,7 @@ for (let version = 1; version <= FOLDER_VERSION; version++) {
       f.pass(FAIR_PAUSE_MS)
       for (const key of [...POLICY_KEYS, 'loaded']) {
         t.same(restOf(await f.run(`XREADGROUP GROUP g c STREAMS ${key} >`)), FAIR_REST, key)
+        t.equal(await f.run(scheduleOnce(key)), expected[`token of ${key}`] ?? expected['token of stored'])
       }
     })
   }

@@ -5,11 +5,12 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
 import { startServer } from '../support/start-server.js'
 import { pack } from './archive.js'
 import { deltaValuesOf, writeDeltas } from './delta-workload.js'
-import { writeFair } from './fair-workload.js'
+import { scheduleOnce, writeFair } from './fair-workload.js'
 import { policiesOf, POLICY_KEYS, writePolicies } from './policy-workload.js'
 import { run, stateOf, streamOf, writeRound } from './workload.js'
 
@@ -71,10 +72,16 @@ await session('policies', async client => {
 
 await session('fair', async client => {
   const [stored, journaled] = POLICY_KEYS
-  await writeFair(client, stored)
+  const write = async (key: string): Promise<void> => {
+    await writeFair(client, key)
+    expected[`token of ${key}`] = await run(client, scheduleOnce(key))
+  }
+  await write(stored)
+  // Until the timers have refilled the token buckets.
+  await sleep(1000)
   await client.save()
   execFileSync(main, ['dump-stream', join(root, 'fair'), stored, join(root, 'fair-file')])
-  await writeFair(client, journaled)
+  await write(journaled)
 })
 
 await session('deltas', async client => {
