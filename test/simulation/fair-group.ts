@@ -180,7 +180,8 @@ export class FairGroup {
   describe(): string {
     const items = [...this.pending.values(), ...this.unread.values()].sort(byRank).map(({ job, state, deliveries }) => {
       const { priority, tenant } = this.#queueOf(job)
-      return `${job.rank} ${state}:${deliveries} ${priority}/${tenant.slice(0, 6)}/${this.#laneOf(job)?.slice(0, 6) ?? ''}`
+      const lane = this.#laneOf(job) ?? ''
+      return `${job.rank} ${state}:${deliveries} ${priority}/${tenant.slice(0, 6)}/${lane.slice(0, 6)}`
     })
     return [JSON.stringify(this.options), [...this.weights].join(' '), items.join(', ')].join('\n')
   }
@@ -338,8 +339,8 @@ export class FairGroup {
   }
 
   #accepts({ fields }: Job): boolean {
-    const [field, , ...values] = this.options.FILTER ?? []
-    return field === undefined || values.includes(fields[field])
+    const { FILTER } = this.options
+    return FILTER === undefined || FILTER.slice(2).includes(fields[FILTER[0]])
   }
 
   #laneOf({ fields }: Job): string | undefined {
