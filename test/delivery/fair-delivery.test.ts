@@ -156,6 +156,16 @@ t.test('retries of a limited tenant hold up no other, and pass a full MAXPENDING
   t.same(await read('ann COUNT 2'), [4, 2])
 })
 
+t.test('retries that pass a full MAXPENDING keep their priorities', async t => {
+  const { call, read, pass } = await groupRig(t, 'PRIORITYBY k MAXPENDING 2', '15')
+  t.same(await read(), [2, 1])
+  await call('XNACK s g FAIL IDS 1 1')
+  pass(1)
+  await call('XNACK s g FAIL IDS 1 2')
+  await call('XADD s 3 k 9')
+  t.same(await read(), [2, 1])
+})
+
 t.test('FILTER: the others count as done for lag, back-pressure, retention and XACKDEL', async t => {
   const rig = await groupRig(t, 'FILTER k 2 a b', 'xaxbx')
   const { call, read, info } = rig
