@@ -474,7 +474,11 @@ export class ItemPage implements Page<Buffer> {
     const asItIs = this.#wasted === 0 || (!isFull && this.#wasted * WASTE_PARTS <= this.#used)
     const needed = (asItIs ? this.#used : this.bodyBytes) + bytes
     // Outgrown buffers make V8 collect its whole heap, so a page has few. One that is full needs room for waste.
-    const capacity = Math.max(needed + (asItIs ? 0 : Math.min(needed, ITEM_BODY_BYTES_MAX) >> 1), Math.min(2 * needed, FULL_BYTES), CAPACITY_BYTES_MIN)
+    const capacity = Math.max(
+      needed + (asItIs ? 0 : Math.min(needed, ITEM_BODY_BYTES_MAX) >> 1),
+      Math.min(2 * needed, FULL_BYTES),
+      CAPACITY_BYTES_MIN,
+    )
     if (!asItIs) return this.#compact(capacity)
     const fresh = Buffer.allocUnsafeSlow(capacity)
     this.#bytes.copy(fresh, 0, 0, this.#used)
