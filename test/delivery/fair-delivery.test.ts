@@ -252,6 +252,18 @@ t.test('changing or clearing the options delivers every entry once; SETID starts
   t.same(await oneByOne(rig), [6, 7])
 })
 
+t.test('a read directly after SETID delivers, also when the options were cleared under a backlog', async t => {
+  const { call, read } = await groupRig(t, 'FAIRBY k', 'aab')
+  t.same(await read('ann COUNT 1'), [1])
+  await call('XCFGSET s GROUP g FAIRBY NONE')
+  const replies = await call.redis
+    .multi()
+    .xgroup('SETID', 's', 'g', 1)
+    .xreadgroup('GROUP', 'g', 'bob', 'STREAMS', 's', '>')
+    .exec()
+  t.same(numbersOf(replies![1][1]), [2, 3])
+})
+
 t.test('dead letters are redriven to their tenant', async t => {
   const rig = await groupRig(t, 'FAIRBY k DEADLETTER dead', 'aaa')
   const { call, read } = rig

@@ -11,10 +11,12 @@ import { helpRow } from '../shared/help.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { requireConsumerRoom, requireGroupRoom } from './delivery/disk-limits.js'
 import { wakeLimitedReaders } from './delivery/failures.js'
+import { startReindexing } from './group-timer.js'
 import {
   attempt,
   granted,
   idAt,
+  pagedGroup,
   putStream,
   rangeIdAt,
   streamToWrite,
@@ -142,6 +144,7 @@ const setId = defineCommand<GroupOptions>({
     if (options.id === DOLLAR) ctx.effect('XGROUP', 'SETID', key, options.group, formatId(id), ...read)
     else ctx.changed()
     ctx.notify('t', 'xgroup-setid', key)
+    if (group.delivery?.reindexFrom !== undefined) startReindexing(ctx, { key, ...pagedGroup(ctx, key, options.group) })
   },
 })
 
