@@ -55,7 +55,6 @@ export class Simulation {
   #reference!: Instance
   #crashes = 0
   #lastReply = ''
-  #hasOldTimers = false
   /** Blocked, or stalled in a long reply. */
   readonly #waiting: Exchange[] = []
   /** Chances per command, drawn anew at each start. */
@@ -153,7 +152,6 @@ export class Simulation {
     const values = { ...randomConfig(rng), packedMaxBytes: this.#options.bound ?? randomBound(rng), dir: this.#dir }
     this.#subject = await this.#loop.settle(Instance.start(values, this.#loop.clock(rng.pick([5, 200, 2000]))))
     this.#cleaning = undefined
-    this.#hasOldTimers = true
     this.#packed.blockBytes = rng.pick([1300, 4000, this.#packed.blockBytes])
     // These limits change what later commands do, so the reference takes them over.
     const limits = Object.entries(values).filter(([name]) => name.startsWith('stream'))
@@ -168,23 +166,24 @@ export class Simulation {
     if (this.#waiting.length > 0) return
     this.#options.note('timers')
     this.#loop.advance(pauseMs)
-    if (this.#hasOldTimers) this.#alignIndexTimers()
+    this.#alignIndexTimers()
     for (const { server } of [this.#subject, this.#reference]) server.timers.runDue()
     await this.#loop.turn()
   }
 
   /**
-   * A restart brings back timers that had fired. Whether a group indexes before or after its stream trims may change
-   * its last delivered ID and its turns, so both servers let the groups go first.
+   * A timer may fire early on one server. Whether a group indexes entries before or after retention removes them may
+   * change its last delivered ID and its turns, so where that can happen, both run all of a stream's timers.
    */
   #alignIndexTimers(): void {
-    this.#hasOldTimers = false
     for (const db of this.#reference.server.keyspace.databases) {
       for (const { name, type, value } of db.keys()) {
-        if (type !== 'stream' || (value as StreamValue).policy?.hasIndexedGroups !== true) continue
+        if (type !== 'stream' || !mayTrimUnindexed(value as StreamValue)) continue
         const twin = this.#subject.server.keyspace.databases[db.index].held(name)?.value
-        const groups = [value, twin].flatMap(stream => (stream as StreamValue | undefined)?.groups() ?? [])
-        for (const { delivery } of groups) if (delivery?.isIndexed === true) delivery.record.wakeAt(0)
+        for (const stream of [value, twin] as (StreamValue | undefined)[]) {
+          stream?.policy?.wakeAt(0)
+          for (const { delivery } of stream?.groups() ?? []) delivery?.record.wakeAt(0)
+        }
       }
     }
   }
@@ -398,6 +397,13 @@ export class Simulation {
     await this.#exchange([['FUNCTION', 'LIST', 'WITHCODE'], ...lookups], false)
     assertSameState(this.#subject.server, this.#reference.server)
   }
+}
+
+function mayTrimUnindexed(stream: StreamValue): boolean {
+  if (stream.policy?.hasIndexedGroups !== true) return false
+  return (
+    stream.policy.limits.drop === 'any' || stream.groups().some(({ delivery }) => delivery?.policy.filter !== undefined)
+  )
 }
 
 function randomConfig(rng: Seeded): Partial<ConfigValues> {
