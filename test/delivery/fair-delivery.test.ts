@@ -180,6 +180,15 @@ t.test('FILTER: the others count as done for lag, back-pressure, retention and X
   t.has(await info(), { filter: 'k', 'filter-values': ['a', 'b'], filtered: 17 })
 })
 
+t.test('a wider FILTER does not bring back what counted as done', async t => {
+  const { server, call, read } = await groupRig(t, 'FILTER k 1 a', '')
+  server.timers.manual = true
+  await call('XADD s 1-0 k b')
+  await call('XCFGSET s GROUP g FILTER k 2 a b')
+  await call('XADD s 2-0 k b')
+  t.same(await read(), [2])
+})
+
 t.test('PAUSE stops deliveries until it ends or is cleared, and leaves no policy behind', async t => {
   const rig = await groupRig(t, 'PAUSE 1000', 'ab')
   const { call, read, info } = rig

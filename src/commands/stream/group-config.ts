@@ -10,7 +10,7 @@ import { Limit } from '../../types/stream/scheduler/tenant.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
 import type { CommandContext } from '../table/context.js'
 import { LAST_REFUSAL } from './delivery/dead-letters.js'
-import { advanceIndex, GATHERED_ENTRIES } from './delivery/indexing.js'
+import { advanceIndex, GATHERED_ENTRIES, STEP_ENTRIES } from './delivery/indexing.js'
 import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
 import { combine } from './group-options.js'
 import type { GroupConfig } from './group-options.js'
@@ -34,6 +34,8 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
   if (deadLetter === key) throw new ReplyError('ERR DEADLETTER must name another stream')
   const policy = policyOf(combine(optionsOf(target.group.delivery?.policy ?? {}), config))
   if (Object.keys(policy).length > 0 || target.group.delivery !== undefined || (pauseMs ?? 0) > 0) {
+    // What lag has counted as done must stay so under another filter.
+    if (target.group.delivery?.policy.filter !== undefined) advanceIndex(ctx, target, STEP_ENTRIES)
     PolicyOutcome.record(ctx, target, outcome => {
       outcome.configure(policy)
       if (pauseMs !== undefined) outcome.pauseUntil(pauseMs === null ? 0 : ctx.nowMs + pauseMs)

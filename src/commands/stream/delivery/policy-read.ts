@@ -62,7 +62,7 @@ export function preloadHeld(stream: Stream, group: ConsumerGroup, options: ReadO
 /**
  * Before a read in which some group has a policy: applies the timeouts and does the indexing that the timer has not
  * reached yet.
- * @returns the streams to serve
+ * @returns the streams to serve, a single one perhaps with its `plan`
  */
 export function prepareTargets<T extends ReadTarget>(
   ctx: CommandContext,
@@ -75,7 +75,10 @@ export function prepareTargets<T extends ReadTarget>(
     if (target.id !== ID_NEW || !target.group.delivery!.isIndexed) continue
     if (targets.length === 1 && bypassesIndex(ctx, target.group, options)) continue
     catchUpWithIndex(ctx, target, Math.min(Math.max(options.count, STEP_ENTRIES), PRELOAD_MAX))
-    preloadTurns(ctx, target, options)
+    const isAlone = targets.length === 1 && (options.countMax ?? options.sizeMax) === undefined
+    if (!isAlone || ctx.keyspace.rows.misses.retrying) preloadTurns(ctx, target, options)
+    // Now, while the read can still wait for pages.
+    if (isAlone) return [{ ...target, plan: new ReadPlan(ctx, target.group, options) }]
   }
   return targets.length === 1 || options.noAck ? targets : takeTurns(ctx, options, targets)
 }
@@ -123,13 +126,13 @@ export function nextLookMs(ctx: CommandContext, group: ConsumerGroup | undefined
 export function readWithPolicy(
   ctx: CommandContext,
   options: ReadOptions,
-  target: KeyedGroup,
+  target: KeyedGroup & { readonly plan?: ReadPlan },
   consumer: Consumer,
   budget: ReadBudget | undefined,
 ): StreamReply | undefined {
   // Removing an entry may unblock the next one in its lane.
   for (let cleanups = 0; cleanups < CLEANUPS_MAX;) {
-    const plan = new ReadPlan(ctx, target.group, options, budget)
+    const plan = (cleanups === 0 ? target.plan : undefined) ?? new ReadPlan(ctx, target.group, options, budget)
     if (plan.isEmpty) break
     carryOut(ctx, options, target, consumer, plan)
     if (plan.count > 0) return replyOf(target.key, plan, options, ctx.nowMs)
