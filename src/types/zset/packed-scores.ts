@@ -27,8 +27,8 @@ import { packedBound } from '../key-value.js'
 import { ZSET_FORM } from './scored-members.js'
 import type { ScoredMembers, VisitMember } from './scored-members.js'
 
-/** Members are searched one by one. */
-const COUNT_MAX = 256
+/** Members are searched one by one, which costs more than pages do beyond about this many. */
+const COUNT_MAX = 128
 const SCORE_BYTES = 8
 /** Score and length around a member, for short ones. */
 export const MEMBER_BYTES = 10

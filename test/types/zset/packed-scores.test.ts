@@ -32,9 +32,9 @@ t.test('a member moves with its score', async t => {
   t.equal(scores.rankOf('a', 9), 1)
 })
 
-t.test('there is room for 256 members, or for 3,900 bytes', async t => {
+t.test('there is room for 128 members, or for 3,900 bytes', async t => {
   const many = PackedScores.empty(ZSET_FORM.packed)
-  for (let i = 0; i < 256; i++) {
+  for (let i = 0; i < 128; i++) {
     t.ok(many.hasRoom(3))
     many.set(String(i), i, undefined)
   }
