@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <memory>
 
 namespace millrace {
 
@@ -110,7 +111,9 @@ struct PartReader {
 }  // namespace
 
 size_t HuffmanEncode(const uint8_t* code, const uint8_t* source, size_t length, uint8_t* target) {
-  thread_local Tables tables;
+  // On the heap, or the compiler would ask for the thread's storage in every loop.
+  thread_local const auto kept = std::make_unique<Tables>();
+  Tables& tables = *kept;
   if (!tables.Load(code)) return 0;
   const size_t parts = length < kPartedBytesMin ? 1 : kParts;
   const size_t each = length / parts;
@@ -127,8 +130,8 @@ size_t HuffmanEncode(const uint8_t* code, const uint8_t* source, size_t length, 
 }
 
 bool HuffmanDecode(const uint8_t* code, const uint8_t* source, size_t source_bytes, uint8_t* target, size_t length) {
-  thread_local Tables kept;
-  Tables& tables = kept;
+  thread_local const auto kept = std::make_unique<Tables>();
+  Tables& tables = *kept;
   if (!tables.Load(code)) return false;
   if (length < kPartedBytesMin) return PartReader{source, source_bytes}.TakeRest(tables, target, length);
   if (source_bytes < kPartSizesBytes) return false;
