@@ -273,6 +273,17 @@ t.test('a read directly after SETID delivers, also when the options were cleared
   t.same(numbersOf(replies![1][1]), [2, 3])
 })
 
+t.test('a change of options does not wait for a long trim to leave the index', async t => {
+  const rig = await groupRig(t, 'FAIRBY k', Array(15_000).fill('a'))
+  rig.server.timers.manual = true
+  rig.pass(100)
+  await rig.call('XTRIM s MAXLEN 2')
+  await rig.call('XCFGSET s GROUP g FAIRBY NONE')
+  t.has(await rig.info(), { indexed: 2, unindexed: 0 })
+  await rig.call('DEBUG LOADAOF')
+  t.same(await rig.read(), [14_999, 15_000])
+})
+
 t.test('dead letters are redriven to their tenant', async t => {
   const rig = await groupRig(t, 'FAIRBY k DEADLETTER dead', 'aaa')
   const { call, read } = rig

@@ -33,6 +33,7 @@ export type Change =
   | readonly [kind: 'weight', value: string | null, weight: number | null]
   | readonly [kind: 'unread', entries: Buffer]
   | readonly [kind: 'drop' | 'due', ids: Buffer]
+  | readonly [kind: 'cut', entries: number]
   | readonly [kind: 'serve', ids: Buffer, noAck: boolean]
   | readonly [kind: 'charge', deliveries: number]
   | readonly [kind: 'refresh', tenants: readonly string[]]
@@ -89,6 +90,8 @@ function applyTo(delivery: GroupDelivery, group: ConsumerGroup, change: Change, 
       return eachRouted(change[1], (id, route) => scheduler.addUnread(id, route))
     case 'drop':
       return eachId(change[1], id => scheduler.remove(id))
+    case 'cut':
+      return scheduler.backlog.dropFirst(change[1])
     case 'due':
       return eachId(change[1], id =>
         scheduler.set(id, { ...scheduler.holdOf(id)!, queue: Queue.Due }, scheduler.routeOf(id)),

@@ -22,6 +22,8 @@ import { BATCH_BYTES } from './timer-batch.js'
 /** XADD indexes once so many entries have gathered, so that no producer outruns the index. */
 export const GATHERED_ENTRIES = 128
 export const STEP_ENTRIES = 512
+/** Trimmed entries that are in no sub-queue go by whole pages. */
+const CUT_ENTRIES = 200_000
 
 /** Takes one step of each kind, of at most `max` entries. */
 export function advanceIndex(ctx: CommandContext, target: KeyedGroup, max: number): void {
@@ -30,9 +32,11 @@ export function advanceIndex(ctx: CommandContext, target: KeyedGroup, max: numbe
   const { backlog } = delivery.scheduler
   PolicyOutcome.record(ctx, target, outcome => {
     const { count, indexedTo } = backlog
-    const stale = Math.min(backlog.staleCount, max)
-    if (stale > 0) outcome.drop(backlog.idsFrom(ID_MIN, stale))
-    const room = Math.min(indexRoom(ctx, delivery), max)
+    const { staleCount } = backlog
+    const cuts = staleCount > 0 && backlog.unroutedCount === count
+    if (cuts) outcome.cut(Math.min(staleCount, CUT_ENTRIES))
+    else if (staleCount > 0) outcome.drop(backlog.idsFrom(ID_MIN, Math.min(staleCount, max)))
+    const room = cuts && staleCount > CUT_ENTRIES ? 0 : Math.min(indexRoom(ctx, delivery), max)
     if (room > 0 && backlog.unroutedFrom !== undefined) reroute(outcome, backlog.unroutedFrom, room)
     if (room > 0 && backlog.unroutedFrom === undefined && hasTail(target.group)) indexTail(outcome, room)
     if (count === 0 || backlog.count !== count || backlog.indexedTo !== indexedTo) raiseLowWaterMark(outcome)

@@ -138,6 +138,11 @@ export class PolicyOutcome {
     if (ids.length > 0) this.#add(['drop', encodeIds(ids)], ids.length * STREAM_ID_BYTES)
   }
 
+  /** As drop(), of the first entries of the backlog, without reading them. They must be unrouted. */
+  cut(entries: number): void {
+    this.#add(['cut', entries], 0)
+  }
+
   /** Lets retries wait for their tenant's turn. */
   makeDue(ids: readonly StreamId[]): void {
     if (ids.length > 0) this.#add(['due', encodeIds(ids)], ids.length * STREAM_ID_BYTES)

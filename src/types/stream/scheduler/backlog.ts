@@ -108,6 +108,10 @@ export class Backlog {
     else this.#tree.set(keyOf('', id), route)
   }
 
+  dropFirst(count: number): void {
+    this.#tree.dropFirst(count)
+  }
+
   /** Every entry after the last delivered ID is then unread. */
   clear(): void {
     this.#tree.clear()
