@@ -86,6 +86,7 @@ export class Simulation {
           continue
         }
         loop.advance(rng.chance(0.02) ? rng.below(6000) : rng.below(4))
+        await this.#expireAwaitedKeys()
         await this.#disturb()
         if (this.#reference.server.keyspace.timers.streamCount > 0 && rng.chance(0.15)) await this.#runTimers()
         if (rng.chance(0.03)) await this.#administer(this.#workload.administrative())
@@ -186,6 +187,12 @@ export class Simulation {
         }
       }
     }
+  }
+
+  /** The servers' expire cycles run at different moments, and a key that expires ends the waits for it. */
+  async #expireAwaitedKeys(): Promise<void> {
+    const words = this.#waiting.flatMap(({ commands, subject }) => (subject.blocked ? commands.flat() : []))
+    if (words.length > 0) await this.#exchange([['EXISTS', ...words]], false)
   }
 
   /** Background work between two commands. */

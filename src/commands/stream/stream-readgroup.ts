@@ -295,6 +295,8 @@ function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readon
   return true
 }
 
+const LIMITED_LOOK_MS = 100
+
 /** Waits for new entries, all IDs being '>' since history never waits; answers with the first stream that has some. */
 class ReadGroupWait implements Wait {
   readonly kind = 'stream'
@@ -352,7 +354,11 @@ class ReadGroupWait implements Wait {
     for (const key of this.keys) {
       const stream = streamIfAny(ctx, key)
       ms = Math.min(ms, nextLookMs(ctx, stream instanceof Stream ? stream.group(group) : undefined, this.options))
-      if (claimIdleMs !== undefined) ms = Math.min(ms, nextClaimMs(stream, group, ctx.nowMs, claimIdleMs))
+      if (claimIdleMs === undefined) continue
+      // An idle entry that a limit holds back stays due, and is not worth frequent looks.
+      const delivery = stream?.group(group)?.delivery
+      const isLimited = delivery !== undefined && (delivery.limitsTenants || delivery.tokensLeft(ctx.nowMs) < 1)
+      ms = Math.min(ms, Math.max(nextClaimMs(stream, group, ctx.nowMs, claimIdleMs), isLimited ? LIMITED_LOOK_MS : 0))
     }
     this.retryMs = ms === Infinity ? undefined : ms
   }

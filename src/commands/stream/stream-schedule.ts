@@ -88,7 +88,10 @@ export const xschedule = defineCommand({
     const key = a.key()
     const digest = takeIdempotentId(a)
     const relative = a.take('IN')
-    if (!relative && !a.take('AT')) throw new ReplyError('ERR XSCHEDULE needs IN ms or AT unix-ms after the key')
+    if (!relative && !a.take('AT')) {
+      const before = digest === undefined ? 'the key' : 'IDMP, a producer and an ID'
+      throw new ReplyError(`ERR XSCHEDULE needs IN ms or AT unix-ms after ${before}`)
+    }
     const ms = takeInRange(a, relative ? 'IN' : 'AT', 0, TIME_MS_MAX)
     return { key, digest, relative, ms, fieldsAt: a.at, value: takeScheduledFields(a, 'xschedule') }
   },

@@ -2,7 +2,7 @@
 // insert.
 
 import type { Inspection } from '../../../storage/btree/inspection.js'
-import { OrderedPages } from '../../../storage/btree/ordered-pages.js'
+import { ItemPages } from '../../../storage/btree/item-pages.js'
 import type { PageNode, Position } from '../../../storage/btree/ordered-pages.js'
 import { checkTree } from '../../../storage/btree/tree-check.js'
 import { wholePages } from '../../../storage/btree/whole-pages.js'
@@ -32,7 +32,7 @@ export interface TreeOwner {
 
 export class ItemTree {
   readonly #owner: TreeOwner
-  #pages: OrderedPages<Buffer, ItemPage> | undefined
+  #pages: ItemPages | undefined
 
   /** @param root the result of encodeRoot() @throws CorruptionError */
   constructor(owner: TreeOwner, root: Buffer = EMPTY) {
@@ -40,9 +40,9 @@ export class ItemTree {
     if (root.length > 0) this.#open(root)
   }
 
-  #open(root?: Buffer): OrderedPages<Buffer, ItemPage> {
+  #open(root?: Buffer): ItemPages {
     const owner = this.#owner
-    return (this.#pages ??= new OrderedPages(owner.rows, owner.object, CODEC, () => owner.touch(), root))
+    return (this.#pages ??= new ItemPages(owner.rows, owner.object, CODEC, () => owner.touch(), root))
   }
 
   get count(): number {
@@ -77,18 +77,24 @@ export class ItemTree {
   /** Copies both. True when the key is new. */
   set(key: Buffer, value: Content = EMPTY): boolean {
     const pages = this.#open()
-    const node = pages.nodeForInsert(key)
-    const added = pages.page(node).set(key, value)
-    pages.changed(node)
-    return added
+    const node = pages.nodeFor(key)
+    if (node === undefined || pages.isBefore(key, node)) {
+      pages.insert(key, value)
+      return true
+    }
+    const page = pages.page(node)
+    const index = page.lowerBound(key)
+    const isNew = index === page.count || !page.isAt(index, key)
+    if (isNew) pages.insertInto(node, index, key, value)
+    else pages.replaceAt(node, index, value)
+    return isNew
   }
 
   delete(key: Buffer): boolean {
     const pages = this.#pages
     const found = pages?.find(key)
     if (pages === undefined || found === undefined) return false
-    pages.willChange(found.node).removeRange(found.index, found.index + 1)
-    pages.changed(found.node)
+    pages.removeAt(found.node, found.index)
     return true
   }
 
@@ -170,10 +176,10 @@ export class ItemCursor {
   /** Undefined after the last item. */
   page: ItemPage | undefined
   index: number
-  readonly #pages: OrderedPages<Buffer, ItemPage> | undefined
+  readonly #pages: ItemPages | undefined
   #node: PageNode<Buffer, ItemPage> | undefined
 
-  constructor(pages: OrderedPages<Buffer, ItemPage> | undefined, start: Position<Buffer, ItemPage> | undefined) {
+  constructor(pages: ItemPages | undefined, start: Position<Buffer, ItemPage> | undefined) {
     this.#pages = pages
     this.#node = start?.node
     this.page = start && pages!.page(start.node)
