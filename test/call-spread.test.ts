@@ -10,7 +10,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'base/cgroup-memory': ['values', 'names'],
   'base/process-limits': ['cgroups'],
   'cli/admin/stream-load': ['progress', 'released', 'ids', 'rest'],
-  'commands/keys/dump': ['replace'],
+  'commands/keys/restore': ['replace'],
   'commands/server/latency-graph': ['shown', 'columns'],
   'commands/shared/help': ['sentences'],
   'commands/stream/stream-group': ['made', 'read'],

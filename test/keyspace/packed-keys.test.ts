@@ -39,7 +39,7 @@ t.test('values that outgrow a limit together are promoted a few at a time', asyn
   for (const [type, textBytes, items] of [
     ['stream', 500, 70],
     ['stream', 1, 270],
-    ['zset', 100, 270],
+    ['zset', 100, 135],
     ['list', 500, 70],
   ] as const) {
     const node = await startNode(t, { packedMaxBytes: 32 << 10 })

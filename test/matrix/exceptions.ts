@@ -50,6 +50,7 @@ export const LATER: ReadonlyMap<string, string> = new Map([
   ['xcfgrestore', 'xsetid'],
   ['xscheduled', 'xrange'],
   ['xcfgget', 'xinfo|groups'],
+  ['xtenants', 'xpending'],
   ...['xcfgset', 'xidmprecord'].map(name => [name, 'xsetid'] as const),
 ])
 

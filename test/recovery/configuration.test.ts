@@ -87,7 +87,7 @@ t.test('limits set in the middle of a transaction apply from there on', async t 
 })
 
 t.test('data commands read the live configuration only where nothing is replayed', async t => {
-  const readOnly = /^(lcs|migrate|object|stream-info.*|.*-random|set-read)\.ts$/
+  const readOnly = /^(dump|lcs|migrate|object|stream-info.*|.*-random|set-read)\.ts$/
   const found = ['hash', 'keys', 'list', 'set', 'stream', 'string', 'zset'].flatMap(type => {
     const folder = new URL(`../../src/commands/${type}/`, import.meta.url)
     const names = readdirSync(folder, { recursive: true, encoding: 'utf8' })

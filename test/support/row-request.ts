@@ -59,6 +59,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   xschedule: 'K IN 100000000 f v',
   xunschedule: 'K 1-1',
   xextend: 'K g c IDS 1 1-1',
+  xtenants: 'K g',
   xcfgrestore: 'K COUNTER trimmed 1',
   xcfgset: 'K IDMP-DURATION 100',
   migrate: '127.0.0.1 1 K 0 1000',

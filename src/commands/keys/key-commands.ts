@@ -1,7 +1,8 @@
 // All rows of the key family.
 
 import { databaseCommands } from './databases.js'
-import { dumpCommands } from './dump.js'
+import { dump } from './dump.js'
+import { restore } from './restore.js'
 import { expireCommands } from './expire.js'
 import { keyBasics } from './keys.js'
 import { moveCommands } from './keys-move.js'
@@ -15,7 +16,8 @@ export const keyCommands: readonly CommandSpec<never>[] = [
   ...scanCommands,
   ...expireCommands,
   ...moveCommands,
-  ...dumpCommands,
+  dump,
+  restore,
   ...migrateCommands,
   ...databaseCommands,
   objectCommand,

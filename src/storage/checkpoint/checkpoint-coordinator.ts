@@ -231,8 +231,9 @@ export class CheckpointCoordinator {
     const { disk } = this.#parts
     if (!this.checkpoints.lastOk) return false
     const growth = this.#rowGrowth(point.bytes - this.#snapshotBytes - deferred.journalBytes) + deferred.storedBytes
-    // No writes arrive meanwhile, so replay may also fill the room that is kept for those during a checkpoint.
-    const pinned = this.memory.pinnedRatio(growth + deferred.overheadBytes) * CHECKPOINT_SHARE
+    // No writes arrive meanwhile, so the overhead may take the room that is kept for those during a checkpoint.
+    const withOverhead = this.memory.pinnedRatio(growth + deferred.overheadBytes) * CHECKPOINT_SHARE
+    const pinned = Math.max(withOverhead, this.memory.pinnedRatio(growth))
     if (pinned >= 1 || (this.overflow >= 1 && this.#isDirty)) return true
     return this.memory.transactionRatio(growth, disk.treeBytes) >= 1
   }
