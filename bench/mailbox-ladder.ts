@@ -2,7 +2,7 @@
 // recipient reads its message, at rising rates, on redis-server and on Millrace alternately. The load does not wait for
 // the server (open loop): latency counts from when a message was due. Options: --seconds per rung (10), --rates
 // 500,2000,…, --layout stream|buckets for Millrace (stream); redis-server has buckets, the representation behind the
-// goal. See docs/mailbox.md.
+// goal. See docs/guides/mailbox.md.
 
 import { parseArgs } from 'node:util'
 import { SHARDS, USERS } from './mailbox-load.js'

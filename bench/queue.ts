@@ -1,7 +1,7 @@
-// npm run bench:queue [-- --rounds N --messages N]: the run of docs/queue.md, end to end: one process publishes and
-// distributes, one fetches and confirms, on redis-server and on Millrace by turns, each round a fresh server. Prints
-// messages per second from the first publish to the last confirm, latencies from publishing to confirming, and what
-// the server and both clients cost: on a small machine it is the sum of all three that bounds the rate.
+// npm run bench:queue [-- --rounds N --messages N]: the run of docs/guides/queue.md, end to end: one process publishes
+// and distributes, one fetches and confirms, on redis-server and on Millrace by turns, each round a fresh server.
+// Prints messages per second from the first publish to the last confirm, latencies from publishing to confirming, and
+// what the server and both clients cost: on a small machine it is the sum of all three that bounds the rate.
 
 import { parseArgs } from 'node:util'
 import { alternate, PAIR } from './alternate.js'

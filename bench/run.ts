@@ -35,7 +35,7 @@ const BENCHMARKS: readonly [name: string, summary: string, file?: string][] = [
 ]
 /** These options select `commands` without naming it. */
 const COMMANDS_OPTION = /^--(row|rounds|quick|compare|growth|growth-max|check|keep|no-restart|entries)(=|$)/
-const PAGE = fileURLToPath(new URL('../docs/benchmarks.md', import.meta.url))
+const PAGE = fileURLToPath(new URL('../docs/reference/benchmarks.md', import.meta.url))
 
 function positive(text: string): number {
   if (!(Number(text) > 0 && Number(text) <= 100_000))
@@ -79,7 +79,7 @@ const program = withCommonOptions(new Command('npm run bench --'))
 
 program
   .command('report <json>')
-  .description("replace the results section and plots of docs/benchmarks.md with a run's")
+  .description("replace the results section and plots of docs/reference/benchmarks.md with a run's")
   .option('--page <file>', 'update this page instead')
   .action(async (json: string, { page = PAGE }: { page?: string }) => {
     const run = readRun(json)

@@ -1,5 +1,5 @@
 // npm run build: compiles src/ and console/ into dist/, and joins the server's modules into one function with its
-// bytecode, which dist/millrace.js runs (docs/design/runtime.md).
+// bytecode, which dist/millrace.js runs (docs/internals/runtime.md).
 
 import { spawnSync } from 'node:child_process'
 import { chmodSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'

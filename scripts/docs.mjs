@@ -10,6 +10,6 @@ const { configurationDocument } = await import('./documents/configuration.ts')
 const DOCUMENTS = { 'commands.md': commandsDocument, 'configuration.md': configurationDocument }
 
 for (const [name, render] of Object.entries(DOCUMENTS)) {
-  writeFileSync(new URL(`../docs/${name}`, import.meta.url), render())
-  process.stdout.write(`docs/${name}\n`)
+  writeFileSync(new URL(`../docs/reference/${name}`, import.meta.url), render())
+  process.stdout.write(`docs/reference/${name}\n`)
 }

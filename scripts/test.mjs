@@ -1,6 +1,6 @@
 // npm test [-- [--redis8] [--seeds N] file-or-folder …]: builds the server and runs the test files, each in a process
 // of its own. Ends with the number of test cases: 'N passed, N failed, N skipped'. Named files run from source, so that
-// failures point at their lines; other runs use precompiled modules. See docs/testing.md.
+// failures point at their lines; other runs use precompiled modules. See docs/internals/testing.md.
 
 import { spawn, spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'

@@ -47,8 +47,8 @@ export interface EmbeddedServer {
 }
 
 /**
- * Starts a server. Options are the directives of docs/configuration.md in camel case ('appendfsync', 'pageCacheBytes').
- * A `memoryBudget` given here covers the whole process, the caller's memory included.
+ * Starts a server. Options are the directives of docs/reference/configuration.md in camel case ('appendfsync',
+ * 'pageCacheBytes'). A `memoryBudget` given here covers the whole process, the caller's memory included.
  * @throws UsageError for an unknown or invalid option, or when the data folder or the address cannot be had;
  * CorruptionError when the data are damaged
  */

@@ -132,6 +132,6 @@ t.test('each document has one title and no path of a machine', async t => {
 })
 
 t.test('generated documents are what the sources say; npm run docs writes them anew', async t => {
-  t.equal(textOf('docs/commands.md'), commandsDocument())
-  t.equal(textOf('docs/configuration.md'), configurationDocument())
+  t.equal(textOf('docs/reference/commands.md'), commandsDocument())
+  t.equal(textOf('docs/reference/configuration.md'), configurationDocument())
 })

@@ -1,4 +1,4 @@
-// The end-to-end workloads of docs/benchmarks.md, and the queue workload at rising rates.
+// The end-to-end workloads of docs/reference/benchmarks.md, and the queue workload at rising rates.
 
 import { randomUUID } from 'node:crypto'
 import { deviceWrittenBytes, flushFileSystem } from '../device.js'

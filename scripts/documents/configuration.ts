@@ -1,4 +1,4 @@
-// Renders docs/configuration.md from the tables of options. Used by: scripts/docs.mjs, test/tidy.test.ts.
+// Renders docs/reference/configuration.md from the tables of options. Used by: scripts/docs.mjs, test/tidy.test.ts.
 
 import { INERT_PARTS } from '../../src/config/config-inert.js'
 import { OPTION_PARTS } from '../../src/config/config-options.js'
@@ -27,7 +27,7 @@ millrace /etc/millrace.conf --port 7300 --appendfsync always --client-output-buf
 - \`CONFIG SET\` applies all of its changes or none. Directives marked *fixed* can only be set at startup; those marked
   *protected* need \`enable-protected-configs\`. \`CONFIG REWRITE\` preserves the file's comments and order.
 
-[Using a redis.conf](redis-conf.md) covers \`rename-command\` and the few settings that are rejected.
+[Using a redis.conf](../operations/redis-conf.md) covers \`rename-command\` and the few settings that are rejected.
 `
 
 const INERT_HEAD = `

@@ -60,7 +60,7 @@ export const addonTarget = {
   },
 }
 
-/** lmdb's prebuilt binary takes three times as long to write a page (docs/design/durability.md). */
+/** lmdb's prebuilt binary takes three times as long to write a page (docs/internals/durability.md). */
 export const lmdbTarget = {
   tools: ['node-gyp'],
   fallback: "lmdb's prebuilt binary will be used, which makes checkpoints slower and worker.terminate() unsafe",

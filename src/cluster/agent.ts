@@ -1,5 +1,5 @@
 // Makes this server a node of the cluster: takes the role that its shard's record gives it, and commits the changes
-// that the role or an election calls for. See docs/design/cluster.md.
+// that the role or an election calls for. See docs/internals/cluster.md.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ReplyError, UsageError } from '../base/errors.js'

@@ -32,7 +32,7 @@ export const USAGE = `Usage: millrace [/path/to/millrace.conf] [--name value ...
   millrace -v, --version                   prints the version
   millrace -h, --help                      prints this
 
-Directives have the names of Redis; docs/configuration.md lists them all. An option wins over the file.
+Directives have the names of Redis; docs/reference/configuration.md lists them all. An option wins over the file.
 `
 
 /** @throws UsageError naming the option or the line */

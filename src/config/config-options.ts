@@ -136,7 +136,7 @@ const http = {
   'http-port': option(
     integer(0, PORT_MAX),
     0,
-    'Port of the [console and metrics](monitoring.md); 0 for none.',
+    'Port of the [console and metrics](../operations/monitoring.md); 0 for none.',
     AT_STARTUP,
   ),
   'http-bind': option(
@@ -158,7 +158,7 @@ const http = {
 }
 
 const tls = {
-  'tls-port': option(integer(0, PORT_MAX), 0, 'Port for [TLS](tls.md) connections; 0 for none.'),
+  'tls-port': option(integer(0, PORT_MAX), 0, 'Port for [TLS](../operations/tls.md) connections; 0 for none.'),
   'tls-cert-file': option(path(), '', 'Server certificate, followed by any intermediate certificates (PEM).'),
   'tls-key-file': option(path(), '', 'Private key of the server certificate (PEM).'),
   'tls-key-file-pass': option(text(), '', 'Passphrase of `tls-key-file`.'),
@@ -187,7 +187,11 @@ const tls = {
 }
 
 const memoryOptions = {
-  maxmemory: option(memory(0, 2 ** 64), 0, 'Limit on `used_memory`; 0 for none. See [Memory](memory.md).'),
+  maxmemory: option(
+    memory(0, 2 ** 64),
+    0,
+    'Limit on `used_memory`; 0 for none. See [Memory](../operations/memory.md).',
+  ),
   'maxmemory-policy': option(
     oneOf(
       'volatile-lru',
@@ -232,13 +236,13 @@ const memoryOptions = {
   'memory-budget': option(
     memory(MEMORY_BUDGET_MIN, LONG_MAX),
     defaultMemoryBudget(memoryLimit()),
-    'Limit on the memory of the process, apart from the key directory; at least 256mb. See [Memory](memory.md).',
+    'Memory to stay within, apart from the key directory; at least 256mb. See [Memory](../operations/memory.md).',
     { defaultText: "1 GiB, or half of the container's or machine's memory if that is less" },
   ),
   'repl-redis-version': option(
     oneOf('auto', '7.0', '7.2', '7.4', '8.6', '8.8', 'valkey-9'),
     'auto',
-    'The version of Redis replicas and other readers that do not state theirs. See [Migration](migration.md).',
+    'The version of Redis replicas and other readers that state none. See [Migration](../guides/migration.md).',
   ),
   'page-cache-bytes': option(
     budgetedSize(),
@@ -248,7 +252,7 @@ const memoryOptions = {
   'runtime-tuning': option(
     yesNo(),
     true,
-    'Whether the allocator and background threads are tuned for the server; see design/runtime.md.',
+    'Whether the allocator and background threads are tuned for the server; see [Runtime](../internals/runtime.md).',
     { ...FIXED, hidden: true, documented: true },
   ),
   'heap-side-by-side': option(yesNo(), true, 'Accepted for compatibility; has no effect.', INERT),
@@ -486,7 +490,12 @@ const observability = {
   loglevel: option(oneOf('debug', 'verbose', 'notice', 'warning', 'nothing'), 'notice', 'How much is logged.'),
   logfile: option(path(), '', 'File to log to; empty for standard output.', FIXED),
   pidfile: option(path(), '', 'File that holds the process id while the server runs; empty for none.', FIXED),
-  daemonize: option(yesNo(), false, 'Whether to [run in the background](redis-conf.md#running-as-a-service).', FIXED),
+  daemonize: option(
+    yesNo(),
+    false,
+    'Whether to [run in the background](../operations/redis-conf.md#running-as-a-service).',
+    FIXED,
+  ),
   supervised: option(
     oneOf('upstart', 'systemd', 'auto', 'no'),
     'no',

@@ -298,7 +298,8 @@ export class Config {
       const shown = `${where}, '${[given, ...words.map(word => `"${word}"`)].join(' ')}'`
       if (name === undefined) {
         const why =
-          REFUSED[given] ?? 'Bad directive or wrong number of arguments; docs/configuration.md lists all directives'
+          REFUSED[given] ??
+          'Bad directive or wrong number of arguments; docs/reference/configuration.md lists all directives'
         throw new UsageError(`${shown}: ${why}`)
       }
       const option = this.#options.get(name)!

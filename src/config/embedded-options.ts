@@ -35,7 +35,8 @@ export function directivesOf(options: object): Directive[] {
   return Object.entries(options).flatMap(([key, value]: [string, unknown]): Directive[] => {
     const where = `option ${key}`
     const [name, option] = known.get(normalize(key)) ?? []
-    if (name === undefined) throw new UsageError(`Unknown ${where}; docs/configuration.md lists all directives`)
+    if (name === undefined)
+      throw new UsageError(`Unknown ${where}; docs/reference/configuration.md lists all directives`)
     if (value === undefined || (value === null && name.endsWith('file'))) return []
     if (option === undefined) return [value].flat().flatMap(line => directivesOfLine(name, line, where))
     const limit = limitOf(name, option, value)

@@ -1,5 +1,5 @@
 // Effects that change nothing but the value of one existing key are not run at startup. They are noted by their key,
-// and run when somebody first asks for its value, or in time slices afterwards. Why: docs/design/recovery.md.
+// and run when somebody first asks for its value, or in time slices afterwards. Why: docs/internals/recovery.md.
 //
 // Invariants: (1) the effects of a key run in their order, under the settings of their time; (2) no checkpoint starts
 // while any is left, since the journal would go; (3) whoever is interrupted by them finds clock and counters unchanged.

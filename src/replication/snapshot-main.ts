@@ -21,7 +21,7 @@ await childMain<SnapshotJob>(async ({ dir, sequence, dialect, functionsOnly }, {
     exportRdb(environment, { dialect, functionsOnly, write, onLoss: (what, where) => lost.set(what, where) })
     for (const [what, where] of lost) {
       if (what === NEEDS_REDIS_8_8) warn(`The ${where} has ${what}. For an older replica, set repl-redis-version.`)
-      else warn(`The replica's RDB version cannot hold ${what}, such as in ${where}. See docs/migration.md.`)
+      else warn(`The replica's RDB version cannot hold ${what}, such as in ${where}. See docs/guides/migration.md.`)
     }
   } finally {
     await environment.close()

@@ -124,7 +124,7 @@ t.test('mistakes on the command line and in files name the place, the fault and 
     [
       ['--nosuch', '1'],
       `command line, 'nosuch "1"': Bad directive or wrong number of arguments; ` +
-        'docs/configuration.md lists all directives',
+        'docs/reference/configuration.md lists all directives',
     ],
   ]
   for (const [argv, message] of rows) t.throws(() => Config.fromCommandLine(argv), { name: 'UsageError', message })

@@ -66,7 +66,8 @@ const RULES: Record<string, Rule> = {
       }
     }
   },
-  // SORT unpacks a sorted set in Redis, here it does not (docs/compatibility.md). test/wire/zset has the thresholds.
+  // SORT unpacks a sorted set in Redis, here it does not (docs/reference/compatibility.md). test/wire/zset has the
+  // thresholds.
   'OBJECT ENCODING': root => {
     if (root.text === 'listpack') root.text = 'skiplist'
   },
@@ -112,7 +113,8 @@ export const CURRENT_RULES: Record<string, Rule> = {
     RULES['XINFO STREAM'](root, command)
     dropProgress(root)
   },
-  // Small lists and sets keep their names of Redis 7.0 (docs/compatibility.md); embstr depends on Redis' allocator.
+  // Small lists and sets keep their names of Redis 7.0 (docs/reference/compatibility.md); embstr depends on Redis'
+  // allocator.
   'OBJECT ENCODING': root => {
     root.text = root.text
       .replace(/listpack(ex)?|quicklist|hashtable|skiplist|intset/, 'collection')
@@ -131,7 +133,7 @@ export const REDIS8_RULES: Record<string, Rule> = {
   XREADGROUP: root => eachNode(root, entry => entry.children[2]?.type === ':' && maskTime(entry.children[2])),
   XINFO: root =>
     eachNode(root, map => {
-      // Counts are exact here, for which ACKED notes its holes (docs/compatibility.md); a model audits them.
+      // Counts are exact here, for which ACKED notes its holes (docs/reference/compatibility.md); a model audits them.
       maskFields(map, ['radix-tree-nodes', 'max-deleted-entry-id'], ['lag', 'entries-read'])
       for (const name of ['idle', 'inactive', 'seen-time', 'active-time']) maskTime(fieldOf(map, name))
       for (const row of fieldOf(map, 'pending')?.children ?? []) maskTime(row.children.at(-2))

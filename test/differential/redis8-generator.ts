@@ -105,7 +105,7 @@ const read: Make = d => {
   const count = d.maybe(0.7, 'COUNT', d.rng.between(1, 5))
   const options = d.anyOrder(count, d.maybe(0.6, 'CLAIM', LONG_MS), d.maybe(0.15, 'NOACK'))
   const keys = [d.key, ...d.maybe(0.2, 'b')]
-  // Behind a stream whose history is read Redis forgets CLAIM (docs/compatibility.md).
+  // Behind a stream whose history is read Redis forgets CLAIM (docs/reference/compatibility.md).
   const ids = keys.map((_, i) => (i < keys.length - 1 || d.rng.chance(0.8) ? '>' : d.id()))
   return ['XREADGROUP', 'GROUP', d.group(), d.name(), ...options, 'STREAMS', ...keys, ...ids]
 }

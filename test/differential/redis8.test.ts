@@ -15,7 +15,10 @@ const COUNT = Number(process.env.REDIS8_COUNT ?? 10_000)
 const RUN = 400
 const skip = BINARY === undefined && 'REDIS8_SERVER names no redis-server 8.8'
 
-/** Trims that Redis may end at the border of a node, or that may leave it an empty one (docs/compatibility.md). */
+/**
+ * Trims that Redis may end at the border of a node, or that may leave it an empty one
+ * (docs/reference/compatibility.md).
+ */
 function endsAtNode(command: Command): boolean {
   const has = (word: string): boolean => command.includes(word)
   return has('MAXLEN') && !has('LIMIT')

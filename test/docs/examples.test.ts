@@ -45,26 +45,26 @@ t.test('the plain worker in the README gets past a crash and a poison message', 
 })
 
 t.test('the examples on the delivery page run', async t => {
-  t.notMatch(redisCli(`DEL jobs\n${blocksOf('docs/delivery.md', '')[0]}`), '(error)')
-  t.equal((await runProgramOf('docs/delivery.md', [String(server.port)])).stdout, 'true 5\n')
+  t.notMatch(redisCli(`DEL jobs\n${blocksOf('docs/guides/delivery.md', '')[0]}`), '(error)')
+  t.equal((await runProgramOf('docs/guides/delivery.md', [String(server.port)])).stdout, 'true 5\n')
 })
 
 t.test('the server accepts every command on the streams page', async t => {
-  const [setup, ...examples] = blocksOf('docs/streams.md', '').map(block => block.replace(/ +#.*/g, ''))
+  const [setup, ...examples] = blocksOf('docs/guides/streams.md', '').map(block => block.replace(/ +#.*/g, ''))
   for (const example of examples) t.notMatch(redisCli(`DEL jobs\n${setup}${example}`), '(error)', example.split(' ')[0])
 })
 
 t.test('the producer on the streams page adds each entry once', async t => {
-  t.equal((await runProgramOf('docs/streams.md', [String(server.port)])).stdout, '5000\n')
+  t.equal((await runProgramOf('docs/guides/streams.md', [String(server.port)])).stdout, '5000\n')
 })
 
 t.test('the embedded server keeps its data between runs', async t => {
   const dir = tempDir(t)
-  t.equal((await runProgramOf('docs/embedding.md', [dir])).stdout, '1\n')
-  t.equal((await runProgramOf('docs/embedding.md', [dir])).stdout, '2\n')
+  t.equal((await runProgramOf('docs/guides/embedding.md', [dir])).stdout, '1\n')
+  t.equal((await runProgramOf('docs/guides/embedding.md', [dir])).stdout, '2\n')
 })
 
 t.test('the command definition on the architecture page is the real one', async t => {
-  const [definition] = blocksOf('docs/architecture.md', 'ts')
+  const [definition] = blocksOf('docs/internals/architecture.md', 'ts')
   t.ok(textOf('src/commands/stream/stream-read.ts').includes(definition))
 })

@@ -1,5 +1,5 @@
-// The mailbox service that docs/mailbox.md shows, on Millrace and on redis-server: nothing lost, no step back, over a
-// takeover and a split. MAILBOX_MESSAGES messages (1,000) for MAILBOX_CLIENTS clients (150).
+// The mailbox service that docs/guides/mailbox.md shows, on Millrace and on redis-server: nothing lost, no step back,
+// over a takeover and a split. MAILBOX_MESSAGES messages (1,000) for MAILBOX_CLIENTS clients (150).
 
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-// The rules of docs/delivery.md for one consumer group, on plain arrays. It shares no code with the server.
+// The rules of docs/guides/delivery.md for one consumer group, on plain arrays. It shares no code with the server.
 
 export interface Entry {
   readonly id: string

@@ -1,7 +1,7 @@
 // The sockets of all clients on Node's own event loop, without Node's streams: what arrives in one turn of the loop is
 // received into one buffer and told in one call.
-// They lie in an epoll set of its own, which the loop watches as one descriptor (docs/design/networking.md).
-// What would make the turn long waits for the next (docs/design/scheduling.md).
+// They lie in an epoll set of its own, which the loop watches as one descriptor (docs/internals/networking.md).
+// What would make the turn long waits for the next (docs/internals/scheduling.md).
 //
 // Life of a socket: Add, any number of Watch, Close; its slot is used again only in a later turn, so that what was
 // received before its end cannot be taken for its successor's.

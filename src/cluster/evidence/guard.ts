@@ -1,5 +1,5 @@
 // Keeps a node's own evidence, and checks etcd and the node's replicas against it, so that no history that may have
-// been acknowledged is discarded or hidden. See docs/design/cluster.md.
+// been acknowledged is discarded or hidden. See docs/internals/cluster.md.
 
 import { ReplyError } from '../../base/errors.js'
 import type { ConfigValues } from '../../config/config.js'

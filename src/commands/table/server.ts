@@ -176,7 +176,7 @@ export interface PolicyTimers {
   count(name: string, delta: number): void
 }
 
-/** The states of docs/disk-space.md. Each includes those before it. */
+/** The states of docs/operations/disk-space.md. Each includes those before it. */
 export interface DiskHeadroom {
   readonly full: boolean
   readonly exhausted: boolean

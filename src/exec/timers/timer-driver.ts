@@ -1,5 +1,5 @@
 // Runs the due timers of stream policies between commands, in short slices. Each run is one journal record. A timer
-// that needs cold pages steps aside while they are fetched. See docs/design/timers.md.
+// that needs cold pages steps aside while they are fetched. See docs/internals/timers.md.
 
 import { isAllocationFailure } from '../../base/allocation.js'
 import type { Clock } from '../../base/clock.js'

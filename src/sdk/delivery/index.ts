@@ -1,4 +1,4 @@
-// millrace/delivery: typed calls of the delivery policy commands, over an ioredis client. See docs/delivery.md.
+// millrace/delivery: typed calls of the delivery policy commands, over an ioredis client. See docs/guides/delivery.md.
 
 import { UsageError } from '../../base/errors.js'
 import { GROUP_OPTIONS, policyArguments } from '../../base/policy-options.js'

@@ -1,5 +1,5 @@
 // `millrace/mailbox`: mailboxes over a dispatch log, on Millrace or Redis 7. The public face of this layer;
-// docs/mailbox.md.
+// docs/guides/mailbox.md.
 
 export type { Clock } from '../../base/clock.js'
 export { systemClock } from '../../base/clock.js'

@@ -1,4 +1,4 @@
-// millrace/queue: a message queue over a server that speaks Redis' protocol, or in memory. See docs/queue.md.
+// millrace/queue: a message queue over a server that speaks Redis' protocol, or in memory. See docs/guides/queue.md.
 
 export type { Payload } from '../client/bytes.js'
 export { HandlerTimeoutError } from '../client/handler-timeout.js'

@@ -1,5 +1,5 @@
-// The keys of a storage, drawn in docs/queue.md. The hash tag keeps one storage in one slot of a cluster, so that each
-// script is atomic. Used by: redis-backend.
+// The keys of a storage, drawn in docs/guides/queue.md. The hash tag keeps one storage in one slot of a cluster, so
+// that each script is atomic. Used by: redis-backend.
 
 import { UsageError } from '../../base/errors.js'
 

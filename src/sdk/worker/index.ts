@@ -1,4 +1,4 @@
-// millrace/worker: a consumer-group worker over a server that speaks Redis' protocol. See docs/worker.md.
+// millrace/worker: a consumer-group worker over a server that speaks Redis' protocol. See docs/guides/worker.md.
 
 export { HandlerTimeoutError } from '../client/handler-timeout.js'
 export type { Metric } from '../client/metrics.js'

@@ -1,9 +1,9 @@
 // A consumer-group worker: the entrance of millrace/worker. Reads and claims entries, keeps alive what it holds, looks
 // after the group. Uses: stream-group, job-runner (what becomes of an entry), reconcile (the third story).
 //
-// The three stories (docs/worker.md): a job is done, recorded by the authority, then acknowledged; done and recorded,
-// and its worker died: whoever claims it finds the record and acknowledges; not done, and its payload was trimmed: the
-// authority's unfinished jobs are dispatched anew.
+// The three stories (docs/guides/worker.md): a job is done, recorded by the authority, then acknowledged; done and
+// recorded, and its worker died: whoever claims it finds the record and acknowledges; not done, and its payload was
+// trimmed: the authority's unfinished jobs are dispatched anew.
 
 import { asError, Events } from '../client/events.js'
 import type { Metric } from '../client/metrics.js'

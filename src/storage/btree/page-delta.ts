@@ -1,5 +1,5 @@
 // The changes of one page since its own record was written, as a small record beside it. While a page has few of them,
-// a checkpoint writes only this, and the page may leave memory at any time. Why: docs/design/deltas.md.
+// a checkpoint writes only this, and the page may leave memory at any time. Why: docs/internals/deltas.md.
 //
 // Invariants: (1) changes are only appended, so a view of them never changes; (2) applying them to a page that has
 // them already changes nothing, since a failed checkpoint may write both; (3) it is in memory whenever its page is.

@@ -1,5 +1,5 @@
 // When so much has changed that a checkpoint should start before its time. Used by: store.ts. Why:
-// docs/design/durability.md.
+// docs/internals/durability.md.
 
 /** What starts a checkpoint; may be changed at any time. 0 switches a trigger off. */
 export interface CheckpointTriggers {

@@ -1,4 +1,4 @@
-// node --import tsx test/cluster/checker/run.ts: random rounds of the history checker. See docs/testing.md.
+// node --import tsx test/cluster/checker/run.ts: random rounds of the history checker. See docs/internals/testing.md.
 
 import { mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,4 @@
-// The program that docs/mailbox.md begins with can be run repeatedly, and the page names every export.
+// The program that docs/guides/mailbox.md begins with can be run repeatedly, and the page names every export.
 
 import t from 'tap'
 import * as library from '../../../src/sdk/mailbox/index.js'
@@ -6,19 +6,19 @@ import { runProgramOf } from '../../support/document-program.js'
 import { textOf } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 
-t.test('the program of docs/mailbox.md runs twice', async t => {
+t.test('the program of docs/guides/mailbox.md runs twice', async t => {
   const server = await startServer()
   t.teardown(async () => void (await server.stop()))
   for (let run = 0; run < 2; run++) {
     t.equal(
-      (await runProgramOf('docs/mailbox.md', [String(server.port)])).stdout,
+      (await runProgramOf('docs/guides/mailbox.md', [String(server.port)])).stdout,
       'alice got: your order has shipped\n',
     )
   }
 })
 
 t.test('the page names every export', async t => {
-  const page = textOf('docs/mailbox.md')
+  const page = textOf('docs/guides/mailbox.md')
   t.same(
     Object.keys(library).filter(name => !new RegExp(`\\b${name}\\b`).test(page)),
     [],

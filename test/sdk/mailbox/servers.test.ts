@@ -97,7 +97,7 @@ await onEachDeployment(t, 'mailboxes', async (t, deployment) => {
   }
   await t.test('the documented rights suffice', async t => {
     await deployment.onEveryNode('SCRIPT', 'FLUSH')
-    await useEverything(t, await restrictedClient(deployment, documentedRights('docs/mailbox.md')), admin)
+    await useEverything(t, await restrictedClient(deployment, documentedRights('docs/guides/mailbox.md')), admin)
   })
   await t.test('a refused script writes nothing', t => failsWithoutWriting(t, deployment, admin))
   await t.test('a replace keeps the other events and the devices, in a stream that can be restored', async t => {

@@ -1,4 +1,4 @@
-// The program that docs/queue.md begins with does what it says.
+// The program that docs/guides/queue.md begins with does what it says.
 
 import t from 'tap'
 import * as library from '../../../src/sdk/queue/index.js'
@@ -6,11 +6,11 @@ import { runProgramOf } from '../../support/document-program.js'
 import { textOf } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 
-t.test('the program of docs/queue.md runs as it stands, twice', async t => {
+t.test('the program of docs/guides/queue.md runs as it stands, twice', async t => {
   const server = await startServer()
   t.teardown(async () => void (await server.stop()))
   for (const confirmed of [3, 6]) {
-    const { stdout, lines } = await runProgramOf('docs/queue.md', [String(server.port)])
+    const { stdout, lines } = await runProgramOf('docs/guides/queue.md', [String(server.port)])
     for (const name of ['ann', 'bob', 'cat']) t.match(stdout, `a mail to ${name}\n`)
     t.match(stdout, `confirmed: ${confirmed}`)
     t.ok(lines <= 25, `it has ${lines} lines`)
@@ -22,7 +22,7 @@ t.test('the page names every export and every public call', async t => {
   const members = classes.flatMap(({ prototype }) => Object.getOwnPropertyNames(prototype))
   const words = new Set([
     'constructor',
-    ...textOf('docs/queue.md')
+    ...textOf('docs/guides/queue.md')
       .match(/`[^`\n]+`/g)!
       .join()
       .split(/\W+/),

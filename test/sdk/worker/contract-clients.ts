@@ -60,7 +60,12 @@ export const clientCases: Cases = {
     }
   },
   'the documented rights suffice': async (t, at) => {
-    await useEverything(t, at, await restrictedClient(at.deployment, documentedRights('docs/worker.md')), at.redis)
+    await useEverything(
+      t,
+      at,
+      await restrictedClient(at.deployment, documentedRights('docs/guides/worker.md')),
+      at.redis,
+    )
   },
   'a script that lacks a right writes nothing': async (t, at) => {
     const without = async (right: string) =>

@@ -1,4 +1,4 @@
-// The program that docs/worker.md begins with does what it says.
+// The program that docs/guides/worker.md begins with does what it says.
 
 import t from 'tap'
 import * as library from '../../../src/sdk/worker/index.js'
@@ -6,11 +6,11 @@ import { runProgramOf } from '../../support/document-program.js'
 import { textOf } from '../../support/sources.js'
 import { startServer } from '../../support/start-server.js'
 
-t.test('the program of docs/worker.md runs twice', async t => {
+t.test('the program of docs/guides/worker.md runs twice', async t => {
   const server = await startServer()
   t.teardown(async () => void (await server.stop()))
   for (let run = 0; run < 2; run++) {
-    const { stdout, lines } = await runProgramOf('docs/worker.md', [String(server.port)])
+    const { stdout, lines } = await runProgramOf('docs/guides/worker.md', [String(server.port)])
     for (const image of ['a.png', 'b.png', 'c.png']) t.match(stdout, `resizing ${image}\n`)
     t.match(stdout, 'a.png: { width: 200 }')
     t.ok(lines <= 27, `it has ${lines} lines`)
@@ -18,7 +18,7 @@ t.test('the program of docs/worker.md runs twice', async t => {
 })
 
 t.test('the page names every export', async t => {
-  const page = textOf('docs/worker.md')
+  const page = textOf('docs/guides/worker.md')
   t.same(
     Object.keys(library).filter(name => !new RegExp(`\\b${name}\\b`).test(page)),
     [],

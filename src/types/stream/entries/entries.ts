@@ -38,7 +38,7 @@ export type { WireSlice } from './entry-run.js'
 
 /**
  * With more streams than the cache holds last pages of, one of so many bytes stays as a checkpoint has taken it. Else
- * it would be read or kept, and written again, for every few entries (docs/design/streams.md).
+ * it would be read or kept, and written again, for every few entries (docs/internals/streams.md).
  */
 const SEALED_BYTES_MIN = 1024
 /** Longer entries would fill a delta within one checkpoint, and the page would be written all the same. */

@@ -1,5 +1,5 @@
 // The timers of all streams and groups, ordered by due time, and the key of each stream that has a policy. Both are
-// paged trees that checkpoints write together with the streams. See docs/design/timers.md.
+// paged trees that checkpoints write together with the streams. See docs/internals/timers.md.
 //
 // The index is derived data: a timer may be early or stale but never late, and a corrupt index is emptied and rebuilt.
 
