@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { runIsolated } from './isolated.js'
 import { findProgram } from './programs.js'
+import { medianRun } from './suite/median-run.js'
 import { readRun } from './suite/results.js'
 import { runSuite } from './suite/runner.js'
 import type { SuiteOptions } from './suite/runner.js'
@@ -78,11 +79,11 @@ const program = withCommonOptions(new Command('npm run bench --'))
   .action(async (options: SuiteOptions) => void (process.exitCode = await runSuite(options)))
 
 program
-  .command('report <json>')
-  .description("replace the results section and plots of docs/reference/benchmarks.md with a run's")
+  .command('report <json...>')
+  .description('replace the results section and plots of docs/reference/benchmarks.md with the medians of these runs')
   .option('--page <file>', 'update this page instead')
-  .action(async (json: string, { page = PAGE }: { page?: string }) => {
-    const run = readRun(json)
+  .action(async (json: string[], { page = PAGE }: { page?: string }) => {
+    const run = medianRun(json.map(readRun))
     const { publish } = await import('./suite/publish.js')
     publish(run, page)
     console.log(`Updated ${page}`)

@@ -36,6 +36,8 @@ export interface Conditions {
 
 export interface Run extends Conditions {
   readonly version: 1
+  /** The number of runs whose medians these are; one if absent. */
+  readonly repeats?: number
   readonly steps: StepResult[]
 }
 

@@ -142,7 +142,8 @@ const SECTIONS: readonly [Section, title: string, blocks: (steps: readonly StepR
 
 /** @param plots for each section that has a plot, the link to it */
 export function resultsMarkdown(run: Run, plots: Partial<Record<Section, string>> = {}): string {
-  const blocks = [`One run of commit ${run.revision} on ${run.date}: ${run.machine}, ${run.storage}.`]
+  const runs = (run.repeats ?? 1) > 1 ? `Medians of ${run.repeats} runs` : 'One run'
+  const blocks = [`${runs} of commit ${run.revision} on ${run.date}: ${run.machine}, ${run.storage}.`]
   for (const [section, title, blocksOf] of SECTIONS) {
     const all = run.steps.filter(step => step.section === section)
     if (all.length === 0) continue

@@ -25,6 +25,8 @@ export const OPTIONAL_TEST_TOOLS = {
   'etcd-client': () => spawnSync('etcdctl', ['help']).status === 0,
   'etcd-server': () => runs('etcd'),
   prometheus: () => runs('promtool'),
+  'python3-redis': () =>
+    ['python3', '/usr/bin/python3'].some(name => spawnSync(name, ['-c', 'import redis']).status === 0),
 }
 export const CONFORMANCE_TOOLS = { tcl: () => spawnSync('tclsh', { input: 'exit\n' }).status === 0 }
 

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { medianRun } from '../../bench/suite/median-run.js'
 import { publish } from '../../bench/suite/publish.js'
 import { readRun } from '../../bench/suite/results.js'
 import type { Figures, Run, ServerKind, StepResult } from '../../bench/suite/results.js'
@@ -55,4 +56,16 @@ t.test('bytes at the device are shown, said to be unavailable, or left out of a 
   t.match(render({ deviceBytes: 7 * 2 ** 20 }), /To device, MiB[^]*\| 7 \| - \|\n$/)
   t.match(render({ deviceBytes: NaN }), '*To device* is not available')
   t.notMatch(render({}), 'To device')
+})
+
+t.test('repeated runs are published as medians, and no failure is hidden', async t => {
+  const of = (cpuUs: number, p99Ms: number): Run => ({ ...run, steps: [step('redis', { cpuUs, p99Ms })] })
+  const medians = medianRun([of(9, NaN), of(100, 3), of(20, 5)])
+  t.same(medians.steps[0].points, [{ cpuUs: 20, p99Ms: 5 }])
+  t.match(resultsMarkdown(medians), /^Medians of 3 runs of commit abc/)
+  const failed = { ...run, steps: [step('redis', {}, { points: [], error: 'timeout' })] }
+  t.equal(medianRun([of(1, 1), failed, of(1, 1)]).steps[0].error, 'timeout')
+  t.throws(() => medianRun([of(1, 1), { ...of(1, 1), build: '1' }]), /one build/)
+  t.throws(() => medianRun([of(1, 1), run]), /more often/)
+  t.throws(() => medianRun([of(1, 1), { ...run, steps: [step('redis', {}, { scale: 0.5 })] }]), /differ in size/)
 })
