@@ -83,6 +83,8 @@ export class KeyEntry implements RecordOwner {
 
   /** Loaded on first use. @throws PageMiss, CorruptionError */
   get value(): KeyValue {
+    const { ledger } = this.slot
+    if (ledger !== undefined && this.spec.name === 'stream' && this.isOpen) ledger.used(this.ref)
     return this.#value !== undefined && this.#catchUp === undefined ? this.#value : this.#load()
   }
 

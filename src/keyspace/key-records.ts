@@ -56,8 +56,8 @@ const PADDING = 27
 const NAME = 32
 
 /** A chunk holds at most 2^CELL_BITS records of the smallest size. */
-const CELL_BITS = 11
-const CELL_MASK = (1 << CELL_BITS) - 1
+export const CELL_BITS = 11
+export const CELL_MASK = (1 << CELL_BITS) - 1
 /** Up to this length a loop is faster than a call into Node. */
 const SHORT_BYTES = 96
 

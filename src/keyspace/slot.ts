@@ -24,6 +24,7 @@ import { Field, Mark, NO_RECORD } from './key-records.js'
 import type { RecordRef } from './key-records.js'
 import { OpenKeys } from './open-keys.js'
 import { PackedKeys } from './packed-keys.js'
+import { StreamLedger } from './stream-ledger.js'
 
 /** What the slots of a keyspace share. */
 export class SlotContext {
@@ -50,6 +51,8 @@ export class Slot implements LookupHost {
   quarantined: Set<KeyEntry> | undefined = undefined
   /** Only during replay and shortly after. */
   deferred: DeferredKeys | undefined = undefined
+  /** Only while somebody watches its streams. */
+  ledger: StreamLedger | undefined = undefined
   readonly rows: Rows
   readonly #context: SlotContext
   #packed: PackedKeys | undefined = undefined
@@ -68,6 +71,11 @@ export class Slot implements LookupHost {
   /** Only of a slot that has keys, in a store that packs. */
   get packed(): PackedKeys {
     return (this.#packed ??= new PackedKeys(this.rows.packed!, this.directory, this.number))
+  }
+
+  /** From now on, each stream is marked when it is created or used. */
+  startLedger(): StreamLedger {
+    return (this.ledger ??= new StreamLedger(this.#context.memory))
   }
 
   /** The directory, for adding records. */
@@ -195,6 +203,7 @@ export class Slot implements LookupHost {
     const { ref } = entry
     this.#unregister(entry)
     const movedFrom = this.directory.remove(ref)
+    this.ledger?.removed(ref, movedFrom)
     if (movedFrom !== NO_RECORD) {
       this.deferred?.relocated(movedFrom, ref)
       const moved = this.openEntry(ref)
@@ -238,6 +247,8 @@ export class Slot implements LookupHost {
   #store(entry: KeyEntry, given: KeyValue): void {
     const value = given.record !== undefined && entry.name.length > PACKED_NAME_BYTES_MAX ? given.paged!() : given
     entry.replace(specOf(value), value)
+    if (value.type === 'stream') this.ledger?.used(entry.ref)
+    else this.ledger?.removed(entry.ref)
     if (value.record !== undefined) return this.packed.attach(entry, value.record)
     this.directory.records.setObject(entry.ref, entry.spec.code, entry.objectId)
     this.rows.touchNew((entry.row = new KeyRow(entry)))
