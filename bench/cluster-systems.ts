@@ -5,13 +5,12 @@ import { once } from 'node:events'
 import { connect as connectTcp } from 'node:net'
 import { jetstreamManager, StorageType } from '@nats-io/jetstream'
 import { connect } from '@nats-io/transport-node'
-import { LocalProcess } from '../src/cli/cluster/local-process.js'
 import { NodeClient } from '../test/cluster/client.js'
 import { until } from '../test/cluster/harness.js'
 import type { TestCluster } from '../test/cluster/harness.js'
 import { reservePort } from '../test/cluster/network.js'
-import { tempDir } from '../test/support/temp-dir.js'
 import type { Teardown } from '../test/support/temp-dir.js'
+import { NatsServer } from './nats.js'
 import { Peer } from './peer.js'
 import { encode, WireClient } from './wire-client.js'
 
@@ -75,25 +74,23 @@ export async function redisSystem(t: Teardown): Promise<System> {
 }
 
 export async function jetStreamSystem(t: Teardown, program: string): Promise<System> {
-  const ports = await Promise.all([0, 1, 2].map(() => reservePort(2)))
-  const routes = ports.map(port => `nats://127.0.0.1:${port + 1}`)
-  const servers = ports.map((port, i) => {
-    const flags = `-js -a 127.0.0.1 -p ${port} -n n${i} --cluster_name c --cluster ${routes[i]} --routes ${routes}`
-    const server = new LocalProcess(`n${i}`, [program, '-sd', tempDir(t), ...flags.split(' ')], /Server is ready/)
-    t.teardown(() => server.kill())
+  const routes = (await Promise.all([0, 1, 2].map(() => reservePort()))).map(port => `nats://127.0.0.1:${port}`)
+  const servers = routes.map((route, i) => {
+    const server = new NatsServer(program, `-n n${i} --cluster_name c --cluster ${route} --routes ${routes}`.split(' '))
+    t.teardown(() => server.remove())
     return server
   })
   await Promise.all(servers.map(server => server.start()))
-  const connection = await connect({ servers: `127.0.0.1:${ports[0]}` })
+  const connection = await connect({ servers: `127.0.0.1:${servers[0].port}` })
   t.teardown(() => connection.close())
   const { streams } = await until('JetStream has a leader', () => jetstreamManager(connection))
   const config = { name: KEY, subjects: [KEY], storage: StorageType.File, num_replicas: 3 }
   const leaderName = await until('the stream has a leader', async () => (await streams.add(config)).cluster?.leader)
-  const leader = servers.findIndex(({ name }) => name === leaderName)
+  const leader = servers.findIndex((_, i) => `n${i}` === leaderName)
   return {
     name: `JetStream ${connection.info?.version}, 3 replicas`,
-    pids: [...new Set([servers[leader], ...servers])].map(({ pid }) => pid!),
-    producer: pipeline => natsProducer(ports[leader], pipeline),
+    pids: [...new Set([servers[leader], ...servers])].map(({ pid }) => pid),
+    producer: pipeline => natsProducer(servers[leader].port, pipeline),
     drain: async () => (await streams.purge(KEY)).purged,
   }
 }

@@ -1,16 +1,17 @@
 // npm run bench -- cluster: time until writes resume, XADD with three copies beside Redis and JetStream, and what an
 // idle node costs. Everything runs on this machine with default settings and a three-member etcd.
 
-import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Command, Option } from 'commander'
 import { NodeClient } from '../test/cluster/client.js'
 import { needsEtcd, startCluster, until, withTeardown } from '../test/cluster/harness.js'
 import type { ClusterNode } from '../test/cluster/harness.js'
 import type { Teardown } from '../test/support/temp-dir.js'
 import { jetStreamSystem, KEY, millraceSystem, redisSystem } from './cluster-systems.js'
 import type { System } from './cluster-systems.js'
-import { cpuSecondsOf } from './peer.js'
+import { median } from './figures.js'
+import { benchmarkCommand, positive, sectionsOption, whole, wholeList } from './options.js'
+import { printHead, printRow } from './output.js'
+import { cpuSecondsOf, rssAnonBytesOf } from './processes.js'
 import { findProgram } from './programs.js'
 
 const LAYOUT = { replicas: 2, etcdMembers: 3, etcdArgs: ['--unsafe-no-fsync=false'] }
@@ -23,22 +24,19 @@ const LOADS = [
 const SETTLE_MS = 300
 const SECTIONS = { resume: measureResume, xadd: measureXadd, idle: measureIdle }
 
-const command = new Command('npm run bench -- cluster')
-  .addOption(new Option('--only <section...>').choices(Object.keys(SECTIONS)).default(Object.keys(SECTIONS)))
-  .option('--rounds <n>', 'per fault, and per load after one to warm up', Number, 3)
-  .option('--seconds <n>', 'of each round of load', Number, 1.5)
-  .option('--warm-up <n>', 'seconds of load on each system first', Number, 5)
-  .option('--shards <list>', 'cluster sizes for the idle cost', '1,4')
-  .option('--idle-seconds <n>', 'how long to measure it', Number, 10)
+const command = benchmarkCommand('cluster')
+  .addOption(sectionsOption(Object.keys(SECTIONS)))
+  .option('--rounds <n>', 'per fault, and per load after one to warm up', whole, 3)
+  .option('--seconds <n>', 'of each round of load', positive, 1.5)
+  .option('--warm-up <n>', 'seconds of load on each system first', positive, 5)
+  .option('--shards <list>', 'cluster sizes for the idle cost', wholeList, [1, 4])
+  .option('--idle-seconds <n>', 'how long to measure it', positive, 10)
   .option('--nats <program>', 'the NATS server', 'nats-server')
   .parse()
 const options = command.opts()
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
-const median = (values: readonly number[]): number => values.toSorted((a, b) => a - b)[values.length >> 1]
-const whole = (value: number): string => Math.round(value).toLocaleString('en')
-const printRow = (cells: readonly unknown[]): void => console.log(`| ${cells.join(' | ')} |`)
-const printHead = (line: string): void => console.log(`\n| ${line} |\n|${'---|'.repeat(line.split('|').length)}`)
+const rounded = (value: number): string => Math.round(value).toLocaleString('en')
 
 async function measureResume(t: Teardown): Promise<void> {
   const cluster = await startCluster(t, { ...LAYOUT, proxied: true })
@@ -49,7 +47,7 @@ async function measureResume(t: Teardown): Promise<void> {
     partition: primary => (heal = cluster.network.partition([primary], [...cluster.nodes, ...cluster.etcd.members])),
     '`cluster failover`': primary => cluster.cli('failover', primary.address),
   }
-  printHead('Loss of the primary | Writes resume after, median s | Longest, s')
+  printHead('Loss of the primary', 'Writes resume after, median s', 'Longest, s')
   for (const [name, inject] of Object.entries(faults)) {
     const seconds: number[] = []
     while (seconds.length < options.rounds) {
@@ -67,7 +65,7 @@ async function measureResume(t: Teardown): Promise<void> {
       await primary.start()
       await cluster.healthy()
     }
-    printRow([name, median(seconds).toFixed(2), Math.max(...seconds).toFixed(2)])
+    printRow(name, median(seconds).toFixed(2), Math.max(...seconds).toFixed(2))
   }
 }
 
@@ -100,7 +98,14 @@ async function measureXadd(t: Teardown): Promise<void> {
   const shard = await cluster.shardOf(KEY)
   const revision = await record()
   for (const system of systems) await runLoad(system, LOADS[0], options.warmUp)
-  printHead('Clients × pipeline | Three copies | Entries/s | Range | CPU per entry: primary, µs | All processes, µs')
+  printHead(
+    'Clients × pipeline',
+    'Three copies',
+    'Entries/s',
+    'Range',
+    'CPU per entry: primary, µs',
+    'All processes, µs',
+  )
   for (const load of LOADS) {
     const results = systems.map((): Awaited<ReturnType<typeof runLoad>>[] => [])
     for (let round = 0; round <= options.rounds; round++) {
@@ -109,19 +114,25 @@ async function measureXadd(t: Teardown): Promise<void> {
     if ((await record()) !== revision) throw new Error('the in-sync set changed during the measurement')
     for (const [i, [, ...rounds]] of results.entries()) {
       const rates = rounds.map(({ rate }) => rate)
-      const range = `${whole(Math.min(...rates))}–${whole(Math.max(...rates))}`
+      const range = `${rounded(Math.min(...rates))}–${rounded(Math.max(...rates))}`
       const cpu = (['primaryUs', 'totalUs'] as const).map(name => median(rounds.map(one => one[name])).toFixed(1))
-      printRow([`${load.clients} × ${load.pipeline}`, systems[i].name, whole(median(rates)), range, ...cpu])
+      printRow(`${load.clients} × ${load.pipeline}`, systems[i].name, rounded(median(rates)), range, ...cpu)
     }
   }
 }
 
 async function measureIdle(): Promise<void> {
   printHead(
-    'Idle nodes | Per node: CPU, % of a core | Memory, MiB | etcd requests/s | etcd traffic, B/s | Records, B | ' +
-      'Per etcd member: CPU, % | Memory, MiB',
+    'Idle nodes',
+    'Per node: CPU, % of a core',
+    'Memory, MiB',
+    'etcd requests/s',
+    'etcd traffic, B/s',
+    'Records, B',
+    'Per etcd member: CPU, %',
+    'Memory, MiB',
   )
-  for (const shards of options.shards.split(',')) await withTeardown(t => measureIdleCluster(t, Number(shards)))
+  for (const shards of options.shards) await withTeardown(t => measureIdleCluster(t, shards))
 }
 
 async function measureIdleCluster(t: Teardown, shards: number): Promise<void> {
@@ -140,18 +151,20 @@ async function measureIdleCluster(t: Teardown, shards: number): Promise<void> {
       const mean = (of: (pid: number) => number): number => sum(processes.map(({ pid }) => of(pid!))) / processes.length
       const before = mean(cpuSecondsOf)
       await sleep(options.idleSeconds * 1000)
-      const kib = mean(pid => Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))![1]))
-      return [(((mean(cpuSecondsOf) - before) / options.idleSeconds) * 100).toFixed(2), whole(kib / 1024)]
+      return [
+        (((mean(cpuSecondsOf) - before) / options.idleSeconds) * 100).toFixed(2),
+        rounded(mean(rssAnonBytesOf) / 2 ** 20),
+      ]
     }),
   )
   const nodeSeconds = nodes.length * options.idleSeconds
-  const traffic = [(requests / nodeSeconds).toFixed(1), whole(bytes / nodeSeconds), whole(recordBytes / nodes.length)]
-  printRow([nodes.length, ...nodeCost, ...traffic, ...etcdCost])
+  const traffic = [
+    (requests / nodeSeconds).toFixed(1),
+    rounded(bytes / nodeSeconds),
+    rounded(recordBytes / nodes.length),
+  ]
+  printRow(nodes.length, ...nodeCost, ...traffic, ...etcdCost)
 }
 
 if (needsEtcd.skip) command.error(`error: ${needsEtcd.skip}`)
-for (const name of ['rounds', 'seconds', 'warmUp', 'idleSeconds']) {
-  if (!(options[name] > 0)) command.error(`error: ${name} must be a number above 0`)
-}
-if (!/^[1-9]\d?(,[1-9]\d?)*$/.test(options.shards)) command.error('error: --shards takes a list such as 1,4')
 for (const section of options.only as (keyof typeof SECTIONS)[]) await withTeardown(SECTIONS[section])

@@ -7,13 +7,17 @@ import { once } from 'node:events'
 import { statSync } from 'node:fs'
 import net from 'node:net'
 import { join } from 'node:path'
-import { parseArgs } from 'node:util'
 import { COLD_STREAMS, fillCold } from './cold-scan.js'
+import { benchmarkCommand, positive } from './options.js'
+import { printHead, printRow } from './output.js'
 import { Peer, type PeerName } from './peer.js'
 import { encode, target } from './wire-client.js'
 
-const { values: options } = parseArgs({ options: { mib: { type: 'string', default: '1024' } } })
-const bytesWanted = Number(options.mib) * 1024 * 1024
+const options = benchmarkCommand('cold-range')
+  .option('--mib <n>', 'size of all streams', positive, 1024)
+  .parse()
+  .opts<{ mib: number }>()
+const bytesWanted = options.mib * 1024 * 1024
 
 /** Bytes a second, without the kernel's cache. */
 function deviceRate(file: string): number {
@@ -64,17 +68,10 @@ async function run(name: PeerName): Promise<void> {
     const seconds = (performance.now() - began) / 1000
     const cpuMs = ((peer.cpuSeconds() - before) * 1000) / (bytes / 1024 / 1024)
     const fileRate = fileBytes === 0 ? '' : mibPerS(fileBytes / seconds)
-    console.log(`| ${[name, mibPerS(bytes / seconds), fileRate, device, cpuMs.toFixed(2)].join(' | ')} |`)
+    printRow(name, mibPerS(bytes / seconds), fileRate, device, cpuMs.toFixed(2))
   })
 }
 
-console.log(`XRANGE over ${options.mib} MiB in ${COLD_STREAMS} streams, one client; page cache 64 MiB:\n`)
-const head = [
-  'server',
-  'replies, MiB/s',
-  'of the file, MiB/s',
-  'the device in one go, MiB/s',
-  'CPU ms per MiB of replies',
-]
-console.log(`| ${head.join(' | ')} |\n| ${head.map(() => '---').join(' | ')} |`)
+console.log(`XRANGE over ${options.mib} MiB in ${COLD_STREAMS} streams, one client; page cache 64 MiB:`)
+printHead('server', 'replies, MiB/s', 'of the file, MiB/s', 'the device in one go, MiB/s', 'CPU ms per MiB of replies')
 for (const name of ['redis', 'millrace'] as const) await run(name)

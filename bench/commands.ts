@@ -2,12 +2,13 @@
 
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Command, InvalidArgumentError } from 'commander'
+import { InvalidArgumentError } from 'commander'
 import { keep, readBaselines, RUNS, worsened, writeBaseline } from './baseline.js'
 import type { Baseline, Worsened } from './baseline.js'
 import { growthCharts, ratioChart } from './charts.js'
 import { growthRows } from './growth-rows.js'
 import type { Row } from './load.js'
+import { benchmarkCommand, whole } from './options.js'
 import type { PeerName } from './peer.js'
 import { conditions, costTable, legend, machine, speedTable } from './report.js'
 import { measureDirectoryStart, measureRestart, restartTable } from './restart.js'
@@ -34,17 +35,12 @@ const QUICK_ROWS = new Set([
 ])
 const RESTART_ENTRIES = 10_000_000
 
-function whole(text: string): number {
-  if (!/^[1-9]\d*$/.test(text)) throw new InvalidArgumentError('It must be a whole number above 0.')
-  return Number(text)
-}
-
 function place(text: string): PeerName {
   if (!/^[^:]+:\d+$/.test(text)) throw new InvalidArgumentError('It must be host:port.')
   return text as PeerName
 }
 
-const program = new Command('npm run bench -- commands')
+const program = benchmarkCommand('commands')
   .option('--row <part...>', 'only rows whose name contains one of these')
   .option('--rounds <n>', `rounds per row (${ROUNDS}; quick ${QUICK_ROUNDS})`, whole)
   .option('--quick', 'shorter rounds, and of the rows those of the speed budget', false)

@@ -1,18 +1,14 @@
 // The queue workload of bench/delivery.ts, on Millrace and on NATS JetStream: messages at a fixed rate, each confirmed
 // to the producer, and four workers that take up to 100 at a time and acknowledge them. Both keep 100,000 messages.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { AckPolicy, jetstream, jetstreamManager, StorageType } from '@nats-io/jetstream'
 import { connect, nanos } from '@nats-io/transport-node'
 import { build } from 'hdr-histogram-js'
 import { Redis } from 'ioredis'
-import { startServer } from '../test/support/start-server.js'
-import { cpuSecondsOf } from './peer.js'
+import { NatsServer } from './nats.js'
+import { Peer } from './peer.js'
+import { cpuSecondsOf } from './processes.js'
 
 const RATE = 10_000
 const WORKERS = 4
@@ -36,7 +32,8 @@ export const RETRY_POLICY = ['ACKWAIT', ACK_WAIT_MS, 'MAXDELIVER', MAX_DELIVER]
 
 /** @param tenants with some, messages get a field `tenant` */
 export async function millraceBroker(policy: readonly (string | number)[], tenants = 0): Promise<Broker> {
-  const server = await startServer({ args: ['--bind', '127.0.0.1'] })
+  const server = Peer.millrace()
+  await server.start()
   const producer = new Redis(server.port, '127.0.0.1', { protocol: 2 })
   const clients = [producer]
   await producer.xgroup('CREATE', 'q', 'g', 0, 'MKSTREAM')
@@ -64,22 +61,15 @@ export async function millraceBroker(policy: readonly (string | number)[], tenan
     unacknowledged: async () => Number((await producer.xpending('q', 'g'))[0]),
     async stop() {
       for (const client of clients) client.disconnect()
-      await server.stop()
+      await server.remove()
     },
   }
 }
 
 export async function natsBroker(program: string): Promise<Broker> {
-  const dir = mkdtempSync(join(tmpdir(), 'bench-nats-'))
-  const child = spawn(program, ['-js', '-sd', dir, '-a', '127.0.0.1', '-p', '-1'])
-  const servers = await new Promise<string>((resolve, reject) => {
-    let log = ''
-    child.stderr.on('data', chunk => {
-      const address = /client connections on (\S+)[^]*Server is ready/.exec((log += chunk))
-      if (address !== null) resolve(address[1])
-    })
-    child.on('error', reject).on('exit', () => reject(new Error(`${program} exited: ${log}`)))
-  })
+  const server = new NatsServer(program)
+  await server.start()
+  const servers = `${server.host}:${server.port}`
   const connections = [await connect({ servers })]
   const producer = jetstream(connections[0], { timeout: TIMEOUT_MS })
   const manager = await jetstreamManager(connections[0], { timeout: TIMEOUT_MS })
@@ -92,7 +82,7 @@ export async function natsBroker(program: string): Promise<Broker> {
     max_ack_pending: -1,
   })
   return {
-    pid: child.pid!,
+    pid: server.pid,
     publish: body => producer.publish('q', body),
     async work(_name, onMessage) {
       const connection = await connect({ servers })
@@ -106,9 +96,7 @@ export async function natsBroker(program: string): Promise<Broker> {
     unacknowledged: async () => (await manager.consumers.info('q', 'g')).num_ack_pending,
     async stop() {
       await Promise.all(connections.map(connection => connection.close()))
-      child.kill()
-      await once(child, 'exit')
-      rmSync(dir, { recursive: true })
+      await server.remove()
     },
   }
 }

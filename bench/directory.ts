@@ -3,9 +3,11 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Redis } from 'ioredis'
+import { benchmarkCommand, whole } from './options.js'
+import { printHead, printRow } from './output.js'
 import { Peer } from './peer.js'
 import { V16 } from './rows.js'
-import { encode, sendAll } from './wire-client.js'
+import { encode, sendInBatches } from './wire-client.js'
 
 const BATCH_KEYS = 10_000
 const STARTS = 3
@@ -13,12 +15,7 @@ const DAY_S = 86_400
 
 async function populate(peer: Peer, keys: number): Promise<void> {
   const set = (i: number): Buffer => encode('SET', `key:${i}`, V16, 'EX', String(DAY_S + ((i * 7919) % DAY_S)))
-  for (let from = 0; from < keys; from += BATCH_KEYS) {
-    await sendAll(
-      peer.port,
-      Array.from({ length: Math.min(BATCH_KEYS, keys - from) }, (_, i) => set(from + i)),
-    )
-  }
+  await sendInBatches(peer.port, keys, BATCH_KEYS, i => [set(i)])
   if (peer.name === 'redis') await rewriteLog(peer)
 }
 
@@ -30,10 +27,9 @@ async function rewriteLog(peer: Peer): Promise<void> {
   client.disconnect()
 }
 
-const keys = Number(process.argv[2] ?? 10_000_000)
-process.stdout.write(
-  `| ${keys.toLocaleString('en')} expiring keys | ready, ms | CPU, s | RssAnon, MiB |\n|---|---|---|---|\n`,
-)
+const command = benchmarkCommand('directory').argument('[keys]', 'how many', whole, 10_000_000)
+const [keys] = command.parse().processedArgs as [number]
+printHead(`${keys.toLocaleString('en')} expiring keys`, 'ready, ms', 'CPU, s', 'RssAnon, MiB')
 for (const name of ['redis', 'millrace'] as const) {
   await new Peer(name, 'everysec', name === 'redis' ? ['--auto-aof-rewrite-percentage', '0'] : []).use(async peer => {
     await populate(peer, keys)
@@ -44,7 +40,7 @@ for (const name of ['redis', 'millrace'] as const) {
         peer.cpuSeconds().toFixed(2),
         Math.round(peer.rssAnonBytes() / 2 ** 20),
       ]
-      process.stdout.write(`| ${name} | ${figures.join(' | ')} |\n`)
+      printRow(name, ...figures)
     }
   })
 }

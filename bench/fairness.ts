@@ -10,9 +10,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { build } from 'hdr-histogram-js'
 import type { Histogram } from 'hdr-histogram-js'
 import { ENTRY_BYTES, fillCold, SCAN_COUNT } from './cold-scan.js'
+import { benchmarkCommand } from './options.js'
+import { printHead, printRow } from './output.js'
 import { Peer } from './peer.js'
 import type { PeerName } from './peer.js'
-import { encode, sendAll, WireClient } from './wire-client.js'
+import { callsOf, encode, sendAll, WireClient } from './wire-client.js'
 
 const HOT_CLIENTS = 4
 const HOT_PAUSE_MS = 1
@@ -27,13 +29,6 @@ const SERVERS: readonly (readonly [PeerName, ...string[]])[] = [
   ['millrace', '--scan-share-percent', '100'],
 ]
 const SCAN_PROGRAM = fileURLToPath(new URL('cold-scan.ts', import.meta.url))
-
-async function rangesOf(port: number): Promise<number> {
-  const client = await WireClient.connect(port)
-  await client.send(encode('INFO', 'commandstats'), 1)
-  client.close()
-  return Number(/cmdstat_xrange:calls=(\d+)/.exec(client.last.toString())?.[1] ?? 0)
-}
 
 async function askHot(port: number, ms: number, latencies?: Histogram): Promise<void> {
   const untilMs = performance.now() + ms
@@ -62,19 +57,17 @@ async function beside({ port, name, flags }: Peer, scanners: number): Promise<vo
     for (const priority of ['other', 'idle']) {
       execFileSync('chrt', ['--all-tasks', `--${priority}`, '--pid', '0', String(scanning.pid)])
       const [alone, together] = [build(), build()]
-      const before = await rangesOf(port)
+      const before = await callsOf(port, 'xrange')
       for (let round = 0; round < ROUNDS; round++) {
         scanning.kill('SIGSTOP')
         await askHot(port, ROUND_MS, alone)
         scanning.kill('SIGCONT')
         await askHot(port, ROUND_MS, together)
       }
-      const bytes = ((await rangesOf(port)) - before) * SCAN_COUNT * ENTRY_BYTES
+      const bytes = ((await callsOf(port, 'xrange')) - before) * SCAN_COUNT * ENTRY_BYTES
       const [a, b] = [alone, together].map(latencies => latencies.getValueAtPercentile(99) / 1000)
       const cells = [a.toFixed(2), b.toFixed(2), (b / a).toFixed(1), Math.round(bytes / (ROUNDS * ROUND_MS) / 1000)]
-      console.log(
-        `| ${[[name, ...flags].join(' '), scanners, priority === 'idle' ? 'idle' : 'normal', ...cells].join(' | ')} |`,
-      )
+      printRow([name, ...flags].join(' '), scanners, priority === 'idle' ? 'idle' : 'normal', ...cells)
     }
   } finally {
     scanning.kill('SIGKILL')
@@ -82,8 +75,8 @@ async function beside({ port, name, flags }: Peer, scanners: number): Promise<vo
   }
 }
 
-console.log('| server | scanners | their priority | p99 alone, ms | beside them | factor | scanned MB/s |')
-console.log('|---|---|---|---|---|---|---|')
+benchmarkCommand('fairness').parse()
+printHead('server', 'scanners', 'their priority', 'p99 alone, ms', 'beside them', 'factor', 'scanned MB/s')
 for (const [name, ...flags] of SERVERS) {
   await new Peer(name, 'everysec', flags).use(async peer => {
     await fillCold(peer.port, COLD_BYTES)

@@ -1,5 +1,6 @@
 // What samples say: medians, ratios, spreads. Used by: report, baseline, charts.
 
+import type { Histogram } from 'hdr-histogram-js'
 import type { Sample } from './sample.js'
 import type { Sampled } from './sampling.js'
 
@@ -41,6 +42,16 @@ export function percentiles(valuesMs: ArrayLike<number>): Record<'p50Ms' | 'p99M
   const sorted = Float64Array.from(valuesMs).sort()
   const at = (share: number): number => sorted[Math.ceil(sorted.length * share) - 1] ?? NaN
   return { p50Ms: at(0.5), p99Ms: at(0.99), p999Ms: at(0.999), maxMs: at(1) }
+}
+
+export const TAIL_PERCENTILES = [50, 99, 99.9, 99.99, 100] as const
+export const TAIL_HEAD = TAIL_PERCENTILES.map(percent => (percent === 100 ? 'max ms' : `p${percent} ms`))
+
+/** The cells under TAIL_HEAD, from a histogram of microseconds. */
+export function tailCells(latencies: Histogram): string[] {
+  const us = (percent: number): number =>
+    percent === 100 ? latencies.maxValue : latencies.getValueAtPercentile(percent)
+  return TAIL_PERCENTILES.map(percent => (us(percent) / 1000).toFixed(2))
 }
 
 export function spreadOf(values: readonly number[]): number {

@@ -1,9 +1,10 @@
 // npm run bench:floor [-- --rounds N]: how much is left to gain at pipeline 1. redis-server, Millrace and a server that
 // makes nothing but the system calls (floor.cc) take turns in those rows; prints a table in Markdown.
 
-import { Command } from 'commander'
 import { compare, joined } from './figures.js'
-import { setting, table } from './report.js'
+import { benchmarkCommand, whole } from './options.js'
+import { table } from './output.js'
+import { setting } from './report.js'
 import { rows } from './rows.js'
 import type { Sample } from './sample.js'
 import { FULL, sampleAll } from './sampling.js'
@@ -25,7 +26,7 @@ function cells(own: Sample[], redis: Sample[], floor: Sample[]): string[] {
   ]
 }
 
-const program = new Command('npm run bench:floor --').option('--rounds <n>', 'rounds per row', Number, 5)
+const program = benchmarkCommand('floor').option('--rounds <n>', 'rounds per row', whole, 5)
 const { rounds } = program.parse().opts<{ rounds: number }>()
 const lines: string[][] = []
 for (const row of rows.filter(({ name }) => ROWS.includes(name))) {

@@ -3,20 +3,22 @@
 // server keeps up or not: each command counts from the moment when it was due, so a pause counts for all who met it.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
 import { build as buildHistogram } from 'hdr-histogram-js'
 import type { Histogram } from 'hdr-histogram-js'
+import { PAIR } from './alternate.js'
+import { TAIL_HEAD, tailCells } from './figures.js'
 import { benchmark, WARM_UP_COMMANDS } from './load.js'
 import { atRate, OpenLoopClient } from './open-loop.js'
+import { benchmarkCommand, positive } from './options.js'
+import { printHead, printRow } from './output.js'
 import { Peer, type Fsync, type PeerName } from './peer.js'
 import { encode } from './wire-client.js'
 
-const PEERS: readonly PeerName[] = ['redis', 'millrace']
-const { values: options } = parseArgs({
-  options: { seconds: { type: 'string', default: '20' }, only: { type: 'string', default: '' } },
-})
-const seconds = Number(options.seconds)
-const PERCENTILES = [50, 99, 99.9, 99.99] as const
+const { seconds, only } = benchmarkCommand('half-load')
+  .option('--seconds <n>', 'of each load', positive, 20)
+  .option('--only <part>', 'only the loads whose name contains this', '')
+  .parse()
+  .opts<{ seconds: number; only: string }>()
 const CLIENTS = 50
 const KEYS = 1000
 const VALUE = 'x'.repeat(100)
@@ -65,15 +67,12 @@ async function run(load: Load, name: PeerName): Promise<void> {
     const before = peer.cpuSeconds()
     const latencies = await pace(peer.port, rate, words, seconds * 1000)
     const cpuUs = ((peer.cpuSeconds() - before) * 1e6) / latencies.totalCount
-    const cells = PERCENTILES.map(percent => (latencies.getValueAtPercentile(percent) / 1000).toFixed(2))
-    const max = (latencies.maxValue / 1000).toFixed(2)
-    console.log(`| ${[load.name, name, rate * 2, rate, ...cells, max, cpuUs.toFixed(1)].join(' | ')} |`)
+    printRow(load.name, name, rate * 2, rate, ...tailCells(latencies), cpuUs.toFixed(1))
   })
 }
 
-const head = ['load', 'server', 'most /s', 'offered /s', ...PERCENTILES.map(p => `p${p} ms`), 'max ms', 'CPU µs']
-console.log(`At half of the most, 50 clients, pipeline 1, 1,000 keys, values of 100 bytes, ${seconds} s:\n`)
-console.log(`| ${head.join(' | ')} |\n| ${head.map(() => '---').join(' | ')} |`)
-for (const load of LOADS.filter(({ name }) => name.includes(options.only))) {
-  for (const name of PEERS) await run(load, name)
+console.log(`At half of the most, 50 clients, pipeline 1, 1,000 keys, values of 100 bytes, ${seconds} s:`)
+printHead('load', 'server', 'most /s', 'offered /s', ...TAIL_HEAD, 'CPU µs')
+for (const load of LOADS.filter(({ name }) => name.includes(only))) {
+  for (const name of PAIR) await run(load, name)
 }

@@ -1,17 +1,17 @@
 // npm run bench -- http: response times with many streams, and what being monitored costs the queue workload.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Command } from 'commander'
 import type { GroupRanking } from '../src/http/api.js'
-import { freePort } from '../test/support/redis-server.js'
-import { Peer } from './peer.js'
+import { median } from './figures.js'
+import { benchmarkCommand, positive, wholeOrZero } from './options.js'
+import { freePort, Peer } from './peer.js'
 import { Client } from './suite/client.js'
 import { measureWorkload } from './suite/workloads.js'
 
-const { streams, rounds, seconds } = new Command('npm run bench -- http')
-  .option('--streams <n>', 'streams, each with an entry and a group; 0 skips this part', Number, 1_000_000)
-  .option('--rounds <n>', 'runs of the queue workload with and without HTTP; 0 skips this part', Number, 5)
-  .option('--seconds <n>', 'length of each run', Number, 20)
+const { streams, rounds, seconds } = benchmarkCommand('http')
+  .option('--streams <n>', 'streams, each with an entry and a group; 0 skips this part', wholeOrZero, 1_000_000)
+  .option('--rounds <n>', 'runs of the queue workload with and without HTTP; 0 skips this part', wholeOrZero, 5)
+  .option('--seconds <n>', 'length of each run', positive, 20)
   .parse()
   .opts<{ streams: number; rounds: number; seconds: number }>()
 
@@ -31,7 +31,7 @@ const POLLS_PER_SCRAPE = 2
 const port = await freePort()
 
 function newPeer(withHttp: boolean): Peer {
-  return new Peer('millrace', 'everysec', withHttp ? ['--http-port', String(port)] : [], process.execPath)
+  return withHttp ? Peer.millrace('--http-port', String(port)) : Peer.millrace()
 }
 
 async function get(path: string): Promise<string> {
@@ -41,8 +41,8 @@ async function get(path: string): Promise<string> {
 }
 
 function summary(values: number[], digits = 1): string {
-  const sorted = values.sort((a, b) => a - b).map(value => value.toFixed(digits))
-  return `${sorted[sorted.length >> 1]} (${sorted[0]} to ${sorted.at(-1)})`
+  const [middle, least, most] = [median(values), Math.min(...values), Math.max(...values)].map(n => n.toFixed(digits))
+  return `${middle} (${least} to ${most})`
 }
 
 async function fill(peer: Peer): Promise<void> {

@@ -2,6 +2,8 @@
 // a string of 512 MiB or a stream with 100,000 consumers, and how long that command takes.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { benchmarkCommand } from './options.js'
+import { printHead, printRow } from './output.js'
 import { Peer } from './peer.js'
 import type { PeerName } from './peer.js'
 import { fill } from './rows.js'
@@ -24,14 +26,14 @@ const COMMANDS = new Map([
 ])
 
 /** For each command the cells of one server. */
-async function measure(name: PeerName): Promise<string[]> {
+async function measure(name: PeerName): Promise<string[][]> {
   return new Peer(name, 'everysec').use(async peer => {
     const [client, other] = [await WireClient.connect(peer.port), await WireClient.connect(peer.port)]
     await fill(peer.port, 1, CONSUMERS)
     await client.send(encode('XGROUP', 'CREATE', 'stream', 'group', 0), 1)
     const read = (i: number) => encode('XREADGROUP', 'GROUP', 'group', i, 'COUNT', 1, 'STREAMS', 'stream', '>')
     await client.send(Buffer.concat(Array.from({ length: CONSUMERS }, (_, i) => read(i))), CONSUMERS)
-    const cells: string[] = []
+    const cells: string[][] = []
     for (const command of COMMANDS.values()) {
       await peer.settle()
       const beganMs = performance.now()
@@ -42,7 +44,7 @@ async function measure(name: PeerName): Promise<string[]> {
         await other.send(encode('PING'), 1)
         longestMs = Math.max(longestMs, performance.now() - askedMs)
       } while (!(await Promise.race([answered, sleep(1, false)])))
-      cells.push(`${longestMs.toFixed(0)} | ${(performance.now() - beganMs).toFixed(0)}`)
+      cells.push([longestMs.toFixed(0), (performance.now() - beganMs).toFixed(0)])
     }
     client.close()
     other.close()
@@ -50,6 +52,7 @@ async function measure(name: PeerName): Promise<string[]> {
   })
 }
 
+benchmarkCommand('long-commands').parse()
 const [redis, millrace] = [await measure('redis'), await measure('millrace')]
-console.log('| ms | redis: PING | command | millrace: PING | command |\n|---|---|---|---|---|')
-for (const [i, line] of [...COMMANDS.keys()].entries()) console.log(`| ${line} | ${redis[i]} | ${millrace[i]} |`)
+printHead('ms', 'redis: PING', 'command', 'millrace: PING', 'command')
+for (const [i, line] of [...COMMANDS.keys()].entries()) printRow(line, ...redis[i], ...millrace[i])

@@ -24,8 +24,8 @@ import type { Layout } from './mailbox-load.js'
 import { GRACE_MS, TICK_MS, WARM_UP_RATE, WARM_UP_SECONDS } from './mailbox-rate.js'
 import type { MailboxFigures } from './mailbox-rate.js'
 import { atRate } from './open-loop.js'
-import { ownCpuSeconds } from './peer.js'
 import type { Peer } from './peer.js'
+import { ownCpuSeconds } from './processes.js'
 import { Client } from './suite/client.js'
 
 /** With `isEndToEnd` the dispatch log is on the server too, and recipients pull with signed cursors. */

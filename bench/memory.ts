@@ -2,7 +2,8 @@
 // that of redis-server with the first ten million.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Command } from 'commander'
+import { benchmarkCommand, whole } from './options.js'
+import { printHead, printRow } from './output.js'
 import { Peer } from './peer.js'
 import { fill } from './rows.js'
 
@@ -10,13 +11,12 @@ const STREAMS = 1000
 const STEP_ENTRIES = 10_000_000
 const REST_MS = 5000
 
-const { entries } = new Command('npm run bench:memory --')
-  .option('--entries <n>', 'in all, in steps of ten million', Number, 50_000_000)
+const { entries } = benchmarkCommand('memory')
+  .option('--entries <n>', 'in all, in steps of ten million', whole, 50_000_000)
   .parse()
   .opts<{ entries: number }>()
 
-console.log('| server | entries | RssAnon then, MB | 5 s later, MB | the most until then, MB |')
-console.log('|---|---|---|---|---|')
+printHead('server', 'entries', 'RssAnon then, MB', '5 s later, MB', 'the most until then, MB')
 for (const name of ['redis', 'millrace'] as const) {
   await new Peer(name, 'everysec').use(async peer => {
     for (let had = 0; had < (name === 'redis' ? STEP_ENTRIES : entries); had += STEP_ENTRIES) {
@@ -26,7 +26,7 @@ for (const name of ['redis', 'millrace'] as const) {
         return sleep(REST_MS, peer.rssAnonBytes())
       })
       const figures = [bytes, peer.rssAnonBytes(), Math.max(bytes, peakBytes)].map(n => Math.round(n / 1e6))
-      console.log(`| ${name} | ${all.toLocaleString('en')} | ${figures.join(' | ')} |`)
+      printRow(name, all.toLocaleString('en'), ...figures)
     }
   })
 }

@@ -6,35 +6,28 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
 import { build as buildHistogram } from 'hdr-histogram-js'
 import type { Histogram } from 'hdr-histogram-js'
 import { LoopDelay } from '../src/metrics/loop-delay.js'
+import { PAIR } from './alternate.js'
+import { TAIL_HEAD, TAIL_PERCENTILES, tailCells } from './figures.js'
+import { benchmarkCommand, positive, whole } from './options.js'
+import { printHead, printRow } from './output.js'
 import { Peer, type PeerName } from './peer.js'
 import { loadGenerator } from './programs.js'
-import { encode, WireClient } from './wire-client.js'
+import { callsOf, encode, WireClient } from './wire-client.js'
 
-const PEERS: readonly PeerName[] = ['redis', 'millrace']
-const { values: options } = parseArgs({
-  options: {
-    seconds: { type: 'string', default: '20' },
-    streams: { type: 'string', default: '1000' },
-    clients: { type: 'string', default: '50' },
-  },
-})
-const seconds = Number(options.seconds)
-const { streams, clients } = options
-const PERCENTILES = [50, 99, 99.9, 99.99] as const
+const { seconds, streams, clients } = benchmarkCommand('pauses')
+  .option('--seconds <n>', 'of load on each server', positive, 20)
+  .option('--streams <n>', 'that take the writes', whole, 1000)
+  .option('--clients <n>', 'that write', whole, 50)
+  .parse()
+  .opts<{ seconds: number; streams: number; clients: number }>()
 const PROBE_PAUSE_MS = 1
 const EVENTS_FROM_MS = 5
 
 const histogram = (): Histogram => buildHistogram({ highestTrackableValue: 60_000_000 })
 const msOf = (us: number): string => (us / 1000).toFixed(2)
-const cells = (h: Histogram): string[] => [
-  ...PERCENTILES.map(percent => msOf(h.getValueAtPercentile(percent))),
-  msOf(h.maxValue),
-]
-const row = (...words: readonly string[]): void => console.log(`| ${words.join(' | ')} |`)
 
 /** Asks until `over` says so, with a pause after each answer. */
 async function probe(port: number, over: () => boolean): Promise<Histogram> {
@@ -51,16 +44,13 @@ async function probe(port: number, over: () => boolean): Promise<Histogram> {
 
 /** Appends to the streams with a pipeline of 16 for so long; resolves with how many. */
 async function writeLoad(port: number, ms: number): Promise<number> {
-  const words = ['-p', String(port), '-c', clients, '-P', '16', '-n', '1000000000', '-r', streams, '-q']
+  const words = ['-p', String(port), '-c', String(clients), '-P', '16', '-n', '1000000000', '-r', String(streams), '-q']
   const command = ['XADD', 'stream:__rand_int__', '*', 'field', 'x'.repeat(100)]
   const load = spawn(loadGenerator(), [...words, ...command], { stdio: 'ignore' })
   await sleep(ms)
   load.kill('SIGKILL')
   await once(load, 'exit')
-  const client = await WireClient.connect(port)
-  await client.send(encode('INFO', 'commandstats'), 1)
-  client.close()
-  return Number(/cmdstat_xadd:calls=(\d+)/.exec(client.last.toString())?.[1])
+  return callsOf(port, 'xadd')
 }
 
 async function underWrites(name: PeerName): Promise<void> {
@@ -77,13 +67,13 @@ async function underWrites(name: PeerName): Promise<void> {
     over = true
     control.stop()
     const seen = await probing
-    row(name, 'PING beside it', `${Math.round(written / seconds)}`, ...cells(seen))
-    row(name, 'a nearly idle loop beside it', '', ...[...PERCENTILES, 100].map(at => msOf(control.percentileUs(at))))
+    printRow(name, 'PING beside it', `${Math.round(written / seconds)}`, ...tailCells(seen))
+    printRow(name, 'a nearly idle loop beside it', '', ...TAIL_PERCENTILES.map(at => msOf(control.percentileUs(at))))
     if (name === 'millrace') {
       await admin.send(encode('INFO', 'stats'), 1)
       const told = (field: string) =>
         msOf(Number(new RegExp(`event_loop_${field}_usec:(\\d+)`).exec(admin.last.toString())?.[1]))
-      row(
+      printRow(
         name,
         'event loop, by INFO',
         '',
@@ -93,7 +83,7 @@ async function underWrites(name: PeerName): Promise<void> {
         told('delay_p9999'),
         told('delay_max'),
       )
-      row(
+      printRow(
         name,
         'its own work, by INFO',
         '',
@@ -112,9 +102,7 @@ async function underWrites(name: PeerName): Promise<void> {
   })
 }
 
-const HEAD = [...PERCENTILES.map(percent => `p${percent} ms`), 'max ms']
-const where = `${Number(streams).toLocaleString('en')} streams`
-console.log(`Under as many writes as it takes (XADD, ${clients} clients, pipeline 16, ${where}, everysec):\n`)
-row('server', 'who waits', 'XADD/s', ...HEAD)
-row(...Array.from({ length: 8 }, () => '---'))
-for (const name of PEERS) await underWrites(name)
+const where = `${streams.toLocaleString('en')} streams`
+console.log(`Under as many writes as it takes (XADD, ${clients} clients, pipeline 16, ${where}, everysec):`)
+printHead('server', 'who waits', 'XADD/s', ...TAIL_HEAD)
+for (const name of PAIR) await underWrites(name)

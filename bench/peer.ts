@@ -1,22 +1,22 @@
-// The servers a row is measured on: redis-server and the built Millrace, each in a process and a folder of its own,
-// with the same fsync policy; or, in place of redis-server, one that somebody runs elsewhere; or the floor
-// (floor.cc). Reads what a process cost from /proc, which nobody can do for a foreign one.
+// A server under measurement, in a process and a directory of its own: Millrace, a peer with the same fsync policy, the
+// floor (floor.cc), or a server that somebody runs elsewhere, whose costs cannot be read.
 
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import net from 'node:net'
-import { availableParallelism, tmpdir } from 'node:os'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { childrenOf, cpuSecondsOf, procField, rssAnonBytesOf, sampledWhile, unlessGone } from './processes.js'
 import { millraceCommand, referenceProgram } from './programs.js'
 
-export type PeerName = 'redis' | 'valkey' | 'kvrocks' | 'rabbitmq' | 'millrace' | 'floor' | `${string}:${number}`
+export type PeerName =
+  'redis' | 'valkey' | 'kvrocks' | 'rabbitmq' | 'nats' | 'millrace' | 'floor' | `${string}:${number}`
 export type Fsync = 'always' | 'everysec' | 'no'
 
 const FLOOR_SOURCE = fileURLToPath(new URL('floor.cc', import.meta.url))
-const CLOCK_TICKS_PER_S = 100 // USER_HZ of Linux, the unit of /proc/<pid>/stat
 /** Asking more often takes a core from the server that starts. */
 const START_LOOK_MS = 5
 const PAGE_CACHE = '64mb'
@@ -24,7 +24,6 @@ const PAGE_CACHE = '64mb'
 const LOG_FLUSH_MS = 2500
 const EXIT_NOTICE_MS = 500
 const LOG_TAIL_CHARS = 2000
-const MEMORY_SAMPLE_MS = 50
 
 /** A peer without work left from what it was asked before uses no more than this share of a core. */
 const IDLE_SHARE = 0.05
@@ -49,6 +48,16 @@ export class Peer {
     const place = /^(.+):(\d+)$/.exec(name)
     if (place !== null) this.#foreign = { host: place[1], port: Number(place[2]) }
     this.dir = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'bench-'))
+  }
+
+  /** Millrace with its default settings, unlike `new Peer('millrace', …)`, which has a small page cache. */
+  static millrace(...flags: string[]): Peer {
+    return new Peer('millrace', 'everysec', flags, process.execPath)
+  }
+
+  /** The end of what it has printed. */
+  get log(): string {
+    return this.#log
   }
 
   get foreign(): boolean {
@@ -114,12 +123,13 @@ export class Peer {
     }
     const place = ['--port', port, '--bind', '127.0.0.1', '--dir', this.dir]
     if (this.name === 'kvrocks') return [this.program ?? 'kvrocks', [...place, ...this.flags]]
-    const common = [...place, '--maxclients', '12000', '--appendfsync', this.fsync, ...this.flags]
+    const common = [...place, '--maxclients', '12000', '--appendfsync', this.fsync]
     if (this.name !== 'millrace') {
-      return [this.program ?? referenceProgram(), [...common, '--save', '', '--appendonly', 'yes', '--daemonize', 'no']]
+      const withLog = ['--save', '', '--appendonly', 'yes', '--daemonize', 'no']
+      return [this.program ?? referenceProgram(), [...common, ...withLog, ...this.flags]]
     }
     if (this.program === undefined) common.push('--page-cache-bytes', PAGE_CACHE)
-    return [this.program ?? process.execPath, [...millraceCommand(), ...common]]
+    return [this.program ?? process.execPath, [...millraceCommand(), ...common, ...this.flags]]
   }
 
   /** What is measured fills the server, so a foreign one must be empty, and is emptied again at the end. */
@@ -154,15 +164,13 @@ export class Peer {
 
   /** Anonymous resident memory in bytes; 0 for a foreign peer. */
   rssAnonBytes(): number {
-    if (this.foreign) return 0
-    return procField(this.pid, 'status', 'RssAnon') * 1024
+    return this.foreign ? 0 : rssAnonBytesOf(this.pid)
   }
 
   /** Runs `work`, and returns its result and the highest rssAnonBytes() of this and earlier calls. */
   async withPeakMemory<T>(work: () => Promise<T>): Promise<[result: T, peakBytes: number]> {
     const sample = (): number => (this.#peakBytes = Math.max(this.#peakBytes, this.rssAnonBytes()))
-    const timer = setInterval(sample, MEMORY_SAMPLE_MS)
-    return [await work().finally(() => clearInterval(timer)), sample()]
+    return [await sampledWhile(work, sample), sample()]
   }
 
   /** Since the last start, including child processes. */
@@ -219,66 +227,6 @@ export class Peer {
         if (attempt === 50) throw err
         await sleep(100)
       }
-  }
-}
-
-/**
- * Live threads are counted in nanoseconds, but exited ones only in the process total, which is rounded down to ticks.
- * Keeping the largest difference seen for each process keeps that rounding out of short measurements.
- */
-const exitedThreadSeconds = new Map<string, number>()
-
-/** Processor time of a process' threads and of its children, such as the one that rewrites Redis' log; seconds. */
-export function cpuSecondsOf(pid: number): number {
-  const { id, own, endedChildren } = statSeconds(pid)
-  let seconds = 0
-  for (const thread of readdirSync(`/proc/${pid}/task`)) {
-    seconds += unlessGone(() => parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1')) / 1e9, 0)
-  }
-  const exitedThreads = Math.max(exitedThreadSeconds.get(id) ?? 0, own - seconds)
-  exitedThreadSeconds.set(id, exitedThreads)
-  seconds += exitedThreads + endedChildren
-  for (const child of childrenOf(pid)) seconds += unlessGone(() => cpuSecondsOf(child), 0)
-  return seconds
-}
-
-/** Of this process and its children that have ended, such as redis-benchmark; the servers have not. */
-export function ownCpuSeconds(): number {
-  const { user, system } = process.cpuUsage()
-  return (user + system) / 1e6 + statSeconds(process.pid).endedChildren
-}
-
-/** For how long, since the machine was started, a core of it was ready to run and its host ran something else. */
-export function stolenSeconds(): number {
-  const ticks = Number(readFileSync('/proc/stat', 'latin1').split(/ +/, 9)[8])
-  return ticks / CLOCK_TICKS_PER_S / availableParallelism()
-}
-
-function statSeconds(pid: number): { id: string; own: number; endedChildren: number } {
-  const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  const userAndSystem = (at: number): number => (Number(fields[at]) + Number(fields[at + 1])) / CLOCK_TICKS_PER_S
-  return { id: `${pid} started ${fields[19]}`, own: userAndSystem(11), endedChildren: userAndSystem(13) }
-}
-
-/** 0 once the process has exited. */
-function procField(pid: number, file: string, name: string): number {
-  const text = unlessGone(() => readFileSync(`/proc/${pid}/${file}`, 'latin1'), '')
-  return Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(text)?.[1] ?? 0)
-}
-
-function childrenOf(pid: number): number[] {
-  const listed = unlessGone(() => readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1'), '')
-  return (listed.match(/\d+/g) ?? []).map(Number)
-}
-
-function unlessGone<T>(look: () => T, otherwise: T): T {
-  try {
-    return look()
-  } catch (error) {
-    // The files of a zombie belong to root.
-    if (['ENOENT', 'ESRCH', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '')) return otherwise
-    throw error
   }
 }
 

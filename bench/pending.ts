@@ -4,20 +4,21 @@
 
 import { writeFileSync } from 'node:fs'
 import { cpus } from 'node:os'
-import { parseArgs } from 'node:util'
+import { PAIR } from './alternate.js'
 import { median } from './figures.js'
 import type { Row } from './load.js'
+import { benchmarkCommand, whole, wholeList } from './options.js'
+import { table } from './output.js'
 import { Peer } from './peer.js'
-import type { PeerName } from './peer.js'
 import { deliver, pendingRows, SIZES } from './pending-rows.js'
 import { fill, xautoclaim } from './rows.js'
 
-const { values } = parseArgs({
-  options: { out: { type: 'string' }, rounds: { type: 'string' }, sizes: { type: 'string' } },
-})
-const rounds = Number(values.rounds ?? 9)
-const sizes = values.sizes?.split(',').map(Number) ?? SIZES
-const PEERS: readonly PeerName[] = ['redis', 'millrace']
+const { rounds, sizes, out } = benchmarkCommand('pending')
+  .option('--rounds <n>', 'slices per row', whole, 9)
+  .option('--sizes <list>', 'numbers of pending entries', wholeList, [...SIZES])
+  .option('--out <file>', 'also write the table here')
+  .parse()
+  .opts<{ rounds: number; sizes: number[]; out?: string }>()
 const MEMORY = 'memory'
 /** Of a slice: so long that the clock of the kernel, 10 ms, does not tell. */
 const SLICE_MS = 400
@@ -58,7 +59,7 @@ async function slice(peer: Peer, row: Row): Promise<number> {
   return ((peer.cpuSeconds() - cpu) * 1e6) / done
 }
 
-const servers = PEERS.flatMap(name => sizes.map(size => ({ peer: new Peer(name, 'everysec'), size, of: rowsOf(size) })))
+const servers = PAIR.flatMap(name => sizes.map(size => ({ peer: new Peer(name, 'everysec'), size, of: rowsOf(size) })))
 try {
   for (const { peer, size } of servers) await prepare(peer, size)
   for (const row of servers[0].of.keys()) {
@@ -83,14 +84,15 @@ const growth = (row: string, peer: string): string => {
 }
 const heads = sizes.map(size => size.toLocaleString('en'))
 const lines = [
-  `| row | ${PEERS.map(peer => `${heads.map(head => `${peer} ${head}`).join(' | ')} | growth`).join(' | ')} |`,
-  `|${' --- |'.repeat(1 + PEERS.length * (sizes.length + 1))}`,
-  ...rows.map(row => {
-    const cells = PEERS.map(peer => [...sizes.map(size => shown(figure(row, peer, size))), `**${growth(row, peer)}**`])
-    return `| ${row} | ${cells.flat().join(' | ')} |`
-  }),
+  table(
+    ['row', ...PAIR.flatMap(peer => [...heads.map(head => `${peer} ${head}`), 'growth'])],
+    rows.map(row => [
+      row,
+      ...PAIR.flatMap(peer => [...sizes.map(size => shown(figure(row, peer, size))), `**${growth(row, peer)}**`]),
+    ]),
+  ),
   '',
-  ...PEERS.map(peer => {
+  ...PAIR.map(peer => {
     const bytes = sizes.map((size, i) => `${shown(figure(MEMORY, peer, size))} among ${heads[i]}`)
     return `- Anonymous resident memory per pending entry, ${peer}, bytes: ${bytes.join(', ')}.`
   }),
@@ -105,4 +107,4 @@ const head = [
 ]
 const text = [...head, ...lines, ''].join('\n')
 process.stdout.write(text)
-if (values.out !== undefined) writeFileSync(values.out, text)
+if (out !== undefined) writeFileSync(out, text)

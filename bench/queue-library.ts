@@ -4,7 +4,8 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { percentiles } from './figures.js'
-import { cpuSecondsOf, type Peer } from './peer.js'
+import type { Peer } from './peer.js'
+import { cpuSecondsOf } from './processes.js'
 import type { Consumed, QueueMode, QueueRun } from './queue-process.js'
 
 export const MODES: readonly QueueMode[] = ['batched', 'each', 'work', 'single']

@@ -1,18 +1,21 @@
-// node --import tsx bench/replication.ts [--mb N] [--budget MIB] [--commands N]: time and memory of a full sync of one
-// large stream and of catching up from the backlog, and what one replica adds to the primary's CPU time.
+// Time and memory of a full sync of one large stream and of catching up from the backlog, and what one replica adds to
+// the primary's CPU time.
 // Use an idle machine: sends are batched by time, so a slowed primary makes more of them per command.
 
-import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { promisify } from 'node:util'
-import { Command } from 'commander'
 import { RespClient } from '../test/support/resp-client.js'
-import { startServer } from '../test/support/start-server.js'
-import type { RunningServer } from '../test/support/start-server.js'
-import { cpuSecondsOf } from './peer.js'
+import { benchmark } from './load.js'
+import { benchmarkCommand, whole, wholeOrZero } from './options.js'
+import { printHead, printRow } from './output.js'
+import { Peer } from './peer.js'
+import { cpuSecondsOf, rssAnonBytesOf, sampledWhile } from './processes.js'
 
-type Node = RunningServer & { readonly client: RespClient }
+interface Node {
+  readonly port: number
+  readonly pid: number
+  readonly client: RespClient
+}
 
 const ENTRY_BYTES = 1000
 const ENTRIES_PER_MB = 1e6 / ENTRY_BYTES
@@ -23,25 +26,19 @@ const LOADS = [
   { clients: 1, pipeline: 1, share: 1 / 16 },
 ]
 
-const options = new Command('node --import tsx bench/replication.ts')
-  .option('--mb <n>', 'size of the stream in MB; 0 skips the sync', Number, 5000)
-  .option('--budget <mib>', 'memory-budget of each server', Number, 512)
-  .option('--commands <n>', 'pipelined XADDs per round; 0 skips the CPU comparison', Number, 400_000)
-  .option('--rounds <n>', 'rounds per load, after one to warm up', Number, 6)
+const options = benchmarkCommand('replication')
+  .option('--mb <n>', 'size of the stream in MB; 0 skips the sync', wholeOrZero, 5000)
+  .option('--budget <mib>', 'memory-budget of each server', whole, 512)
+  .option('--commands <n>', 'pipelined XADDs per round; 0 skips the CPU comparison', wholeOrZero, 400_000)
+  .option('--rounds <n>', 'rounds per load, after one to warm up', whole, 6)
   .parse()
   .opts<{ mb: number; budget: number; commands: number; rounds: number }>()
 
-async function withNodes(count: number, use: (nodes: Node[]) => Promise<void>): Promise<void> {
-  const nodes: Node[] = []
-  try {
-    while (nodes.length < count) {
-      const server = await startServer({ args: ['--memory-budget', `${options.budget}mb`] })
-      nodes.push({ ...server, client: await RespClient.connect(server.port) })
-    }
-    await use(nodes)
-  } finally {
-    for (const node of nodes.reverse()) await node.stop()
-  }
+function withNodes(count: number, use: (nodes: Node[]) => Promise<void>, started: Node[] = []): Promise<void> {
+  if (started.length === count) return use(started)
+  return Peer.millrace('--memory-budget', `${options.budget}mb`).use(async ({ port, pid }) =>
+    withNodes(count, use, [...started, { port, pid, client: await RespClient.connect(port) }]),
+  )
 }
 
 async function follow(primary: Node, replica: Node): Promise<void> {
@@ -65,19 +62,17 @@ async function fill({ client }: Node, mb: number): Promise<void> {
 
 async function measureSync(name: string, mb: number, nodes: Node[]): Promise<void> {
   await fill(nodes[0], mb)
-  const peaks = nodes.map(node => node.residentBytes())
+  const peaks = nodes.map(({ pid }) => rssAnonBytesOf(pid))
   const cpu = nodes.map(({ pid }) => cpuSecondsOf(pid))
-  const timer = setInterval(() => nodes.forEach((node, i) => (peaks[i] = Math.max(peaks[i], node.residentBytes()))), 20)
+  const sample = (): void => nodes.forEach(({ pid }, i) => (peaks[i] = Math.max(peaks[i], rssAnonBytesOf(pid))))
   const startMs = performance.now()
-  await follow(nodes[0], nodes[1]).finally(() => clearInterval(timer))
+  await sampledWhile(() => follow(nodes[0], nodes[1]), sample, 20)
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1)
   const [ours, theirs] = await Promise.all(nodes.map(({ client }) => client.text('XINFO', 'STREAM', 'big')))
   if (ours !== theirs) throw new Error('the replica differs from its primary')
   if (!(await nodes[0].client.text('INFO', 'stats')).includes('sync_full:1\r')) throw new Error('a second full sync')
-  const cells = nodes.map(
-    ({ pid }, i) => `${(cpuSecondsOf(pid) - cpu[i]).toFixed(1)} | ${Math.round(peaks[i] / 2 ** 20)}`,
-  )
-  console.log(`| ${name} | ${mb} | ${seconds} | ${cells.join(' | ')} |`)
+  const cells = nodes.flatMap(({ pid }, i) => [(cpuSecondsOf(pid) - cpu[i]).toFixed(1), Math.round(peaks[i] / 2 ** 20)])
+  printRow(name, mb, seconds, ...cells)
 }
 
 /** Two primaries take the same load in turns. The replica changes sides halfway, since no two processes are alike. */
@@ -90,11 +85,10 @@ async function measureCpu([first, second, replica]: Node[]): Promise<void> {
     await follow(pair[1], replica)
     for (const [i, { clients, pipeline, share }] of LOADS.entries()) {
       const commands = Math.ceil(options.commands * share)
-      for (let round = 0; round <= options.rounds / 2; round++) {
+      for (let round = 0; round <= Math.ceil(options.rounds / 2); round++) {
         for (const [replicas, { port, pid, client }] of pair.entries()) {
           const before = cpuSecondsOf(pid)
-          const flags = `-q -p ${port} -c ${clients} -P ${pipeline} -n ${commands} -r 100`
-          await promisify(execFile)('redis-benchmark', `${flags} XADD s:__rand_int__ * f ${'x'.repeat(100)}`.split(' '))
+          await benchmark(port, commands, clients, pipeline, ['XADD', 's:__rand_int__', '*', 'f', 'x'.repeat(100)], 100)
           await client.lines([`WAIT ${replicas} 0`, 'SAVE'])
           await sleep(100)
           if (round > 0) totals[i].seconds[replicas] += cpuSecondsOf(pid) - before
@@ -103,17 +97,16 @@ async function measureCpu([first, second, replica]: Node[]): Promise<void> {
       }
     }
   }
-  console.log('\n| XADD of 100 bytes | CPU alone, µs | with a replica, µs | added |\n|---|---|---|---|')
+  printHead('XADD of 100 bytes', 'CPU alone, µs', 'with a replica, µs', 'added')
   for (const [i, { seconds, commands }] of totals.entries()) {
     const cells = seconds.map(total => ((total / commands) * 1e6).toFixed(2))
     const added = ((seconds[1] / seconds[0] - 1) * 100).toFixed(0)
-    console.log(`| clients ${LOADS[i].clients}, pipeline ${LOADS[i].pipeline} | ${cells.join(' | ')} | ${added} % |`)
+    printRow(`clients ${LOADS[i].clients}, pipeline ${LOADS[i].pipeline}`, ...cells, `${added} %`)
   }
 }
 
 if (options.mb > 0) {
-  console.log('| | MB | seconds | primary: CPU, s | peak RssAnon, MiB | replica: CPU, s | peak RssAnon, MiB |')
-  console.log('|---|---|---|---|---|---|---|')
+  printHead('', 'MB', 'seconds', 'primary: CPU, s', 'peak RssAnon, MiB', 'replica: CPU, s', 'peak RssAnon, MiB')
   await withNodes(2, async nodes => {
     await measureSync('full sync', options.mb, nodes)
     await nodes[1].client.text('REPLICAOF', 'NO', 'ONE')

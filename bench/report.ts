@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { cpus, release, totalmem } from 'node:os'
 import { compare, joined } from './figures.js'
+import { table } from './output.js'
 import type { PeerName } from './peer.js'
 import { referenceProgram } from './programs.js'
 import type { Result } from './sampling.js'
@@ -15,10 +16,6 @@ const megabytes = (bytes: number) => (bytes === 0 ? '-' : `${compact(bytes / 1e6
 
 export function machine(): string {
   return `${cpus().length} x ${cpus()[0]?.model ?? 'unknown processor'}`
-}
-
-export function table(head: readonly string[], lines: readonly (readonly string[])[]): string {
-  return [head, head.map(() => '---'), ...lines].map(cells => `| ${cells.join(' | ')} |`).join('\n')
 }
 
 /** Machine and versions, in one line. */

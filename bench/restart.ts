@@ -2,9 +2,10 @@
 // many keys.
 
 import { PAIR } from './alternate.js'
+import { table } from './output.js'
 import { Peer } from './peer.js'
 import { fill, V16 } from './rows.js'
-import { encode, sendAll, WireClient } from './wire-client.js'
+import { encode, sendInBatches, WireClient } from './wire-client.js'
 
 export interface Restart {
   peer: string
@@ -65,25 +66,19 @@ export async function measureRestart(entries: number, progress: (text: string) =
 
 /** A table of the times from a clean stop to the first answer with so many strings, three starts of each server. */
 export async function measureDirectoryStart(keys: number): Promise<string> {
-  const lines = [`| start with ${keys.toLocaleString('en')} strings | ms |`, '|---|---|']
+  const rows: string[][] = []
   for (const name of ['redis', 'millrace'] as const) {
     await new Peer(name, 'everysec').use(async peer => {
-      for (let from = 0; from < keys; from += KEYS_AT_ONCE) {
-        const length = Math.min(KEYS_AT_ONCE, keys - from)
-        await sendAll(
-          peer.port,
-          Array.from({ length }, (_, i) => encode('SET', `key:${from + i}`, V16)),
-        )
-      }
+      await sendInBatches(peer.port, keys, KEYS_AT_ONCE, i => [encode('SET', `key:${i}`, V16)])
       const ms: number[] = []
       while (ms.length < 3) {
         await peer.end('SIGTERM')
         ms.push(Math.round(await peer.start()))
       }
-      lines.push(`| ${name} | ${ms.join(', ')} |`)
+      rows.push([name, ms.join(', ')])
     })
   }
-  return lines.join('\n')
+  return table([`start with ${keys.toLocaleString('en')} strings`, 'ms'], rows)
 }
 
 export function restartTable(restarts: readonly Restart[]): string {
@@ -94,14 +89,23 @@ export function restartTable(restarts: readonly Restart[]): string {
     `Start with ${restarts[0].entries.toLocaleString('en')} entries in ${STREAMS.toLocaleString('en')} streams ` +
       '(time until PING is answered):',
     '',
-    '| server | after kill -9 (CPU) | then XLEN of one, of all | after a clean stop (CPU) | ' +
-      'RssAnon loaded | RssAnon restarted | disk |',
-    '|---|---|---|---|---|---|---|',
-    ...restarts.map(
-      r =>
-        `| ${r.peer} | ${ms(r.killedMs)} (${s(r.killedCpuS)}) | ${ms(r.firstStreamMs)}, ${ms(r.allStreamsMs)} | ` +
-        `${ms(r.cleanMs)} (${s(r.cleanCpuS)}) | ` +
-        `${mb(r.rssAnonLoadedBytes)} | ${mb(r.rssAnonRestartedBytes)} | ${mb(r.diskBytes)} |`,
+    table(
+      [
+        'server',
+        'after kill -9 (CPU)',
+        'then XLEN of one, of all',
+        'after a clean stop (CPU)',
+        'RssAnon loaded',
+        'RssAnon restarted',
+        'disk',
+      ],
+      restarts.map(r => [
+        r.peer,
+        `${ms(r.killedMs)} (${s(r.killedCpuS)})`,
+        `${ms(r.firstStreamMs)}, ${ms(r.allStreamsMs)}`,
+        `${ms(r.cleanMs)} (${s(r.cleanCpuS)})`,
+        ...[r.rssAnonLoadedBytes, r.rssAnonRestartedBytes, r.diskBytes].map(mb),
+      ]),
     ),
   ].join('\n')
 }

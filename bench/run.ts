@@ -5,7 +5,7 @@ import { constants, tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { runIsolated } from './isolated.js'
-import { findProgram } from './programs.js'
+import { executable, positive } from './options.js'
 import { medianRun } from './suite/median-run.js'
 import { readRun } from './suite/results.js'
 import { runSuite } from './suite/runner.js'
@@ -38,16 +38,10 @@ const BENCHMARKS: readonly [name: string, summary: string, file?: string][] = [
 const COMMANDS_OPTION = /^--(row|rounds|quick|compare|growth|growth-max|check|keep|no-restart|entries)(=|$)/
 const PAGE = fileURLToPath(new URL('../docs/reference/benchmarks.md', import.meta.url))
 
-function positive(text: string): number {
-  if (!(Number(text) > 0 && Number(text) <= 100_000))
-    throw new InvalidArgumentError('It must be above 0 and at most 100000.')
+/** The timeout of a step grows with these options, and a timer has a limit. */
+function bounded(text: string): number {
+  if (positive(text) > 100_000) throw new InvalidArgumentError('It must be at most 100000.')
   return Number(text)
-}
-
-function executable(text: string): string {
-  const path = findProgram(text)
-  if (path === undefined) throw new InvalidArgumentError('There is no such program.')
-  return path
 }
 
 function withCommonOptions(command: Command): Command {
@@ -65,13 +59,13 @@ const program = withCommonOptions(new Command('npm run bench --'))
   .addOption(new Option('--peers <name...>', 'compare only with these').choices([...Object.keys(PEERS), 'none']))
   .option('--node <program>', 'also run the workloads on this Node.js', executable)
   .option('--only <name...>', 'run only these sections or cases; --list shows them')
-  .option('--minutes <n>', 'reduce sizes as needed to take about this long', positive, 10)
+  .option('--minutes <n>', 'reduce sizes as needed to take about this long', bounded, 10)
   .addOption(
     new Option('--scale <x>', 'multiply the full sizes by this, however long it takes')
-      .argParser(positive)
+      .argParser(bounded)
       .conflicts('minutes'),
   )
-  .option('--phase-seconds <n>', 'stop loading a server after this long and report the share done', positive, 120)
+  .option('--phase-seconds <n>', 'stop loading a server after this long and report the share done', bounded, 120)
   .option('--out <dir>', 'write run.json, tables and plots here', 'bench-results')
   .option('--json <file>', 'also write the JSON to this file')
   .option('--resume', 'keep the results in --out and run the failed and missing steps')

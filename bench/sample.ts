@@ -8,9 +8,10 @@
 import { joined } from './figures.js'
 import { growthRows } from './growth-rows.js'
 import type { Measured, Row } from './load.js'
-import { ownCpuSeconds, Peer, stolenSeconds } from './peer.js'
+import { Peer } from './peer.js'
 import type { PeerName } from './peer.js'
 import { pendingRows } from './pending-rows.js'
+import { ownCpuSeconds, stolenSeconds } from './processes.js'
 import { rows } from './rows.js'
 import { encode, sendAll, target } from './wire-client.js'
 

@@ -1,16 +1,14 @@
 // Fair delivery: a quiet tenant's latency during a flood, the CPU beside a plain group, and memory with many tenants.
-// node --import tsx bench/tenants.ts [--scale 1] [--only flood|cpu|memory] [--rounds 3] [--budget 256] [--plot FILE]
 
 import { writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseArgs } from 'node:util'
 import { Redis } from 'ioredis'
-import { startServer } from '../test/support/start-server.js'
-import type { RunningServer } from '../test/support/start-server.js'
 import { MILLRACE, PEER, svg } from './charts.js'
 import { measureQueue, millraceBroker } from './delivery-queue.js'
-import { cpuSecondsOf } from './peer.js'
-import { encode, WireClient } from './wire-client.js'
+import { benchmarkCommand, positive, sectionsOption, whole } from './options.js'
+import { printFigures } from './output.js'
+import { Peer } from './peer.js'
+import { encode, sendAll, sendInBatches } from './wire-client.js'
 
 const FAIR = ['FAIRBY', 'tenant']
 const BODY = 'x'.repeat(300)
@@ -20,53 +18,39 @@ const QUIET_INTERVAL_MS = 10
 /** In the flood, a worker takes this many entries and needs a millisecond for them. */
 const FLOOD_BATCH = 10
 
-const { values: options } = parseArgs({
-  options: {
-    scale: { type: 'string', default: '1' },
-    only: { type: 'string' },
-    rounds: { type: 'string', default: '3' },
-    budget: { type: 'string', default: '256' },
-    plot: { type: 'string' },
-  },
-})
-const [scale, rounds, budgetMib] = [options.scale, options.rounds, options.budget].map(Number)
-if (!(scale > 0 && rounds >= 1 && budgetMib > 0))
-  throw new Error('--scale, --rounds and --budget take positive numbers')
-if (![undefined, 'flood', 'cpu', 'memory'].includes(options.only)) throw new Error('--only takes flood, cpu or memory')
+const {
+  scale,
+  only,
+  rounds,
+  budget: budgetMib,
+  plot,
+} = benchmarkCommand('tenants')
+  .option('--scale <x>', 'multiply the sizes by this', positive, 1)
+  .addOption(sectionsOption(['flood', 'cpu', 'memory']))
+  .option('--rounds <n>', 'of the cpu section', whole, 3)
+  .option('--budget <mib>', 'memory-budget in the memory section', whole, 256)
+  .option('--plot <file>', 'draw the flood as SVG')
+  .parse()
+  .opts<{ scale: number; only: string[]; rounds: number; budget: number; plot?: string }>()
 const entries = Math.ceil(1_000_000 * scale)
 
 type Entry = [id: string, words: string[]]
 
-function report(name: string, figures: Record<string, number>): void {
-  const texts = Object.entries(figures).map(([figure, value]) => `${figure} ${Number(value.toFixed(2))}`)
-  console.log(`${name.padEnd(32)} ${texts.join(', ')}`)
+function withGroup<T>(policy: string[], args: string[], work: (server: Peer) => Promise<T>): Promise<T> {
+  return Peer.millrace(...args).use(async server => {
+    const setup = [encode('XGROUP', 'CREATE', 'q', 'g', 0, 'MKSTREAM')]
+    if (policy.length > 0) setup.push(encode('XCFGSET', 'q', 'GROUP', 'g', ...policy))
+    await sendAll(server.port, setup)
+    return work(server)
+  })
 }
 
-async function withGroup<T>(policy: string[], args: string[], work: (server: RunningServer) => Promise<T>): Promise<T> {
-  const server = await startServer({ args: ['--bind', '127.0.0.1', ...args] })
-  const client = new Redis(server.port, '127.0.0.1', { protocol: 2 })
-  try {
-    await client.xgroup('CREATE', 'q', 'g', 0, 'MKSTREAM')
-    if (policy.length > 0) await client.call('XCFGSET', 'q', 'GROUP', 'g', ...policy)
-    client.disconnect()
-    return await work(server)
-  } finally {
-    await server.stop()
-  }
-}
-
-async function fill({ port }: RunningServer, count: number, tenantOf: (i: number) => string): Promise<void> {
-  const client = await WireClient.connect(port)
-  for (let i = 0; i < count;) {
-    const length = Math.min(PIPELINE, count - i)
-    const commands = Array.from({ length }, () => encode('XADD', 'q', '*', 'tenant', tenantOf(i++), 'b', BODY))
-    await client.send(Buffer.concat(commands), length)
-  }
-  client.close()
+function fill({ port }: Peer, count: number, tenantOf: (i: number) => string): Promise<void> {
+  return sendInBatches(port, count, PIPELINE, i => [encode('XADD', 'q', '*', 'tenant', tenantOf(i), 'b', BODY)])
 }
 
 /** Until `isDone()`. */
-async function work({ port }: RunningServer, batch: number, handle: (read: Entry[]) => unknown, isDone: () => boolean) {
+async function work({ port }: Peer, batch: number, handle: (read: Entry[]) => unknown, isDone: () => boolean) {
   const worker = async (name: string): Promise<void> => {
     const client = new Redis(port, '127.0.0.1', { protocol: 2 })
     while (!isDone()) {
@@ -82,7 +66,7 @@ async function work({ port }: RunningServer, batch: number, handle: (read: Entry
 }
 
 /** The quiet tenant's entries: when each was sent, in seconds, and its latency in ms. */
-async function flood(server: RunningServer): Promise<[number, number][]> {
+async function flood(server: Peer): Promise<[number, number][]> {
   const quiet = new Redis(server.port, '127.0.0.1', { protocol: 2 })
   const points: [number, number][] = []
   const state = { sent: 0, noisy: 0, isSending: true }
@@ -115,13 +99,13 @@ async function benchFlood(): Promise<void> {
     const points = await withGroup([...policy], [], flood)
     const sorted = points.map(([, ms]) => ms).sort((a, b) => a - b)
     const at = (share: number): number => sorted[Math.floor((sorted.length - 1) * share)]
-    report(`quiet tenant, ${name}`, { p50Ms: at(0.5), p99Ms: at(0.99), maxMs: at(1), seconds: points.at(-1)![0] })
+    printFigures(`quiet tenant, ${name}`, { p50Ms: at(0.5), p99Ms: at(0.99), maxMs: at(1), seconds: points.at(-1)![0] })
     const slowest = new Map<number, number>()
     for (const [s, ms] of points) slowest.set(Math.floor(s * 4), Math.max(slowest.get(Math.floor(s * 4)) ?? 0, ms))
     const data = Array.from(slowest, ([quarter, ms]) => [quarter / 4, Number(ms.toFixed(2))])
     series.push({ name, data, color, type: 'line' as const, showSymbol: false })
   }
-  if (options.plot === undefined) return
+  if (plot === undefined) return
   const subtext = `while another adds ${entries.toLocaleString('en')} entries; the slowest of each 250 ms`
   const chart = svg(800, 380, {
     title: { text: 'Latency of a quiet tenant, ms', subtext, left: 10 },
@@ -131,12 +115,12 @@ async function benchFlood(): Promise<void> {
     yAxis: { type: 'log' },
     series,
   })
-  writeFileSync(options.plot, chart)
+  writeFileSync(plot, chart)
 }
 
 /** Fills the stream and then drains it. Returns the CPU per entry, in µs. */
-async function backlog(server: RunningServer, count: number, tenants: number): Promise<number> {
-  const startCpu = cpuSecondsOf(server.pid)
+async function backlog(server: Peer, count: number, tenants: number): Promise<number> {
+  const startCpu = server.cpuSeconds()
   await fill(server, count, i => `t${(i * 7919) % tenants}`)
   let left = count
   await work(
@@ -145,13 +129,13 @@ async function backlog(server: RunningServer, count: number, tenants: number): P
     read => (left -= read.length),
     () => left === 0,
   )
-  return ((cpuSecondsOf(server.pid) - startCpu) * 1e6) / count
+  return ((server.cpuSeconds() - startCpu) * 1e6) / count
 }
 
 async function benchCpu(): Promise<void> {
   const compare = async (name: string, measure: (policy: string[]) => Promise<number>): Promise<void> => {
     const [plainUs, fairUs] = [await measure([]), await measure(FAIR)]
-    report(name, { plainUs, fairUs, ratio: fairUs / plainUs })
+    printFigures(name, { plainUs, fairUs, ratio: fairUs / plainUs })
   }
   const seconds = Math.min(Math.max(20 * scale, 5), 20)
   for (let round = 0; round < rounds; round++) {
@@ -164,15 +148,13 @@ async function benchCpu(): Promise<void> {
   }
 }
 
-async function benchMemory(server: RunningServer): Promise<void> {
-  let peakBytes = 0
-  const sampler = setInterval(() => (peakBytes = Math.max(peakBytes, server.residentBytes())), 50)
-  const cpuUs = await backlog(server, 2 * entries, entries).finally(() => clearInterval(sampler))
-  report(`${entries} tenants, 2 entries each`, { cpuUs, peakMib: peakBytes / 2 ** 20, budgetMib })
+async function benchMemory(server: Peer): Promise<void> {
+  const [cpuUs, peakBytes] = await server.withPeakMemory(() => backlog(server, 2 * entries, entries))
+  printFigures(`${entries} tenants, 2 entries each`, { cpuUs, peakMib: peakBytes / 2 ** 20, budgetMib })
 }
 
-if ((options.only ?? 'flood') === 'flood') await benchFlood()
-if ((options.only ?? 'cpu') === 'cpu') await benchCpu()
-if ((options.only ?? 'memory') === 'memory') {
+if (only.includes('flood')) await benchFlood()
+if (only.includes('cpu')) await benchCpu()
+if (only.includes('memory')) {
   await withGroup([...FAIR, 'MAXPENDINGPER', '10'], ['--memory-budget', `${budgetMib}mb`], benchMemory)
 }

@@ -122,3 +122,27 @@ export async function sendAll(port: number, commands: readonly Buffer[]): Promis
   await client.send(Buffer.concat(commands), commands.length)
   client.close()
 }
+
+/** Sends the commands of `count` items, waiting for the replies whenever `pipeline` commands or more have gone out. */
+export async function sendInBatches(
+  port: number,
+  count: number,
+  pipeline: number,
+  commandsOf: (i: number) => Buffer[],
+): Promise<void> {
+  const client = await WireClient.connect(port)
+  for (let i = 0; i < count;) {
+    const commands: Buffer[] = []
+    while (i < count && commands.length < pipeline) commands.push(...commandsOf(i++))
+    await client.send(Buffer.concat(commands), commands.length)
+  }
+  client.close()
+}
+
+/** How often a command has run since the statistics were reset. */
+export async function callsOf(port: number, command: string): Promise<number> {
+  const client = await WireClient.connect(port)
+  await client.send(encode('INFO', 'commandstats'), 1)
+  client.close()
+  return Number(new RegExp(`cmdstat_${command}:calls=(\\d+)`).exec(client.last.toString())?.[1] ?? 0)
+}

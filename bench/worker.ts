@@ -5,9 +5,10 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
 import { alternate, PAIR } from './alternate.js'
 import { percentiles } from './figures.js'
+import { benchmarkCommand, positive, whole } from './options.js'
+import { printHead, printRow } from './output.js'
 import type { Peer } from './peer.js'
 import type { WorkerSample } from './worker-process.js'
 
@@ -21,14 +22,12 @@ interface Sample {
   cpuUs: number
 }
 
-const { values: options } = parseArgs({
-  options: {
-    rounds: { type: 'string', default: '3' },
-    jobs: { type: 'string', default: '10000' },
-    rate: { type: 'string', default: '1000' },
-  },
-})
-const jobs = Number(options.jobs)
+const options = benchmarkCommand('worker')
+  .option('--rounds <n>', 'per number of workers', whole, 3)
+  .option('--jobs <n>', 'per round', whole, 10_000)
+  .option('--rate <n>', 'jobs per second while latency is measured', positive, 1000)
+  .parse()
+  .opts<{ rounds: number; jobs: number; rate: number }>()
 /** Jobs that come before on the same server, so that no compiling of JavaScript is measured. */
 const WARM_UP = 60_000
 const WARM_UP_RATE = 20_000
@@ -47,16 +46,15 @@ async function run(peer: Peer, workers: number, jobs: number, rate: number): Pro
   return { perS, cpuUs, ...percentiles(latenciesMs) }
 }
 
-console.log('| workers | server | jobs/s | ratio | p50 ms | p99 ms | server CPU µs per job |')
-console.log('|---|---|---|---|---|---|---|')
+printHead('workers', 'server', 'jobs/s', 'ratio', 'p50 ms', 'p99 ms', 'server CPU µs per job')
 for (const workers of WORKERS) {
-  const of = await alternate(Number(options.rounds), async peer => {
+  const of = await alternate(options.rounds, async peer => {
     await run(peer, workers, WARM_UP, WARM_UP_RATE)
-    return run(peer, workers, jobs, Number(options.rate))
+    return run(peer, workers, options.jobs, options.rate)
   })
   for (const name of PAIR) {
     const ratio = (of(name, 'perS') / of('redis', 'perS')).toFixed(2)
     const cells = [of(name, 'perS').toFixed(0), ratio, of(name, 'p50Ms').toFixed(1), of(name, 'p99Ms').toFixed(1)]
-    console.log(`| ${workers} | ${name} | ${cells.join(' | ')} | ${of(name, 'cpuUs').toFixed(0)} |`)
+    printRow(workers, name, ...cells, of(name, 'cpuUs').toFixed(0))
   }
 }

@@ -2,8 +2,8 @@
 
 import { randomBytes } from 'node:crypto'
 import { percentiles } from '../figures.js'
-import { ownCpuSeconds } from '../peer.js'
 import type { Peer } from '../peer.js'
+import { ownCpuSeconds } from '../processes.js'
 import { Client } from './client.js'
 import type { Figures } from './results.js'
 

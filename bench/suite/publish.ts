@@ -1,9 +1,10 @@
 // Writes the tables and plots of a run to its output directory, or into the manual.
 
-import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { onTopOf } from './partial-run.js'
 import { plotsOf } from './plots.js'
-import { writeRun } from './results.js'
+import { readRun, writeRun } from './results.js'
 import type { Run, Section } from './results.js'
 import { resultsMarkdown } from './tables.js'
 
@@ -25,14 +26,18 @@ export function writeReport(run: Run, dir: string): void {
   writeFileSync(join(dir, 'results.md'), `## Results\n\n${resultsMarkdown(run, writePlots(run, dir, '.'))}`)
 }
 
-/** Replaces the page's "Results" section. Plots and JSON go into a directory named after the page. */
+/**
+ * Updates the page's "Results" section; cases that the run lacks stay. Plots and JSON go into a directory named
+ * after the page.
+ */
 export function publish(original: Run, page: string): void {
   const text = readFileSync(page, 'utf8')
   if (!RESULTS_SECTION.test(text)) throw new Error(`${page} has no "## Results" heading`)
   const steps = original.steps.map(step => ({ ...step, error: step.error?.replace(DIRECTORY_IN_PATH, '') }))
-  const run = { ...original, steps }
   const folder = basename(page, '.md')
-  writeRun(join(dirname(page), folder, 'run.json'), run)
+  const file = join(dirname(page), folder, 'run.json')
+  const run = existsSync(file) ? onTopOf(readRun(file), { ...original, steps }) : { ...original, steps }
+  writeRun(file, run)
   const results = resultsMarkdown(run, writePlots(run, dirname(page), folder))
   writeFileSync(
     page,

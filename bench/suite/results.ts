@@ -23,6 +23,8 @@ export interface StepResult extends Outcome {
   readonly kind: ServerKind
   readonly scale: number
   readonly seconds: number
+  /** Present if the step was kept from an earlier run, whose conditions these are. */
+  readonly earlier?: Conditions
 }
 
 export interface Conditions {
@@ -32,12 +34,12 @@ export interface Conditions {
   readonly build: string
   readonly machine: string
   readonly storage: string
+  /** The number of runs whose medians these are; one if absent. */
+  readonly repeats?: number
 }
 
 export interface Run extends Conditions {
   readonly version: 1
-  /** The number of runs whose medians these are; one if absent. */
-  readonly repeats?: number
   readonly steps: StepResult[]
 }
 

@@ -1,8 +1,8 @@
 // The results of a run as Markdown.
 
-import { table } from '../report.js'
+import { table } from '../output.js'
 import { measured } from './results.js'
-import type { Figures, Run, Section, StepResult } from './results.js'
+import type { Conditions, Figures, Run, Section, StepResult } from './results.js'
 
 type Column = readonly [heading: string, cell: (point: Figures, step: StepResult) => string]
 
@@ -140,15 +140,36 @@ const SECTIONS: readonly [Section, title: string, blocks: (steps: readonly StepR
   ['commands', 'Single commands', comparisons],
 ]
 
+function origin({ repeats = 1, revision, date, machine, storage }: Conditions): string {
+  const source = repeats > 1 ? `Medians of ${repeats} runs` : 'One run'
+  return `${source} of commit ${revision} on ${date}: ${machine}, ${storage}.`
+}
+
+/** Each note once, naming its cases unless it holds for all. */
+function notes(steps: readonly StepResult[], noteOf: (step: StepResult) => string | undefined): string[] {
+  return [...new Set(steps.flatMap(step => noteOf(step) ?? []))].map(note => {
+    const noted = steps.filter(step => noteOf(step) === note)
+    return noted.length === steps.length
+      ? note
+      : `${[...new Set(noted.map(({ name }) => `*${name}*`))].join(', ')}: ${note}`
+  })
+}
+
 /** @param plots for each section that has a plot, the link to it */
 export function resultsMarkdown(run: Run, plots: Partial<Record<Section, string>> = {}): string {
-  const runs = (run.repeats ?? 1) > 1 ? `Medians of ${run.repeats} runs` : 'One run'
-  const blocks = [`${runs} of commit ${run.revision} on ${run.date}: ${run.machine}, ${run.storage}.`]
+  const blocks = [origin(run)]
   for (const [section, title, blocksOf] of SECTIONS) {
     const all = run.steps.filter(step => step.section === section)
     if (all.length === 0) continue
     blocks.push(`### ${title}`)
-    if (all[0].scale !== 1) blocks.push(`Run at **${formatNumber(100 * all[0].scale)} %** of the full size.`)
+    blocks.push(
+      ...notes(all, ({ earlier }) =>
+        earlier === undefined || origin(earlier) === origin(run) ? undefined : origin(earlier),
+      ),
+      ...notes(all, ({ scale }) =>
+        scale === 1 ? undefined : `Run at **${formatNumber(100 * scale)} %** of the full size.`,
+      ),
+    )
     if (plots[section] !== undefined) blocks.push(`![${title}](${plots[section]})`)
     const steps = measured(run, section)
     if (steps.length > 0) blocks.push(blocksOf(steps).join('\n\n'))

@@ -47,9 +47,27 @@ t.test('publishing replaces the results section, and shows losses, failures and 
 
   publish(readRun(join(dir, 'page/run.json')), page)
   t.equal(readFileSync(page, 'utf8'), text, 'the published JSON gives the same page')
-  publish({ ...run, steps: [] }, page)
-  t.same(readdirSync(join(dir, 'page')), ['run.json'], 'outdated plots are removed')
 })
+
+t.test(
+  'a partial run replaces its cases and keeps the other results and plots, saying where they are from',
+  async t => {
+    const dir = tempDir(t)
+    const page = join(dir, 'page.md')
+    writeFileSync(page, '## Results\n')
+    publish({ ...run, steps: [...run.steps, step('millrace', { perS: 77 }, { name: 'rooms' })] }, page)
+    writeFileSync(join(dir, 'page/tenants.svg'), '')
+    const interrupted = step('redis', {}, { section: 'commands', points: [], error: 'not run' })
+    publish({ ...run, revision: 'def', steps: [step('millrace', { perS: 5 }, { scale: 0.5 }), interrupted] }, page)
+    const text = readFileSync(page, 'utf8')
+    t.same(readdirSync(join(dir, 'page')), ['commands.svg', 'run.json', 'tenants.svg', 'workloads.svg'])
+    t.match(text, /^## Results\n\nOne run of commit def/)
+    t.match(text, /\| jobs \| millrace \| 5 \|.*\n\| rooms \| millrace \| 77 \|/)
+    t.notMatch(text, /valkey|kvrocks/, 'the peers of a replaced case go with it')
+    t.match(text, /\*rooms\*: One run of commit abc.*\n\n\*jobs\*: Run at \*\*50 %/)
+    t.match(text, /### Single commands\n\nOne run of commit abc[^]*\| 300 \| 100 \|/)
+  },
+)
 
 t.test('bytes at the device are shown, said to be unavailable, or left out of a run that has none', async t => {
   const render = (point: Figures): string => resultsMarkdown({ ...run, steps: [step('redis', point)] })
