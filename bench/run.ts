@@ -24,6 +24,7 @@ const BENCHMARKS: readonly [name: string, summary: string, file?: string][] = [
   ['cluster', 'failover time, XADD with three copies, and the cost of a node'],
   ['import', 'importing and exporting an RDB file'],
   ['http', 'response times of the console and metrics, and their cost to a queue'],
+  ['trouble', 'how long a stuck group among 1,000,000 streams takes to be ranked'],
   ['floor', 'unpipelined commands against a server that makes only the system calls'],
   ['pending', 'claims and acknowledgements by number of pending entries'],
   ['memory', 'memory from 10 to 50 million entries'],

@@ -2,6 +2,7 @@
 // lists of the shared blocks. It reads no value, and creates no object for a common key.
 
 import { CorruptionError } from '../base/errors.js'
+import { StoredWork } from '../storage/packed/block-format.js'
 import { StoredBlock } from '../storage/packed/stored-blocks.js'
 import { getU48, Table } from '../storage/row.js'
 import type { BorrowedRow, Rows } from '../storage/rows.js'
@@ -117,6 +118,7 @@ export class DirectoryLoader {
       const { records } = directory
       const ref = records.addBytes(hashBytes(bytes, nameAt, nameBytes), bytes, nameAt, nameBytes)
       records.setStored(ref, typeCode, block.number, keys.place, keys.storedBytes)
+      if (keys.work !== StoredWork.Unknown) records.setReloadHint(ref, keys.work)
       records.set(ref, Field.Stamp, this.#stamp)
       directory.expiries.set(ref, keys.expireAtMs)
       directory.fieldExpiries.set(ref, keys.fieldsExpireAtMs)

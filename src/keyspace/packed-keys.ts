@@ -2,9 +2,14 @@
 
 import { assert } from '../base/assert.js'
 import type { ListedKey } from '../storage/packed/block-builder.js'
+import { StoredWork } from '../storage/packed/block-format.js'
+import { byteOf, wordOf } from '../storage/packed/cell-arena.js'
 import type { Cell } from '../storage/packed/cell-arena.js'
-import type { PackedRecord } from '../storage/packed/packed-record.js'
+import { Header, HEADER_BYTES } from '../storage/packed/cell-header.js'
+import { PackedRecord } from '../storage/packed/packed-record.js'
 import type { PackedStore, RecordHome, StoredPlace } from '../storage/packed/packed-store.js'
+import { workOf } from '../types/stream/packed/settled.js'
+import { streamType } from '../types/stream/stream.js'
 import type { KeyDirectory } from './key-directory.js'
 import type { KeyEntry } from './key-entry.js'
 import { Field, Mark } from './key-records.js'
@@ -16,6 +21,7 @@ export class PackedKeys implements RecordHome {
   readonly #records: KeyRecords
   readonly #slot: number
   readonly #home: number
+  readonly #peeked = new PackedRecord()
 
   constructor(store: PackedStore, directory: KeyDirectory, slot: number) {
     this.#store = store
@@ -36,6 +42,17 @@ export class PackedKeys implements RecordHome {
   open(entry: KeyEntry): PackedRecord {
     const record = this.#store.open(this.#residentCell(entry.ref))
     record.owner = entry
+    return record
+  }
+
+  /** The bytes of a resident record, to read until the next call. It does not count as a use. */
+  peek(ref: RecordRef): PackedRecord {
+    const cell = this.#records.get(ref, Field.Address)
+    const { view, words } = this.#store.arena.chunkOf(cell)
+    const record = this.#peeked
+    record.view = view
+    record.at = byteOf(cell) + HEADER_BYTES
+    record.length = words[wordOf(cell) + Header.Length]
     return record
   }
 
@@ -93,6 +110,7 @@ export class PackedKeys implements RecordHome {
   describe(ref: RecordRef, key: ListedKey): void {
     key.slot = this.#slot
     key.typeCode = this.#records.typeCode(ref)
+    key.work = key.typeCode === streamType.code ? workOf(this.peek(ref)) : StoredWork.Unknown
     key.expireAtMs = this.#directory.expiries.get(ref)
     key.fieldsExpireAtMs = this.#directory.fieldExpiries.get(ref)
     this.#records.lendName(ref, key)

@@ -9,7 +9,7 @@
 
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
-import { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
+import { PACKED_NAME_BYTES_MAX, StoredWork } from '../storage/packed/block-format.js'
 import type { Rows } from '../storage/rows.js'
 import type { KeyValue } from '../types/key-value.js'
 import { specOf, typeByCode } from '../types/types.js'
@@ -76,6 +76,17 @@ export class Slot implements LookupHost {
   /** From now on, each stream is marked when it is created or used. */
   startLedger(): StreamLedger {
     return (this.ledger ??= new StreamLedger(this.#context.memory))
+  }
+
+  isStream(ref: RecordRef): boolean {
+    return typeByCode(this.directory.records.typeCode(ref))!.name === 'stream'
+  }
+
+  /** Of a stream. Unknown once it has been used: unloading its value clears the hint. */
+  storedWork(ref: RecordRef): StoredWork {
+    const entry = this.openEntry(ref)
+    if (entry?.loaded === true || this.deferred?.chains.has(ref) === true) return StoredWork.Unknown
+    return entry?.reloadHint ?? this.directory.records.reloadHint(ref)
   }
 
   /** The directory, for adding records. */

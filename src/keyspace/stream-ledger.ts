@@ -30,7 +30,7 @@ export const STATE_BITS = 3
 export const STATE_MASK = (1 << STATE_BITS) - 1
 const GROUPS_MAX = 0xffff >>> STATE_BITS
 /** The watcher gives the words their meaning. The first is 0 only where there is no line. */
-export const LINE_WORDS = 4
+export const LINE_WORDS = 3
 /** Pages grow by so many records. */
 const GROWTH_MIN = 16
 const GROWTH_MAX = 256
@@ -45,6 +45,21 @@ export class LedgerPage {
   streams = 0
 
   constructor(readonly first: RecordRef) {}
+
+  /** The first mark from `index` on in one of the states, or -1. @param states a bit for each */
+  next(index: number, states: number): number {
+    const { marks } = this
+    for (let i = index; i < marks.length; i++) if (((states >>> (marks[i] & STATE_MASK)) & 1) !== 0) return i
+    return -1
+  }
+
+  /** Makes `states` exact. */
+  recount(): void {
+    const { marks } = this
+    let states = 0
+    for (let i = 0; i < marks.length; i++) states |= 1 << (marks[i] & STATE_MASK)
+    this.states = states
+  }
 }
 
 export class StreamLedger {

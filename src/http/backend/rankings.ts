@@ -38,8 +38,8 @@ export async function rankGroups(
     (patterns?.some(pattern => globMatch(pattern, key)) ?? true) &&
     (db === 0 || client.may(['SELECT', db])) &&
     client.may(['XINFO', 'GROUPS', key])
-  const scanner = await monitor.refresh()
-  const { first, others } = await reader.run(scanner.list(count, isVisible))
+  const tracker = await monitor.refresh()
+  const { first, others } = await reader.run(tracker.list(count, isVisible))
   const groups = await reader.run(describeWorst(ctx, first))
   const request = requestOf(LIST_GROUPS)
   const seesAll =
@@ -48,8 +48,8 @@ export async function rankGroups(
   return {
     groups,
     // Groups outside the index have no names to filter by.
-    omitted: others + first.length - groups.length + (seesAll ? scanner.unindexed : Math.min(scanner.unindexed, 1)),
-    scanning: !scanner.complete,
+    omitted: others + first.length - groups.length + (seesAll ? tracker.unindexed : Math.min(tracker.unindexed, 1)),
+    scanning: !tracker.complete,
     oldestObservationMs: groups.reduce((ms, group) => Math.max(ms, nowMs - group.observedAtMs), 0),
   }
 }

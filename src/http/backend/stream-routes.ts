@@ -85,15 +85,15 @@ function* search(
 
 /** The worst that the index knows, and others up to the limit. */
 function* groupsOf(ctx: RequestContext, at: OpenStream): Task<GroupHealth[]> {
-  const { scanner } = ctx.monitor
-  const indexed = Array.from(scanner.indexed(at.db, at.key)?.values() ?? []).sort(worstFirst)
+  const { tracker } = ctx.monitor
+  const indexed = Array.from(tracker.indexed(at.db, at.key)?.values() ?? []).sort(worstFirst)
   const names = new Set(indexed.slice(0, LISTED_MAX).map(({ observation }) => observation.group))
   const groups = yield* stepwise(at.stream, () => at.stream.eachGroupLazily())
   for (let next = groups.next(); next.done !== true && names.size < LISTED_MAX; next = groups.next())
     names.add(next.value.name)
   const found: Diagnosis[] = []
   for (const name of names) {
-    const diagnosis = yield* scanner.update(at, name)
+    const diagnosis = yield* tracker.visitor.update(at, name)
     if (diagnosis !== undefined) found.push(diagnosis)
     yield
   }
@@ -145,7 +145,7 @@ export const streamHandlers = {
     const [db, key, name] = [input.db, fromName(input.stream), fromName(input.group)]
     client.require(db, ['XINFO', 'GROUPS', key])
     const detail = await readStream(ctx, db, key, function* (stream) {
-      const { observation } = (yield* monitor.scanner.update({ db, key, stream }, name)) ?? notFound('group')
+      const { observation } = (yield* monitor.tracker.visitor.update({ db, key, stream }, name)) ?? notFound('group')
       const group = stream.group(name)!
       return {
         ...describeGroup(observation, stuckMsOf(ctx)),

@@ -11,15 +11,18 @@ interface Rule {
   reason(group: Observation): string
 }
 
-export interface Diagnosis {
-  readonly observation: Observation
+export interface Rank {
   /** An index into SEVERITIES. */
   readonly level: number
   /** Orders groups of one level: unfinished entries times the longest wait. */
   readonly score: number
 }
 
-const SEVERITIES: readonly Severity[] = ['ok', 'warning', 'stuck']
+export interface Diagnosis extends Rank {
+  readonly observation: Observation
+}
+
+export const SEVERITIES: readonly Severity[] = ['ok', 'warning', 'stuck']
 const MANY_DELIVERIES = 5
 const UNITS = [
   ['day', 86_400_000],
@@ -108,11 +111,28 @@ function busyMs({ pending, unowned, ackWaitMs }: Observation): number {
 export function diagnose(observation: Observation, stuckMs: number): Diagnosis {
   const { lag, pending, deadLetters, oldestUnreadMs, oldestPendingMs } = observation
   const level = SEVERITIES.indexOf(RULES.find(rule => rule.applies(observation, stuckMs))?.severity ?? 'ok')
-  const score = (lag + pending + deadLetters) * Math.max(oldestUnreadMs ?? 0, oldestPendingMs ?? 0, stuckMs)
+  const score = scoreOf(lag + pending + deadLetters, Math.max(oldestUnreadMs ?? 0, oldestPendingMs ?? 0), stuckMs)
   return { observation, level, score }
 }
 
-export function worstFirst(a: Diagnosis, b: Diagnosis): number {
+export function scoreOf(entries: number, waitedMs: number, stuckMs: number): number {
+  return entries * Math.max(waitedMs, stuckMs)
+}
+
+/** For how long the level holds if nobody uses the stream. Every rule that reads an age has its term here. */
+export function steadyForMs({ level, observation: group }: Diagnosis, stuckMs: number): number {
+  if (SEVERITIES[level] === 'stuck') return Infinity
+  const until = (ageMs: number | null, limitMs: number): number =>
+    ageMs === null || ageMs >= limitMs ? Infinity : limitMs - ageMs
+  return Math.min(
+    until(group.oldestUnreadMs, stuckMs),
+    until(group.oldestPendingMs, stuckMs + group.ackWaitMs),
+    needsReader(group, stuckMs) ? until(group.idleMs, Math.max(stuckMs, busyMs(group))) : Infinity,
+    waitsForClock(group) ? stuckMs : Infinity,
+  )
+}
+
+export function worstFirst(a: Rank, b: Rank): number {
   return b.level - a.level || b.score - a.score
 }
 

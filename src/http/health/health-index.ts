@@ -2,6 +2,7 @@
 
 import { worstFirst } from './diagnosis.js'
 import type { Diagnosis } from './diagnosis.js'
+import type { Observation } from './observation.js'
 
 /** Long names count as several groups. */
 const NAME_BYTES_PER_GROUP = 512
@@ -10,8 +11,6 @@ const SLACK = 1.2
 
 export class HealthIndex {
   size = 0
-  /** How often a group was evicted or not admitted. */
-  drops = 0
   readonly #streams = new Map<string, Map<string, Diagnosis>>()
   readonly #capacity: number
   #weight = 0
@@ -20,6 +19,15 @@ export class HealthIndex {
 
   constructor(capacity: number) {
     this.#capacity = capacity
+  }
+
+  get isFull(): boolean {
+    return this.#weight >= this.#capacity
+  }
+
+  admits(level: number, score: number): boolean {
+    const last = this.#threshold
+    return !this.isFull || level > last!.level || (level === last!.level && score > last!.score)
   }
 
   groupsOf(db: number, key: string): ReadonlyMap<string, Diagnosis> | undefined {
@@ -38,7 +46,7 @@ export class HealthIndex {
     const groups = this.#streams.get(id)
     const isNew = groups?.has(group) !== true
     if (this.#threshold === undefined || worstFirst(diagnosis, this.#threshold) >= 0) {
-      if (isNew && this.#weight >= this.#capacity) return void this.drops++
+      if (isNew && this.isFull) return
       this.#threshold = diagnosis
     }
     this.#streams.set(id, (groups ?? new Map<string, Diagnosis>()).set(group, diagnosis))
@@ -53,6 +61,12 @@ export class HealthIndex {
     if (groups.size === 0) this.#streams.delete(`${db}:${key}`)
   }
 
+  deleteWhere(isVoid: (group: Observation) => boolean): void {
+    for (const { observation } of this.all()) {
+      if (isVoid(observation)) this.delete(observation.db, observation.key, observation.group)
+    }
+  }
+
   #account(key: string, group: string, sign: 1 | -1): void {
     this.size += sign
     this.#weight += sign * (1 + Math.floor((key.length + group.length) / NAME_BYTES_PER_GROUP))
@@ -63,7 +77,6 @@ export class HealthIndex {
     while (this.#weight > this.#capacity) {
       const { db, key, group } = ranked.pop()!.observation
       this.delete(db, key, group)
-      this.drops++
     }
     this.#threshold = ranked.at(-1)
   }

@@ -1,32 +1,30 @@
-// Schedules the scans behind the health index, in the background and before a request. See docs/internals/http.md.
+// Schedules the work behind the health index, in the background and before a request. See docs/internals/http.md.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Log } from '../../base/log.js'
 import type { Server } from '../../commands/table/server.js'
 import { HttpError } from '../http-error.js'
 import { sharedClockMs } from '../messages.js'
-import { GroupScanner } from './group-scanner.js'
+import { GroupTracker } from './group-tracker.js'
 import { cancel } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
 
 interface Schedule {
-  task(scanner: GroupScanner): Task<void>
+  task(tracker: GroupTracker): Task<void>
   /** Of the main thread's time, under load and without. */
   readonly busyShare: number
   readonly idleShare: number
   /** Before each run. */
-  delayMs(scanner: GroupScanner): number
+  readonly delayMs: number
 }
 
 const SCHEDULES: readonly Schedule[] = [
-  { task: scanner => scanner.refreshIndexed(), busyShare: 0.005, idleShare: 0.02, delayMs: () => 5000 },
-  {
-    task: scanner => scanner.scanRecent(),
-    busyShare: 0.02,
-    idleShare: 0.5,
-    delayMs: scanner => (scanner.complete ? Math.max(2000, keyCount(scanner) * 0.05) : 100),
-  },
-  { task: scanner => scanner.scanAll(), busyShare: 0.005, idleShare: 0.02, delayMs: () => 60_000 },
+  { task: tracker => tracker.readUsed(), busyShare: 0.2, idleShare: 0.5, delayMs: 2000 },
+  { task: tracker => tracker.readDue(), busyShare: 0.15, idleShare: 0.5, delayMs: 500 },
+  { task: tracker => tracker.takeSurvey(), busyShare: 0.02, idleShare: 0.05, delayMs: 1000 },
+  { task: tracker => tracker.readLarge(), busyShare: 0.02, idleShare: 0.1, delayMs: 2000 },
+  { task: tracker => tracker.refill(), busyShare: 0.01, idleShare: 0.1, delayMs: 2000 },
+  { task: tracker => tracker.refreshIndexed(), busyShare: 0.005, idleShare: 0.02, delayMs: 5000 },
 ]
 
 const BUSY_COMMANDS_PER_S = 1000
@@ -35,7 +33,7 @@ const PAUSE_MS_MIN = 20
 /** A slice may seem long only because the thread was preempted. */
 const PAUSE_MS_MAX = 1000
 const RETRY_MS = 60_000
-/** A request tries to scan everything up to this many keys. */
+/** A request tries to read everything up to this many keys. */
 const SMALL_KEYS_MAX = 20_000
 /** A step is about one group. This many run for any request, and more while there is time. */
 const FREE_STEPS = 300
@@ -49,7 +47,7 @@ export class HealthMonitor {
   readonly #server: Server
   readonly #log: Log
   readonly #stop = new AbortController()
-  #scanner: GroupScanner | undefined
+  #tracker: GroupTracker | undefined
   #refreshing: Promise<unknown> = Promise.resolve()
   #reuseUntilMs = 0
   #load = { atMs: 0, commands: 0, busy: false }
@@ -60,14 +58,13 @@ export class HealthMonitor {
     this.#server = reader.executor.server
   }
 
-  /** A new one after the data or the selection of streams were replaced. */
-  get scanner(): GroupScanner {
-    const { values } = this.#server.config
-    if (this.#scanner?.keyspace !== this.#reader.keyspace || this.#scanner.patterns !== values.httpHealthStreams) {
-      this.#scanner = new GroupScanner(this.#reader, values)
-      this.#reuseUntilMs = 0
+  /** A new one after the data were replaced. They must be available. */
+  get tracker(): GroupTracker {
+    if (this.#tracker?.keyspace !== this.#reader.keyspace) {
+      this.#tracker = new GroupTracker(this.#reader, this.#server.config.values)
     }
-    return this.#scanner
+    if (this.#tracker.resume()) this.#reuseUntilMs = 0
+    return this.#tracker
   }
 
   start(): void {
@@ -79,26 +76,27 @@ export class HealthMonitor {
   }
 
   /** Observes all groups of a small server, or the worst of a large one. */
-  refresh(): Promise<GroupScanner> {
+  refresh(): Promise<GroupTracker> {
     const done = this.#refreshing.then(() => this.#reader.run(this.#refresh()))
     this.#refreshing = done.catch(() => undefined)
     return done
   }
 
-  *#refresh(): Task<GroupScanner> {
-    const { scanner } = this
-    if (sharedClockMs() < this.#reuseUntilMs) return scanner
-    const all = keyCount(scanner) <= SMALL_KEYS_MAX ? yield* limited(scanner.scanAll(), REQUEST_STEPS_MAX) : undefined
-    const worst = all?.finished === true ? undefined : yield* limited(scanner.refreshIndexed(), FREE_STEPS)
-    const steps = (all?.steps ?? 0) + (worst?.steps ?? 0)
+  *#refresh(): Task<GroupTracker> {
+    const { tracker } = this
+    if (sharedClockMs() < this.#reuseUntilMs) return tracker
+    const isSmall = keyCount(tracker) <= SMALL_KEYS_MAX
+    const steps = yield* isSmall
+      ? limited(catchUp(tracker), REQUEST_STEPS_MAX)
+      : limited(tracker.refreshIndexed(), FREE_STEPS)
     if (steps >= FREE_STEPS) this.#reuseUntilMs = sharedClockMs() + steps * REUSE_MS_PER_STEP
-    return scanner
+    return tracker
   }
 
   async #repeat(schedule: Schedule): Promise<void> {
     while (!this.#stop.signal.aborted) {
-      await this.#sleep(schedule.delayMs(this.scanner))
-      const { scanner } = this
+      await this.#sleep(schedule.delayMs)
+      if (!this.#reader.available) continue
       let owedMs = 0
       const pause = async (sliceMs: number): Promise<void> => {
         owedMs += sliceMs / (this.#isBusy() ? schedule.busyShare : schedule.idleShare) - sliceMs
@@ -107,10 +105,7 @@ export class HealthMonitor {
         owedMs = 0
       }
       try {
-        await this.#reader.run(
-          whileTrue(schedule.task(scanner), () => this.scanner === scanner),
-          pause,
-        )
+        await this.#reader.run(schedule.task(this.tracker), pause)
       } catch (error) {
         if (error instanceof HttpError) continue
         this.#log.warning(`The scan of consumer groups failed: ${(error as Error).stack}`)
@@ -133,25 +128,30 @@ export class HealthMonitor {
   }
 }
 
-function keyCount({ keyspace }: GroupScanner): number {
+function keyCount({ keyspace }: GroupTracker): number {
   return keyspace.databases.reduce((sum, db) => sum + db.size, 0)
 }
 
-function* limited(task: Task<void>, stepsMax: number): Task<{ steps: number; finished: boolean }> {
-  const untilMs = sharedClockMs() + REQUEST_MS_MAX
-  let steps = 0
-  const finished = yield* whileTrue(task, () => ++steps < FREE_STEPS || (steps < stepsMax && sharedClockMs() < untilMs))
-  return { steps, finished }
+function* catchUp(tracker: GroupTracker): Task<void> {
+  yield* tracker.refreshIndexed()
+  yield* tracker.readUsed()
+  yield* tracker.readDue()
+  yield* tracker.readLarge()
+  yield* tracker.refill()
+  yield* tracker.takeSurvey()
 }
 
-/** Returns whether the task ran to its end. */
-function* whileTrue(task: Task<void>, condition: () => boolean): Task<boolean> {
+/** Returns the steps taken. */
+function* limited(task: Task<void>, stepsMax: number): Task<number> {
+  const untilMs = sharedClockMs() + REQUEST_MS_MAX
+  let steps = 0
+  yield* whileTrue(task, () => ++steps < FREE_STEPS || (steps < stepsMax && sharedClockMs() < untilMs))
+  return steps
+}
+
+function* whileTrue(task: Task<void>, condition: () => boolean): Task<void> {
   try {
-    while (condition()) {
-      if (task.next().done === true) return true
-      yield
-    }
-    return false
+    while (condition() && task.next().done !== true) yield
   } finally {
     cancel(task)
   }

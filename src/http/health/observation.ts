@@ -60,7 +60,14 @@ export function* openGroup(stream: StreamValue, name: string): Task<StreamGroup 
   })
 }
 
-export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup, previous?: Observation): Observation {
+/** @param waitingSinceMs of a stream that is unchanged since then, when its oldest unfinished entry began to wait */
+export function observe(
+  reader: StreamReader,
+  at: OpenStream,
+  group: StreamGroup,
+  previous?: Observation,
+  waitingSinceMs = Infinity,
+): Observation {
   const { db, key, stream } = at
   const atMs = reader.nowMs()
   const age = (sinceMs: number | undefined): number | null =>
@@ -70,6 +77,8 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
   const position =
     lag === 0 ? '' : [formatId(group.lastDeliveredId), Number(stream.entriesAdded) - lag, identityOf(group)].join()
   const [first] = group.pendingRange(ID_MIN, ID_MAX)
+  const deliveredMs = oldestDeliveryMs(group)
+  const firstSeenMs = waitingSinceMs < (deliveredMs ?? atMs) ? waitingSinceMs : atMs
   const deadLettered = record?.counter('dead-lettered') ?? 0
   const letters = deadLettered - (record?.counter('redriven') ?? 0)
   return {
@@ -86,8 +95,8 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
     consumers: group.consumerCount,
     position,
     oldestUnreadMs:
-      lag === 0 ? null : age(unreadSinceMs(group, atMs, previous?.position === position ? previous : undefined)),
-    oldestPendingMs: age(oldestDeliveryMs(group)),
+      lag === 0 ? null : age(unreadSinceMs(group, firstSeenMs, previous?.position === position ? previous : undefined)),
+    oldestPendingMs: age(deliveredMs),
     idleMs: age(lastReadMs(reader, at, group, atMs)),
     firstPendingDeliveries: Number(first?.deliveries ?? 0),
     ackWaitMs: policy.ackWait ?? 0,
@@ -115,11 +124,11 @@ function identityOf(group: StreamGroup): string {
 }
 
 /** An entry whose ID is no time ages from when it was first observed. */
-function unreadSinceMs(group: StreamGroup, nowMs: number, unchanged: Observation | undefined): number {
+function unreadSinceMs(group: StreamGroup, firstSeenMs: number, unchanged: Observation | undefined): number {
   if (unchanged !== undefined) return unchanged.atMs - (unchanged.oldestUnreadMs ?? 0)
   const { msHi, msLo } = group.firstUndeliveredId() ?? ID_MIN
   const ms = msHi * 2 ** 32 + msLo
-  return ms < TIMESTAMP_MIN_MS ? nowMs : ms
+  return ms < TIMESTAMP_MIN_MS ? firstSeenMs : ms
 }
 
 function oldestDeliveryMs(group: StreamGroup): number | undefined {

@@ -14,7 +14,9 @@ import {
   placeOf,
   recordChecksum,
   STORED_RECORD,
+  StoredWork,
   weightOf,
+  WORK_FLAGS,
 } from './block-format.js'
 import { CELL_BYTES_MAX } from './cell-arena.js'
 
@@ -32,6 +34,7 @@ export function bytesFilling(pages: number): number {
 export class ListedKey {
   slot = 0
   typeCode = 0
+  work = StoredWork.Unknown
   expireAtMs = 0
   fieldsExpireAtMs = 0
   bytes: Buffer = Buffer.alloc(0)
@@ -117,7 +120,7 @@ export class BlockBuilder {
   #addKey(key: ListedKey): void {
     const view = this.#listView
     const start = this.#listEnd
-    let flags = key.typeCode
+    let flags = key.typeCode | WORK_FLAGS[key.work]
     let at = start + LISTED_KEY.REST
     if (key.slot !== this.#slot) {
       flags |= LISTED_FLAG.SLOT

@@ -16,8 +16,30 @@ export const KEY_LIST_VERSION = 1
 export const KEY_LIST = { VERSION: 0, SERIAL: 1, COUNT: 5, KEYS: 7 } as const
 /** Then the slot, the expiry and the first expiry of a field, each only if flagged, and the name. */
 export const LISTED_KEY = { FLAGS: 0, STORED_BYTES: 1, NAME_BYTES: 3, REST: 5 } as const
-export const LISTED_FLAG = { TYPE_MASK: 15, SLOT: 16, EXPIRES: 32, FIELDS_EXPIRE: 64 } as const
+export const LISTED_FLAG = {
+  TYPE_MASK: 7,
+  NO_GROUPS: 8,
+  SLOT: 16,
+  EXPIRES: 32,
+  FIELDS_EXPIRE: 64,
+  SETTLED: 128,
+} as const
 export const LISTED_KEY_BYTES_MAX = LISTED_KEY.REST + 4 + 8 + 8 + PACKED_NAME_BYTES_MAX
+
+/** What a key list says about the groups of a stream. The directory keeps it as the stream's reload hint. */
+export const enum StoredWork {
+  Unknown,
+  /** None has an unread or a pending entry. */
+  Settled,
+  NoGroups,
+}
+/** By StoredWork. */
+export const WORK_FLAGS: readonly number[] = [0, LISTED_FLAG.SETTLED, LISTED_FLAG.NO_GROUPS]
+
+function workIn(flags: number): StoredWork {
+  if ((flags & LISTED_FLAG.SETTLED) !== 0) return StoredWork.Settled
+  return (flags & LISTED_FLAG.NO_GROUPS) === 0 ? StoredWork.Unknown : StoredWork.NoGroups
+}
 
 /** What a key counts beside its record and its name: its share of the list with one expiry. */
 const KEY_OVERHEAD_BYTES = LISTED_KEY.REST + 8
@@ -84,6 +106,7 @@ export class KeyListReader {
   index = -1
   slot = 0
   typeCode = 0
+  work = StoredWork.Unknown
   place = 0
   storedBytes = 0
   nameAt = 0
@@ -117,6 +140,7 @@ export class KeyListReader {
     }
     const flags = bytes[at + LISTED_KEY.FLAGS]
     this.typeCode = flags & LISTED_FLAG.TYPE_MASK
+    this.work = workIn(flags)
     this.storedBytes = (bytes[at + LISTED_KEY.STORED_BYTES] << 8) | bytes[at + LISTED_KEY.STORED_BYTES + 1]
     this.nameBytes = (bytes[at + LISTED_KEY.NAME_BYTES] << 8) | bytes[at + LISTED_KEY.NAME_BYTES + 1]
     at += LISTED_KEY.REST

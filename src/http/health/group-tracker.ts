@@ -1,0 +1,215 @@
+// Tasks that keep the ledgers and the health index of one keyspace up to date. Each opens only streams that the ledger
+// points to. See docs/design/http.md.
+
+import type { ConfigValues } from '../../config/config.js'
+import { HTTP_GROUPS_MAX } from '../../config/config-options.js'
+import type { RecordRef } from '../../keyspace/key-records.js'
+import type { Database, Keyspace } from '../../keyspace/keyspace.js'
+import type { Slot } from '../../keyspace/slot.js'
+import { State } from '../../keyspace/stream-ledger.js'
+import { StoredWork } from '../../storage/packed/block-format.js'
+import { displayOrder, worstFirst } from './diagnosis.js'
+import type { Diagnosis } from './diagnosis.js'
+import { HealthIndex } from './health-index.js'
+import { isSameStream } from './stream-reader.js'
+import type { StreamReader, Task } from './stream-reader.js'
+import { StreamVisitor } from './stream-visitor.js'
+import { Survey } from './survey.js'
+
+const KEYS_PER_STEP = 64
+/** A stream with more takes long to read, and must not hold up the others. */
+const GROUPS_MAX = 200
+const USED = (1 << State.Changed) | (1 << State.Visited)
+
+/** Returns the work that a stream needs, if any is left. */
+type Action = (db: Database, ref: RecordRef) => Task<void> | undefined
+
+export class GroupTracker {
+  /** Every stream that had unfinished work at startup has been read. */
+  complete = false
+  /** An estimate of the groups that the index lacks. */
+  unindexed = 0
+  survey: Survey | undefined
+  readonly keyspace: Keyspace
+  readonly visitor: StreamVisitor
+  readonly #index = new HealthIndex(HTTP_GROUPS_MAX)
+  readonly #reader: StreamReader
+  readonly #values: ConfigValues
+  /** By database: the slot that was met there, and the cursor of its census until that ends. */
+  readonly #slots: { slot: Slot; cursor: number | undefined }[] = []
+  #patterns: readonly string[]
+  #stuckSeconds: number
+
+  constructor(reader: StreamReader, values: ConfigValues) {
+    this.#reader = reader
+    this.#values = values
+    this.#patterns = values.httpHealthStreams
+    this.#stuckSeconds = values.httpStuckSeconds
+    this.keyspace = reader.keyspace
+    this.visitor = new StreamVisitor(reader, values, this.#index)
+  }
+
+  /** Forgets what a flush, a swap or a new setting has made void. Returns whether there was any. */
+  resume(): boolean {
+    const { httpHealthStreams, httpStuckSeconds } = this.#values
+    const isNew = this.#patterns !== httpHealthStreams || this.#stuckSeconds !== httpStuckSeconds
+    this.#patterns = httpHealthStreams
+    this.#stuckSeconds = httpStuckSeconds
+    let forgot = false
+    for (const { index, slot } of this.keyspace.databases) {
+      const known = this.#slots.at(index)
+      if (known?.slot === slot && !isNew) continue
+      if (known?.slot !== slot) this.#index.deleteWhere(({ db }) => db === index)
+      slot.startLedger()
+      this.#slots[index] = { slot, cursor: slot.directory.size === 0 ? undefined : 0 }
+      if (slot.directory.size > 0) this.complete = false
+      forgot = true
+    }
+    if (isNew) this.#index.deleteWhere(({ key }) => !this.visitor.isRanked(key))
+    return forgot
+  }
+
+  indexed(db: number, key: string): ReadonlyMap<string, Diagnosis> | undefined {
+    return this.#index.groupsOf(db, key)
+  }
+
+  /** The first `count` visible groups in display order, and how many others the index has. */
+  *list(count: number, isVisible: (db: number, key: string) => boolean): Task<{ first: Diagnosis[]; others: number }> {
+    const first: Diagnosis[] = []
+    let [others, visits] = [0, 0]
+    for (const diagnosis of this.#index.all().sort(displayOrder)) {
+      if (visits++ % KEYS_PER_STEP === 0) yield
+      const { db, key, streamId } = diagnosis.observation
+      if (!isVisible(db, key)) continue
+      // Deleted streams stay indexed for a while. They may inflate the count, but not raise it from 0.
+      if (others === 0 && !isSameStream(this.#reader.find(db, key), streamId)) continue
+      if (first.length < count) first.push(diagnosis)
+      else others++
+    }
+    return { first, others }
+  }
+
+  /** Reads the streams that were used since they were last read. */
+  readUsed(): Task<void> {
+    return this.#each(USED, (db, ref) =>
+      db.slot.ledger!.groupsOf(ref) > GROUPS_MAX || this.visitor.settle(db, ref)
+        ? undefined
+        : this.#visit(db, ref, GROUPS_MAX),
+    )
+  }
+
+  /** Reads the streams that may be in trouble though nobody has used them. */
+  *readDue(): Task<void> {
+    const slots = [...this.#slots]
+    for (const db of this.keyspace.databases) yield* this.#census(db)
+    yield* this.#each(1 << State.Due, (db, ref) => this.#visit(db, ref, GROUPS_MAX))
+    if (this.complete) return
+    let visits = 0
+    yield* this.readLarge()
+    yield* this.#fill(1 << State.Idle, () => visits++ < HTTP_GROUPS_MAX)
+    yield* this.takeSurvey()
+    if (slots.every((known, index) => known === this.#slots[index] && known.cursor === undefined)) this.complete = true
+  }
+
+  /** Reads the used streams that readUsed() leaves out. */
+  readLarge(): Task<void> {
+    return this.#each(USED, (db, ref) =>
+      db.slot.ledger!.groupsOf(ref) > GROUPS_MAX ? this.#visit(db, ref) : undefined,
+    )
+  }
+
+  *takeSurvey(): Task<void> {
+    const nowMs = (): number => this.#reader.nowMs()
+    const survey = new Survey(this.#index, this.#stuckSeconds * 1000, nowMs(), 1)
+    for (const db of this.keyspace.databases) yield* survey.of(db, nowMs)
+    this.survey = survey
+    this.unindexed = Math.max(survey.groups - this.#index.size, 0)
+  }
+
+  /** Gives the room in the index to the worst groups outside it, and what is left to idle ones. */
+  *refill(): Task<void> {
+    for (const { db, key } of this.survey?.newcomers.worstFirst() ?? []) {
+      if (this.indexed(db, key) === undefined) yield* this.visitor.visit(this.keyspace.database(db), key, GROUPS_MAX)
+      yield
+    }
+    yield* this.#each(1 << State.Hidden, (db, ref) =>
+      this.#reader.find(db.index, nameOf(db, ref)) === undefined ? undefined : this.#visit(db, ref, GROUPS_MAX),
+    )
+    const isLacking = this.unindexed > (this.survey?.dormantGroups ?? 0)
+    yield* this.#fill((1 << State.Idle) | (isLacking ? 1 << State.Current : 0))
+  }
+
+  /** Reads the indexed groups again, worst first, for their ages. */
+  *refreshIndexed(): Task<void> {
+    const visited = new Set<unknown>()
+    for (const { observation } of this.#index.all().sort(worstFirst)) {
+      const { db, key } = observation
+      const groups = this.indexed(db, key)
+      if (groups === undefined || visited.has(groups)) continue
+      visited.add(groups)
+      yield* this.visitor.refresh(this.keyspace.database(db), key, GROUPS_MAX)
+      yield
+    }
+  }
+
+  /** Indexes the groups of streams in these states, while there is room. */
+  *#fill(states: number, mayVisit = (): boolean => true): Task<void> {
+    if (this.#index.isFull) return
+    yield* this.#each(states, (db, ref) => {
+      if (this.#index.isFull) return undefined
+      const isListed = (this.indexed(db.index, nameOf(db, ref))?.size ?? 0) >= db.slot.ledger!.groupsOf(ref)
+      return isListed || !mayVisit() ? undefined : this.#visit(db, ref, GROUPS_MAX)
+    })
+  }
+
+  #visit(db: Database, ref: RecordRef, groupsMax?: number): Task<void> {
+    return this.visitor.visit(db, nameOf(db, ref), groupsMax)
+  }
+
+  /** Marks the streams of a slot that is met for the first time, or under new settings, from its directory alone. */
+  *#census(db: Database): Task<void> {
+    const known = this.#slots[db.index]
+    const { slot } = known
+    while (known.cursor !== undefined && this.#slots[db.index] === known && db.slot === slot) {
+      const ledger = slot.ledger!
+      const refs: RecordRef[] = []
+      known.cursor = slot.directory.scan(known.cursor, KEYS_PER_STEP, refs) || undefined
+      for (const ref of refs) {
+        const state = ledger.stateOf(ref)
+        if (!slot.isStream(ref) || ((1 << state) & USED) !== 0 || state === State.Dormant) continue
+        const isRanked = this.visitor.isRanked(nameOf(db, ref))
+        const lines = ledger.linesOf(ref)
+        const wasRead = state === State.Current && ledger.groupsOf(ref) > 0
+        const stored = slot.storedWork(ref)
+        const isIdle = wasRead ? lines.length === 0 : stored !== StoredWork.Unknown
+        const groups = isRanked && stored !== StoredWork.NoGroups ? ledger.groupsOf(ref) || 1 : 0
+        ledger.write(ref, !isIdle ? State.Due : groups > 0 ? State.Idle : State.Current, groups, lines)
+      }
+      yield
+    }
+  }
+
+  /** Applies `action` to each stream in one of the states. @param states a bit for each */
+  *#each(states: number, action: Action): Task<void> {
+    for (const db of this.keyspace.databases) {
+      const { slot } = db
+      const { pages } = slot.startLedger()
+      for (let number = 0; number < pages.length && db.slot === slot; number++) {
+        const page = pages[number]
+        if (page === undefined || (page.states & states) === 0) continue
+        for (let i = page.next(0, states), count = 1; i >= 0; i = page.next(i + 1, states), count++) {
+          const task = action(db, page.first + i)
+          if (task !== undefined) yield* task
+          if (task !== undefined || count % KEYS_PER_STEP === 0) yield
+          if (db.slot !== slot) break
+        }
+        page.recount()
+        yield
+      }
+    }
+  }
+}
+
+function nameOf({ slot }: Database, ref: RecordRef): string {
+  return slot.directory.records.name(ref)
+}

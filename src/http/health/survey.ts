@@ -1,0 +1,139 @@
+// One pass over the ledger's lines, which opens no stream: it marks those that time has made due, finds groups that
+// belong in the index, and sums up the trouble in each queue.
+
+import type { Database } from '../../keyspace/keyspace.js'
+import { LINE_WORDS, State, STATE_BITS, STATE_MASK } from '../../keyspace/stream-ledger.js'
+import type { LedgerPage } from '../../keyspace/stream-ledger.js'
+import { scoreOf, worstFirst } from './diagnosis.js'
+import type { Rank } from './diagnosis.js'
+import type { HealthIndex } from './health-index.js'
+import { isDue, levelOf, NO_QUEUE, queueOf, waitedMsOf, Word } from './lines.js'
+import type { Task } from './stream-reader.js'
+
+const NEWCOMERS_MAX = 1000
+/** The index is not refreshed all at once, so its scores are a little behind those computed here. */
+const NEWCOMER_MARGIN = 1.25
+/** Of one queue, and of all together unless that leaves fewer than the minimum for each. */
+const WORST_MAX = 50
+const WORST_MIN = 5
+const WORST_IN_ALL = 10_000
+
+export interface Suspect extends Rank {
+  readonly db: number
+  readonly key: string
+  readonly entries: number
+  readonly waitedMs: number
+}
+
+/** The worst of any number that are offered, in bounded memory. */
+class Shortlist {
+  #items: Suspect[] = []
+  #last: Rank | undefined
+
+  constructor(readonly capacity: number) {}
+
+  wants(level: number, score: number): boolean {
+    const last = this.#last
+    return last === undefined || level > last.level || (level === last.level && score > last.score)
+  }
+
+  add(suspect: Suspect): void {
+    if (this.#items.push(suspect) >= 2 * this.capacity) this.#last = this.worstFirst().at(-1)
+  }
+
+  worstFirst(): Suspect[] {
+    return (this.#items = this.#items.sort(worstFirst).slice(0, this.capacity))
+  }
+}
+
+export interface QueueTrouble {
+  /** Streams with unfinished work, by level. */
+  readonly streams: number[]
+  oldestMs: number
+  readonly worst: Shortlist
+}
+
+export class Survey {
+  /** Of all ranked streams. One that was never read counts as one. */
+  groups = 0
+  /** Those of them whose streams stay closed. */
+  dormantGroups = 0
+  /** Groups outside the index that rank above some in it. */
+  readonly newcomers = new Shortlist(NEWCOMERS_MAX)
+  readonly queues = new Map<number, QueueTrouble>()
+  readonly #index: HealthIndex
+  readonly #stuckMs: number
+  readonly #nowMs: number
+  readonly #worstMax: number
+
+  constructor(index: HealthIndex, stuckMs: number, nowMs: number, queueCount: number) {
+    this.#index = index
+    this.#stuckMs = stuckMs
+    this.#nowMs = nowMs
+    this.#worstMax = Math.min(Math.max(Math.floor(WORST_IN_ALL / queueCount), WORST_MIN), WORST_MAX)
+  }
+
+  *of(db: Database, nowMs: () => number): Task<void> {
+    const { slot } = db
+    const ledger = slot.startLedger()
+    for (let number = 0; number < ledger.pages.length && db.slot === slot; number++) {
+      const page = ledger.pages[number]
+      if (page === undefined) continue
+      this.#countGroups(page.marks)
+      let lanes = 0
+      while (lanes < page.lanes.length && this.#readLane(db, page, page.lanes[lanes], nowMs())) lanes++
+      ledger.dropLanes(page, lanes)
+      yield
+    }
+  }
+
+  #countGroups(marks: Uint16Array): void {
+    let [groups, dormant] = [0, 0]
+    for (let i = 0; i < marks.length; i++) {
+      groups += marks[i] >>> STATE_BITS
+      if ((marks[i] & STATE_MASK) === State.Dormant) dormant += marks[i] >>> STATE_BITS
+    }
+    this.groups += groups
+    this.dormantGroups += dormant
+  }
+
+  /** False if it has no line. @param clockMs unlike the survey's own time, never before that of a line */
+  #readLane(db: Database, { first, marks }: LedgerPage, lane: Uint32Array, clockMs: number): boolean {
+    const { ledger, directory } = db.slot
+    const nowS = Math.floor(clockMs / 1000)
+    let lastQueue = 0
+    let trouble: QueueTrouble | undefined
+    for (let i = 0, at = 0; i < marks.length; i++, at += LINE_WORDS) {
+      const tag = lane[at + Word.Tag]
+      if (tag === 0) continue
+      if (isDue(tag, nowS) && (marks[i] & STATE_MASK) === State.Current) ledger!.setState(first + i, State.Due)
+      if (queueOf(tag) !== lastQueue) trouble = this.#troubleOf((lastQueue = queueOf(tag)))
+      const level = levelOf(tag)
+      const entries = lane[at + Word.Entries]
+      const waitedMs = waitedMsOf(lane[at + Word.SinceS], this.#nowMs)
+      const score = scoreOf(entries, waitedMs, this.#stuckMs)
+      if (trouble !== undefined) {
+        trouble.streams[level]++
+        if (waitedMs > trouble.oldestMs) trouble.oldestMs = waitedMs
+      }
+      const isWorst = trouble?.worst.wants(level, score) === true
+      const mayEnter =
+        marks[i] >>> STATE_BITS > 0 &&
+        this.#index.admits(level, score / NEWCOMER_MARGIN) &&
+        this.newcomers.wants(level, score)
+      if (!isWorst && !mayEnter) continue
+      const suspect = { db: db.index, key: directory.records.name(first + i), level, score, entries, waitedMs }
+      if (isWorst) trouble!.worst.add(suspect)
+      if (mayEnter && this.#index.groupsOf(db.index, suspect.key) === undefined) this.newcomers.add(suspect)
+    }
+    return lastQueue !== 0
+  }
+
+  #troubleOf(queue: number): QueueTrouble | undefined {
+    if (queue === NO_QUEUE) return undefined
+    let trouble = this.queues.get(queue)
+    trouble ??= { streams: [0, 0, 0], oldestMs: 0, worst: new Shortlist(this.#worstMax) }
+    this.queues.set(queue, trouble)
+    return trouble
+  }
+}

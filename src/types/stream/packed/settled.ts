@@ -1,0 +1,40 @@
+// Tells from the bytes of a packed stream whether it has unfinished work, without a cursor for it or its groups.
+
+import { StoredWork } from '../../../storage/packed/block-format.js'
+import type { PackedRecord } from '../../../storage/packed/packed-record.js'
+import { GROUP, groupsOffset, HEADER, headerField, INDEX, nodesOffset } from './layout.js'
+
+const ID_BYTES = 16
+
+export function groupCountOf(record: PackedRecord): number {
+  return headerField(record, HEADER.GROUPS)
+}
+
+export function workOf(record: PackedRecord): StoredWork {
+  if (!isSettled(record)) return StoredWork.Unknown
+  return groupCountOf(record) === 0 ? StoredWork.NoGroups : StoredWork.Settled
+}
+
+/** No group has an unread or a pending entry. False for a malformed record. */
+export function isSettled(record: PackedRecord): boolean {
+  const { view, at: start, length } = record
+  if (length < HEADER.BYTES) return false
+  const hasEntries = headerField(record, HEADER.LENGTH) > 0
+  const lastEntry = start + nodesOffset(record) - INDEX.BYTES + INDEX.ID
+  let at = start + groupsOffset(record)
+  for (let left = groupCountOf(record); left > 0; left--) {
+    if (at + GROUP.NAME > start + length || view.getUint16(at + GROUP.PENDING) > 0) return false
+    if (hasEntries && isBelow(view, at + GROUP.LAST_DELIVERED_ID, lastEntry)) return false
+    at += view.getUint16(at + GROUP.GROUP_BYTES)
+  }
+  return true
+}
+
+/** Of the IDs at two places. */
+function isBelow(view: DataView, a: number, b: number): boolean {
+  for (let i = 0; i < ID_BYTES; i += 4) {
+    const difference = view.getUint32(a + i) - view.getUint32(b + i)
+    if (difference !== 0) return difference < 0
+  }
+  return false
+}
