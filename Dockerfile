@@ -12,9 +12,12 @@ RUN cp package-lock.json /opt/millrace/lib/node_modules/millrace && npm ci --omi
 FROM ${BASE}
 COPY --from=build /opt/millrace /opt/millrace
 ENV PATH=/opt/millrace/bin:$PATH
-RUN install -d -o node -g node /data
+RUN install -d -o node -g node /data /archive
 USER node
 WORKDIR /data
 VOLUME /data
 EXPOSE 6379
-ENTRYPOINT ["millrace", "--dir", "/data", "--bind", "* -::*"]
+# As defaults these hold under any arguments or entry point, and a configuration file can override them.
+ENV MILLRACE_DEFAULT_DIR=/data
+ENV MILLRACE_DEFAULT_BIND="* -::*"
+ENTRYPOINT ["millrace"]

@@ -1,7 +1,8 @@
 // The server's log: Redis' four levels on pino, one readable line per event. Handed to whoever has something to say.
 // Lines go out at once and in order, so that the last one before a crash is there.
 
-import { openSync, writeSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, statSync, writeSync } from 'node:fs'
+import { resolve } from 'node:path'
 import pino from 'pino'
 import { FILE_MODE, hasCode } from './durable-file.js'
 import { printableJson, printableLines } from './printable.js'
@@ -67,10 +68,11 @@ export function createLog(
 
 /** Drops what cannot be written (a full disk, a closed pipe), and waits for a pipe that is merely full. */
 function fileDestination(path: string | undefined): LogDestination {
-  const fd = path === undefined ? 1 : openSync(path, 'a', FILE_MODE)
+  const descriptor = path === undefined ? () => 1 : followedFile(resolve(path))
   let midLine = false
   return {
     write(line) {
+      const fd = descriptor()
       const bytes = Buffer.from(midLine ? `\n${line}` : line)
       for (let done = 0; done < bytes.length;) {
         try {
@@ -82,6 +84,26 @@ function fileDestination(path: string | undefined): LogDestination {
         }
       }
     },
+  }
+}
+
+/**
+ * The descriptor of the file that is at `path` now. Redis opens its log for every line, so rotation sends no signal.
+ * While the path cannot be opened, as when descriptors have run out, lines go to the previous file.
+ */
+function followedFile(path: string): () => number {
+  let fd = openSync(path, 'a', FILE_MODE)
+  return () => {
+    try {
+      const [named, open] = [statSync(path, { bigint: true, throwIfNoEntry: false }), fstatSync(fd, { bigint: true })]
+      if (named?.ino === open.ino && named.dev === open.dev) return fd
+      const previous = fd
+      fd = openSync(path, 'a', FILE_MODE)
+      closeSync(previous)
+    } catch {
+      // The next line tries again.
+    }
+    return fd
   }
 }
 

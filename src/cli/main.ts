@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { systemClock } from '../base/clock.js'
 import { askedFor, readCommandLine, USAGE } from '../config/command-line.js'
 import { makeOutputDirectories } from '../config/companion-files.js'
+import { withEnvironmentDefaults } from '../config/environment.js'
 import { systemdSocket } from '../config/supervision.js'
 import { Config } from '../config/config.js'
 import { CorruptionError, UsageError } from '../base/errors.js'
@@ -21,6 +22,7 @@ import { mapStackTraces } from '../runtime/stack-traces.js'
 import { launchDaemon, receiveFromLauncher, reportToLauncher } from './daemon.js'
 import { systemdNotifier } from './systemd.js'
 import { ignoreInspectorSignal } from './inspector-signal.js'
+import { refuseNestedDirectory } from './nested-directory.js'
 import { TOOLS, toolsUsage } from './tools.js'
 
 const UNREADABLE =
@@ -56,8 +58,9 @@ async function main(): Promise<void> {
   // A full disk or closed pipe behind these must not end the server.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined)
   const inherited = receiveFromLauncher()
-  const commandLine = inherited ?? readCommandLine(argv)
+  const commandLine = inherited ?? withEnvironmentDefaults(readCommandLine(argv), process.env)
   const config = Config.fromParsed(commandLine)
+  refuseNestedDirectory(commandLine, config.values.dir)
   const detaches = config.values.daemonize && inherited === undefined && systemdSocket(config.values) === undefined
   const ready = detaches ? await launchDaemon(commandLine) : await serve(config)
   process.stdout.write(ready)

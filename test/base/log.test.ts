@@ -1,8 +1,9 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, truncateSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { createLog, LOG_LEVELS, silentLog } from '../../src/base/log.js'
+import { tempDir } from '../support/temp-dir.js'
 
 t.test('a line has process id, time, mark and message', async t => {
   const lines: string[] = []
@@ -39,6 +40,26 @@ t.test('lines are appended to a file at once', async t => {
   createLog('notice', path).notice('one')
   createLog('notice', path).notice('two')
   t.match(readFileSync(path, 'latin1'), /\* one\n.*\* two\n$/)
+})
+
+t.test('a file that is renamed, deleted or truncated is begun again, and no line is lost', async t => {
+  const dir = tempDir(t)
+  const path = join(dir, 'log')
+  const messages = (name: string): string[] | null => readFileSync(join(dir, name), 'latin1').match(/(?<=\* ).*/g)
+  const log = createLog('notice', path)
+  log.notice('one')
+  renameSync(path, `${path}.1`)
+  mkdirSync(path)
+  log.notice('while the path cannot be opened')
+  rmSync(path, { recursive: true })
+  log.notice('two')
+  t.same([messages('log.1'), messages('log')], [['one', 'while the path cannot be opened'], ['two']])
+  rmSync(path)
+  log.notice('three')
+  t.same(messages('log'), ['three'])
+  truncateSync(path)
+  log.notice('four')
+  t.match(readFileSync(path, 'latin1'), /^\d+ \S+ \* four\n$/)
 })
 
 t.test('the silent log says nothing', async t => {

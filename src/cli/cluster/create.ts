@@ -12,6 +12,13 @@ export const REPLICAS_MAX = 15
 /** etcd allows 128 operations in a transaction, and one writes the slots. */
 const INITIAL_SHARDS_MAX = 127
 
+interface CreateFlags {
+  readonly replicas: string
+  readonly keepData?: boolean
+  readonly wait?: boolean
+  readonly ifMissing?: boolean
+}
+
 export const createCommand: Subcommand = {
   name: 'create',
   summary: 'Forms a cluster from empty nodes, and returns once it serves.',
@@ -19,13 +26,31 @@ export const createCommand: Subcommand = {
     command
       .argument('<host:port...>', 'nodes started with --cluster-enabled yes and --cluster-etcd')
       .option('--replicas <n>', 'replicas per shard', '2')
-      .option('--keep-data', 'form one shard around the data of the first node'),
+      .option('--keep-data', 'form one shard around the data of the first node')
+      .option('--wait', 'wait for nodes that have not started yet, for at most --timeout')
+      .option('--if-missing', 'succeed without a change if the cluster exists'),
   async run(admin, command) {
-    const { replicas, keepData } = command.opts<{ replicas: string; keepData?: boolean }>()
-    await createCluster(admin, command.args, wholeNumber('--replicas', replicas, REPLICAS_MAX), keepData)
+    const { replicas, keepData, wait, ifMissing } = command.opts<CreateFlags>()
+    const count = wholeNumber('--replicas', replicas, REPLICAS_MAX)
+    const isDone = ({ shards }: Topology): boolean => ifMissing === true && shards.size > 0
+    if (wait === true) await untilStarted(admin, command.args, isDone)
+    if (!isDone(await admin.store.refresh())) await createCluster(admin, command.args, count, keepData)
     admin.output.out(formatStatus(await readStatus(admin)))
     return 0
   },
+}
+
+function untilStarted(
+  admin: ClusterAdmin,
+  addresses: readonly string[],
+  isDone: (topology: Topology) => boolean,
+): Promise<void> {
+  // A malformed address is refused at once.
+  for (const address of addresses) admin.targetOf(address)
+  return admin.until(async topology => {
+    if (!isDone(topology)) for (const address of addresses) await admin.call(address, ['PING'])
+    return undefined
+  })
 }
 
 export async function createCluster(

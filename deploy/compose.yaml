@@ -1,0 +1,38 @@
+# One server. From a clone: MILLRACE_PASSWORD=secret docker compose -f deploy/compose.yaml up -d
+name: millrace
+
+services:
+  millrace:
+    image: millrace:1.0.0
+    build: ..
+    command: [--memory-budget, 1gb, --http-port, '8080', --http-bind, '*']
+    environment:
+      MILLRACE_DEFAULT_REQUIREPASS: ${MILLRACE_PASSWORD:?set it to the password for clients}
+    ports:
+      - 127.0.0.1:6379:6379
+      - 127.0.0.1:8080:8080
+    volumes:
+      - data:/data
+    healthcheck:
+      test: [CMD, node, -e, "fetch('http://127.0.0.1:8080/readyz').then(reply => process.exit(reply.ok ? 0 : 1))"]
+      interval: 10s
+      timeout: 5s
+      start_period: 10m
+    restart: unless-stopped
+    # Time for the final checkpoint.
+    stop_grace_period: 2m
+    # The budget, the key directory and some file cache.
+    mem_limit: 2g
+    ulimits:
+      nofile: 65536
+    logging:
+      driver: local
+      options: { max-size: 20m, max-file: '5' }
+    init: true
+    read_only: true
+    tmpfs: [/tmp]
+    cap_drop: [ALL]
+    security_opt: ['no-new-privileges:true']
+
+volumes:
+  data:

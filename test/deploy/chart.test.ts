@@ -1,0 +1,156 @@
+// The Helm chart: what it renders, and the rendered pods as local processes on loopback addresses.
+
+import { readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { Cluster, Redis } from 'ioredis'
+import t from 'tap'
+import { Gateway } from '../../src/cluster/etcd/gateway.js'
+import { ClusterStore } from '../../src/cluster/store.js'
+import { needsEtcd, startEtcd, until } from '../cluster/harness.js'
+import { reservePort } from '../cluster/network.js'
+import { makeCertificates, NEEDS_OPENSSL } from '../net/tls/fixture.js'
+import { tempDir } from '../support/temp-dir.js'
+import type { Teardown } from '../support/temp-dir.js'
+import { needs } from './container.js'
+import { helm, Release } from './release.js'
+import type { Manifest } from './release.js'
+
+const needsHelm = needs('helm')
+const password = `a "secret" #1`
+const auth = { existingSecret: 'login' }
+const SECRETS = { login: { password } }
+const KEYS = ['a', 'b', 'c', 'd']
+const UNUSED_ETCD = { endpoints: ['http://127.0.0.1:1'] }
+
+const selects = (selector: Manifest, { spec }: Manifest): boolean =>
+  Object.entries(selector).every(([label, value]) => spec.template.metadata.labels[label] === value)
+
+t.test('helm accepts the chart, and refuses values that could not work', needsHelm, async t => {
+  for (const enabled of [false, true]) {
+    t.match(helm(['lint', '--strict'], { auth, cluster: { enabled, etcd: UNUSED_ETCD } }), '0 chart(s) failed')
+  }
+  for (const [values, error] of [
+    [{}, /auth.existingSecret must name/],
+    [{ auth, cluster: { enabled: true } }, /cluster.etcd.endpoints must list/],
+    [{ auth, cluster: { enabled: true, etcd: { ...UNUSED_ETCD, user: 'u' } } }, /needs cluster.etcd.passwordSecret/],
+    [{ auth, cluster: { shard: 2 } }, /shard/],
+    [{ auth, memoryBudget: '1Gi' }, /memoryBudget/],
+  ] as const) {
+    t.throws(() => helm(['template', 'jobs'], values), error)
+  }
+})
+
+t.test(
+  'each shard has its own disruption budget and anti-affinity, and the Services select all',
+  needsHelm,
+  async t => {
+    const release = new Release(t, { auth, cluster: { enabled: true, shards: 3, etcd: UNUSED_ETCD } }, SECRETS)
+    const sets = release.all('StatefulSet')
+    const selected = (selector: Manifest): Manifest[] =>
+      [...sets, ...release.all('Job')].filter(owner => selects(selector, owner))
+    t.equal(release.pods.length, 9)
+    for (const set of sets) {
+      const { spec: budget } = release.named('PodDisruptionBudget', set.metadata.name)
+      const [term] = set.spec.template.spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution
+      for (const { matchLabels } of [set.spec.selector, budget.selector, term.labelSelector]) {
+        t.same(selected(matchLabels), [set])
+      }
+      t.equal(budget.maxUnavailable, 1)
+      t.has(release.named('Service', set.spec.serviceName).spec, { clusterIP: 'None', publishNotReadyAddresses: true })
+    }
+    for (const service of release.all('Service')) t.same(selected(service.spec.selector), sets)
+  },
+)
+
+t.test('one node passes its probes and keeps its data on its volume', needsHelm, async t => {
+  const port = await reservePort(2)
+  const config = 'appendfsync always\ntimeout 77\n'
+  const release = new Release(t, { auth, port, httpPort: port + 1, config }, SECRETS)
+  const [pod] = release.pods
+  t.same([release.pods.length, release.all('Job')], [1, []])
+  for (const starts of [1, 2]) {
+    const server = await release.start(pod, `127.0.0.${starts}`)
+    await release.ready(pod)
+    const client = new Redis({ host: `127.0.0.${starts}`, port, password })
+    t.equal(await client.incr('starts'), starts)
+    t.same(await client.config('GET', 'timeout'), ['timeout', '77'])
+    client.disconnect()
+    await server.kill('SIGTERM')
+  }
+  t.match(readFileSync(join(release.volumeOf(pod), 'FORMAT'), 'utf8'), /millrace/)
+})
+
+/** An etcd with TLS and a login, and the Secrets for it. */
+async function guardedEtcd(t: Teardown) {
+  const dir = tempDir(t)
+  makeCertificates(dir)
+  const [caCertFile, cert, key] = ['ca.crt', 'server.crt', 'server.key'].map(name => join(dir, name))
+  const args = ['--cert-file', cert, '--key-file', key, '--bcrypt-cost', '4']
+  const { urls } = await startEtcd(t, { scheme: 'https', args })
+  const gateway = new Gateway({ urls, caCertFile, timeoutMs: 60_000 })
+  await until('etcd serves', () => gateway.call('auth/user/list', {}, true))
+  await gateway.call('auth/user/add', { name: 'root', password: 'etcd secret' }, false)
+  await gateway.call('auth/role/add', { name: 'root' }, false)
+  await gateway.call('auth/user/grant', { user: 'root', role: 'root' }, false)
+  await gateway.call('auth/enable', {}, false)
+  gateway.close()
+  const store = new ClusterStore({
+    urls,
+    caCertFile,
+    user: 'root',
+    password: 'etcd secret',
+    name: 'queues.jobs-millrace',
+  })
+  t.teardown(() => store.close())
+  return {
+    store,
+    etcd: { endpoints: [urls], user: 'root', passwordSecret: 'etcd', tlsSecret: 'tls' },
+    secrets: { ...SECRETS, etcd: { password: 'etcd secret' }, tls: { 'ca.crt': readFileSync(caCertFile, 'utf8') } },
+  }
+}
+
+const skip = needsHelm.skip || needsEtcd.skip || NEEDS_OPENSSL.skip
+t.test('a cluster forms, and survives new addresses for all pods and the loss of a volume', { skip }, async t => {
+  const [port, { store, etcd, secrets }] = await Promise.all([reservePort(2), guardedEtcd(t)])
+  const cluster = { enabled: true, shards: 2, replicas: 1, etcd }
+  const values = { auth, port, httpPort: port + 1, cluster }
+  const release = new Release(t, values, secrets)
+  const { pods } = release
+  const startAll = (firstAddress: number) =>
+    Promise.all(pods.map((pod, i) => release.start(pod, `127.0.0.${firstAddress + i}`)))
+  const incrementAll = async (): Promise<number[]> => {
+    for (const pod of pods) await release.ready(pod)
+    const natMap = Object.fromEntries(
+      pods.map(pod => [`${pod.dnsName}:${port}`, { host: release.addresses[pod.dnsName], port }]),
+    )
+    const client = new Cluster([Object.values(natMap)[0]], { natMap, redisOptions: { password }, maxRedirections: 500 })
+    return Promise.all(KEYS.map(key => client.incr(key))).finally(() => client.disconnect())
+  }
+  const members = async (): Promise<string[][]> => {
+    const { shards, nodes } = await until('etcd answers', () => store.refresh())
+    t.equal(nodes.size, pods.length)
+    return Array.from(shards.values(), shard => shard.nodes.map(id => nodes.get(id)!.host).sort()).sort()
+  }
+  const bySet = [pods.slice(0, 2), pods.slice(2)].map(set => set.map(({ dnsName }) => dnsName))
+
+  const [created, first] = await Promise.all([release.runJob(), startAll(11)])
+  t.equal(created.status, 0, created.output)
+  t.same(await members(), bySet)
+  t.same(await incrementAll(), [1, 1, 1, 1])
+
+  await Promise.all(first.map(server => server.kill()))
+  // Three of the pods get an address that another has had.
+  const second = await startAll(12)
+  t.same(await incrementAll(), [2, 2, 2, 2])
+
+  await second[0].kill('SIGTERM')
+  t.match(await release.runJob(), { status: 0 }, 'an upgrade runs the job again, and a pod may be down then')
+  rmSync(release.volumeOf(pods[0]), { recursive: true })
+  await release.start(pods[0], '127.0.0.21')
+  t.same(await incrementAll(), [3, 3, 3, 3])
+  t.same(await members(), bySet)
+
+  const notes = helm(['install', '--dry-run=client', 'jobs'], values)
+  const command = /kubectl .* exec jobs-millrace-0-0 -- (.*)/.exec(notes)![1].split(' ')
+  t.match(await release.exec(pods[0], command), { status: 0, output: pods[3].dnsName })
+})
