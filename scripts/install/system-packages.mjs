@@ -28,7 +28,10 @@ export const OPTIONAL_TEST_TOOLS = {
   'python3-redis': () =>
     ['python3', '/usr/bin/python3'].some(name => spawnSync(name, ['-c', 'import redis']).status === 0),
 }
-export const CONFORMANCE_TOOLS = { tcl: () => spawnSync('tclsh', { input: 'exit\n' }).status === 0 }
+export const CONFORMANCE_TOOLS = {
+  'dpkg-dev': () => runs('dpkg-source'),
+  tcl: () => spawnSync('tclsh', { input: 'exit\n' }).status === 0,
+}
 
 /** @param purpose as in 'to run the tests' */
 export async function requirePackages(packages, purpose) {

@@ -1,28 +1,23 @@
 // Runs the Tcl suite of Redis 7.0.15 against a built server: node test/conformance/run.mjs [--spawn] [unit/file …]
-// The suite is Debian's source package, fetched and driven by suite.sh (SUITE names it; ../shared/tools/suite.sh beside
-// the checkout else). With --spawn it starts our servers itself, through `launcher`. Every test that redis-server
+// The suite is Debian's source package, which driver/suite.sh fetches and runs.
+// With --spawn the suite starts our servers itself, through `launcher`. Every test that redis-server
 // 7.0.15 passes must pass here, but for those named in expected-misses.txt (expected-misses.spawn.txt), each with its
 // reason. Those in skipped.txt are not even begun: what they leave behind would take others with them. They count as
 // missed. Ends with 'N passed, N failed'; exit 0 when nothing failed, 1 when something did, 2 when it could not run.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-const suite = process.env.SUITE ?? join(root, '../shared/tools/suite.sh')
+const suite = fileURLToPath(new URL('driver/suite.sh', import.meta.url))
 const spawns = process.argv[2] === '--spawn'
 const named = process.argv.slice(spawns ? 3 : 2)
 const files = named.length > 0 ? named : ['unit/type/stream', 'unit/type/stream-cgroups']
 const skipFile = fileURLToPath(new URL('skipped.txt', import.meta.url))
-
-if (!existsSync(suite)) {
-  console.error(`conformance: no suite.sh at ${suite}; name it in the environment variable SUITE`)
-  process.exit(2)
-}
 
 /** The line that tells the port is among the first of the log. */
 const LOG_START_LENGTH = 10_000
