@@ -9,6 +9,7 @@ import { hashCommands } from './hash/hash-commands.js'
 import { keyCommands } from './keys/key-commands.js'
 import { listCommands } from './list/list-commands.js'
 import { monitorCommand } from './connection/monitor.js'
+import { prefixEffects } from './stream/prefix/prefix-effects.js'
 import { outcomeCommands } from './stream/stream-outcomes.js'
 import { slotmove } from './server/slot-move.js'
 import { ximport } from './stream/stream-import.js'
@@ -46,6 +47,7 @@ const FAMILIES: readonly (readonly CommandSpec<never>[])[] = [
   clusterCommands,
   nodeLimitsCommands,
   outcomeCommands,
+  prefixEffects,
   stagedCommands,
   [slotmove, ximport],
 ]

@@ -243,6 +243,7 @@ export class CommandRunner implements ContextParts {
     this.keyspace.releaseCursors()
     work()
     this.keyspace.timers.settleWrites(this.context.nowMs)
+    this.keyspace.prefixes.needsSync = false
     this.running = false
     this.context.closeRecord()
     if (this.blocked.hasReady) this.waits.serveReady()

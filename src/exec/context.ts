@@ -7,6 +7,7 @@
 
 import { assert } from '../base/assert.js'
 import { ReplyError } from '../base/errors.js'
+import { settlePrefixes } from '../commands/stream/prefix/settling.js'
 import type { CommandContext, Transaction, Wait } from '../commands/table/context.js'
 import type { LongReply } from '../commands/shared/long-reply.js'
 import type { Server } from '../commands/table/server.js'
@@ -74,6 +75,8 @@ export class ExecContext implements CommandContext {
   #explicitEffects = 0
   /** Journal space promised to the running command, which side effects must leave to it. */
   #reservedBytes = 0
+  /** The keys of noteMember(). */
+  readonly #members: string[] = []
 
   constructor(parts: ContextParts, transaction: Transaction) {
     this.#parts = parts
@@ -87,6 +90,7 @@ export class ExecContext implements CommandContext {
 
   /** Before a command. `this.request` and the like are set by the caller. */
   begin(): void {
+    if (this.#members.length > 0) this.#members.length = 0
     this.#commandDirty = 0
     this.#explicitEffects = 0
     this.#reservedBytes = 0
@@ -114,8 +118,24 @@ export class ExecContext implements CommandContext {
   settle(failed: boolean): void {
     if (!failed) this.#addRequest()
     this.#reservedBytes = 0
+    this.settlePrefixes()
     if (this.keyspace.timers.written.length > 0) this.#settlePolicies()
     if (this.#recordOpen && this.#depth === 0) this.closeRecord()
+  }
+
+  noteMember(key: string): void {
+    if (this.#members.at(-1) !== key) this.#members.push(key)
+  }
+
+  /** Part of settle(), for work that does not end with that. */
+  settlePrefixes(): void {
+    const book = this.keyspace.prefixes
+    if (book.spaces.size === 0 && this.#members.length === 0) return
+    settlePrefixes(this, this.#members, this.#commandDirty > 0 || this.replaying)
+    if (this.#members.length > 0) this.#members.length = 0
+    if (!book.needsSync) return
+    book.needsSync = false
+    if (this.#recordOpen && this.session.id !== 0) this.#parts.syncBeforeReply()
   }
 
   journalRequest(): void {
@@ -221,9 +241,9 @@ export class ExecContext implements CommandContext {
     return this.#parts.blocked.waitsOn(this.db.index, key)
   }
 
-  wake(key: string): void {
+  wake(key: string, db: Database = this.db): void {
     const { blocked } = this.#parts
-    if (blocked.count > 0) blocked.touch(this.db.index, key)
+    if (blocked.count > 0) blocked.touch(db.index, key)
   }
 
   /** As touched(), of a key that no command changed: a part of it expired, or it was evicted. */

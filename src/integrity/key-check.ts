@@ -18,6 +18,7 @@ import type { StoredBlock } from '../storage/packed/stored-blocks.js'
 import type { ReadRows } from '../storage/read-rows.js'
 import { Table } from '../storage/row.js'
 import { TimerIndex } from '../types/stream/policy/timer-index.js'
+import { PrefixBook } from '../types/stream/prefix/prefix-book.js'
 import { typeByCode } from '../types/types.js'
 
 export interface Finding {
@@ -81,6 +82,7 @@ export class KeyCheck {
   librariesAndTimers(): void {
     this.inspection.attempt(() => new Libraries(this.#rows).load())
     new TimerIndex(this.#rows).check(this.inspection)
+    new PrefixBook(this.#rows).check(this.inspection)
   }
 
   /** @param key one that the directory lists */

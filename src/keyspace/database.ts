@@ -18,6 +18,10 @@ import type { KeptName } from './key-lookup.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
 import type { Keyspace } from './keyspace.js'
 import type { Slot } from './slot.js'
+import { noteArrival, noteDeparture, noteKeyChange } from './prefix-keys.js'
+import type { TimerIndex } from '../types/stream/policy/timer-index.js'
+import type { PrefixBook } from '../types/stream/prefix/prefix-book.js'
+import type { PrefixSpace } from '../types/stream/prefix/prefix-space.js'
 import { Stream } from '../types/stream/stream.js'
 
 /** Expired keys that RANDOMKEY meets and removes before it gives up, so that one call stays short. */
@@ -53,6 +57,20 @@ export class Database {
   /** Keys, those included that have expired and were not met yet. */
   get size(): number {
     return this.#slot.directory.size
+  }
+
+  /** Undefined while it has no prefix definitions. */
+  get prefixes(): PrefixSpace | undefined {
+    const { spaces } = this.#keyspace.prefixes
+    return spaces.size === 0 ? undefined : spaces.get(this.index)
+  }
+
+  get prefixBook(): PrefixBook {
+    return this.#keyspace.prefixes
+  }
+
+  get timers(): TimerIndex {
+    return this.#keyspace.timers
   }
 
   /** Number of keys with an expiry. */
@@ -146,6 +164,7 @@ export class Database {
       this.#keyspace.hooks.onCreated?.(this, key)
     } else {
       assert(entry.openValue !== value, 'a value is put once')
+      if (entry.type === 'stream') noteDeparture(this, entry)
       this.#slot.vacate(entry)
       this.#slot.setDeadline(entry, 0)
       this.#slot.setFieldDeadline(entry, 0)
@@ -154,7 +173,10 @@ export class Database {
       this.#keyspace.noteReplacement(entry)
     }
     if (value.type === 'hash') this.noteFieldExpiry(entry, (value as HashValue).soonestExpiryMs)
-    else if (value instanceof Stream) this.indexStream(key, value)
+    else if (value.type === 'stream') {
+      if (entry.value instanceof Stream) this.indexStream(key, entry.value)
+      noteArrival(this, entry)
+    }
     return entry
   }
 
@@ -164,6 +186,7 @@ export class Database {
     if (value.record === undefined) return value
     const paged = this.#slot.rows.misses.suspended(() => value.paged!())
     if (entry.isPacked) this.#slot.reform(entry, paged)
+    if (paged instanceof Stream) this.#slot.rows.misses.suspended(() => this.indexStream(entry.name, paged))
     return paged
   }
 
@@ -232,6 +255,7 @@ export class Database {
     if (entry.type === 'stream' && !entry.isPacked && this.#keyspace.timers.streamCount > 0) noteStreamWrite(entry)
     this.#slot.touch(entry)
     this.#slot.setDeadline(entry, atMs)
+    if (entry.type === 'stream') noteKeyChange(this, entry)
   }
 
   /** A field of the hash behind `entry` expires at `atMs`, maybe before all others; 0 is none. */
@@ -244,6 +268,8 @@ export class Database {
   flush(): number {
     const count = this.#slot.directory.size
     if (count > 0) this.#slot = this.#keyspace.renewSlot(this.index, this.#slot)
+    if (count > 0) this.prefixes?.flush()
+    this.prefixBook.dropIfUnused(this.index)
     return count
   }
 
@@ -487,6 +513,7 @@ export class Database {
   }
 
   #removeEntry(entry: KeyEntry, keepsValue = false): void {
+    if (entry.type === 'stream') noteDeparture(this, entry)
     this.#slot.vacate(entry, keepsValue)
     this.#slot.remove(entry)
   }

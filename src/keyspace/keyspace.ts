@@ -16,6 +16,7 @@ import type { KeyEntry } from './key-entry.js'
 import type { KeyScope } from './key-scope.js'
 import type { KeyValue } from '../types/key-value.js'
 import { TimerIndex } from '../types/stream/policy/timer-index.js'
+import { PrefixBook } from '../types/stream/prefix/prefix-book.js'
 import { LazyFree } from './lazy-free.js'
 import { Libraries } from './libraries.js'
 import { Slot, SlotContext } from './slot.js'
@@ -70,6 +71,7 @@ export class Keyspace {
   /** The function libraries, which belong to no database. */
   readonly libraries: Libraries
   readonly timers: TimerIndex
+  readonly prefixes: PrefixBook
   readonly directoryMemory: DirectoryMemory
   /** Undefined where nothing is packed. */
   readonly cleaner: BlockCleaner | undefined
@@ -91,6 +93,7 @@ export class Keyspace {
     this.cleaner = options.rows.packed && new BlockCleaner(this.#context, options.rows.packed)
     this.libraries = new Libraries(options.rows)
     this.timers = TimerIndex.attach(options.rows)
+    this.prefixes = PrefixBook.attach(options.rows)
     this.nowMs = options.clock.nowMs()
     this.#map = new DatabaseMap(options.rows, options.databases)
     this.#lazyFree = new LazyFree(slot => this.#map.buried(slot.number))
@@ -214,6 +217,7 @@ export class Keyspace {
     const [first, second] = [this.database(a), this.database(b)]
     this.#map.swap(a, b)
     first.exchangeSlots(second)
+    this.prefixes.swap(a, b)
   }
 
   /** As loading(), in one go. */
@@ -229,6 +233,7 @@ export class Keyspace {
     this.#map.load(this.databases.length)
     this.libraries.load()
     this.timers.load()
+    this.prefixes.load()
     const created = { stamp: 0 }
     this.noteCreation(created)
     const databaseOf = this.#map.reverseLookup()

@@ -120,6 +120,9 @@ export class DeferredReplay implements DeferredSizes {
     const [from, length] = [request.starts[row!.argsAt], request.lengths[row!.argsAt]]
     const ref = slot.directory.findBytes(hashBytes(segment, from, length), segment, from, length)
     if (ref === NO_RECORD || !allows(deferral, slot, ref)) return false
+    // The ready set must be exact from the start.
+    const prefixes = deferral.type === 'stream' ? this.#parts.keyspace.databases[database].prefixes : undefined
+    if (prefixes?.covers(segment.latin1Slice(from, from + length)) === true) return false
     const { chains } = slot.deferred ?? this.#begin(slot)
     const chain = chains.get(ref)
     if (chain === undefined && !this.#addKey(slot, ref)) return false

@@ -201,7 +201,11 @@ export class Applier {
     session.databaseIndex = database
     this.#reply.clear()
     context.begin()
-    row.perform(context, request)
+    try {
+      row.perform(context, request)
+    } finally {
+      context.settlePrefixes()
+    }
     if (this.#reply.failure !== undefined) throw new ReplyError(this.#reply.failure)
     if ((row.flags & Flag.Internal) !== 0) return
     session.lastCommand = row.name

@@ -20,6 +20,10 @@ export const UNSENT: ReadonlyMap<string, string> = new Map([
   ['xdelivered', 'internal: unknown to clients'],
   ['xgroupstate', 'internal: unknown to clients'],
   ['xredrive', 'no row of the reference has both its flags and its errors; test/delivery proves it'],
+  ...['xprefixset', 'xprefixget', 'xprefixdel', 'xprefixlist', 'xreadprefix'].map(
+    name => [name, 'no row of the reference takes a prefix in place of keys; test/prefix proves it'] as const,
+  ),
+  ...['xprefixapply', 'xprefixadopted', 'xprefixload'].map(name => [name, 'internal: unknown to clients'] as const),
   ['xnodelimits', 'internal: unknown to clients'],
   ['stage', 'internal: unknown to clients'],
   ['staged', 'internal: unknown to clients'],

@@ -3,9 +3,12 @@
 import { ID_MAX, ID_MIN, formatId } from '../../src/base/stream-id.js'
 import type { MillraceServer } from '../../src/server/server.js'
 import type { KeyValue } from '../../src/types/key-value.js'
+import { EMPTY_CATALOG, encodeCatalog } from '../../src/types/stream/prefix/catalog.js'
 import type { Stream, StreamGroup, StreamValue } from '../../src/types/stream/stream-api.js'
+import { assertPrefixesRight } from '../prefix/invariants.js'
 
 export function assertSameState(actual: MillraceServer, expected: MillraceServer): void {
+  assertPrefixesRight(actual.keyspace)
   const [ours, theirs] = [describe(actual), describe(expected)]
   for (const key of new Set([...ours.keys(), ...theirs.keys()])) {
     assertSameText(`key ${key}`, ours.get(key) ?? '(missing)', theirs.get(key) ?? '(missing)')
@@ -23,6 +26,8 @@ export function assertSameText(what: string, actual: string, expected: string): 
 function describe({ keyspace }: MillraceServer): Map<string, string> {
   const state = new Map<string, string>()
   for (const db of keyspace.databases) {
+    const catalog = db.prefixes?.catalog ?? EMPTY_CATALOG
+    if (catalog.definitions.length > 0) state.set(`${db.index} (prefixes)`, encodeCatalog(catalog))
     for (const { name, type, expireAtMs, value } of db.keys()) {
       const contents = type === 'stream' ? describeStream(value as StreamValue) : describeValue(value)
       state.set(`${db.index}/${name}`, `${type} ${expireAtMs} ${contents.join(type === 'string' ? '' : '|')}`)

@@ -56,6 +56,16 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       8x XREADGROUP GROUP g0 $consumer COUNT $count STREAMS $stream >; XCFGSET $stream MAXLEN 0|$many|NONE
       XDEL $stream *$id`,
   },
+  // A read names one stream as its prefix, since the order of turns need not survive a crash.
+  prefix: {
+    fill: `XPREFIXSET stream0|stream1 GROUP g0 $delivery & EVAL $xaddMany 1 $stream $count v`,
+    commands: `
+      4x XPREFIXSET $prefix GROUP $group |$delivery |DEADLETTER,dead|DEADLETTER,stream2
+      2x XPREFIXSET $prefix MAXLEN,0|MAXLEN,$count|MAXAGE,3000|MAXBACKLOG,$many|MAXLEN,NONE |DROP,ANY|FSYNC,ALWAYS
+      XPREFIXSET $stream GROUP $group $routing|RATE,$many,$ms|RATE,NONE|PAUSE,$idle|FAIRBY,f,WEIGHT,$member,$count
+      XPREFIXDEL $prefix |GROUP,$group; XPREFIXLIST; 8x XADD $stream * f $member; 2x DEL $stream
+      12x XREADPREFIX $stream $group $consumer COUNT $count|$many ||||NOACK|BLOCK,0`,
+  },
   crowd: {
     fill: `EVAL $xaddMany 1 $stream $many v & EVAL $manyGroups|$manyConsumers 1 $same 70|270`,
     commands: `
@@ -154,6 +164,7 @@ export const OCCASIONAL = `
 /** These change no data. They go to the crashing server alone, on a connection of their own. */
 export const ADMINISTRATIVE = `
   5x SAVE; BGSAVE; BGREWRITEAOF; LASTSAVE; WAIT 0 0; WAITAOF 0 0 0; INFO everything; TIME; LOLWUT; ROLE; MONITOR
+  XPREFIXGET $prefix |GROUP,g0
   MULTI & SYNC & PSYNC ? -1 & SCRUB & DISCARD; REPLCONF capa eof; FAILOVER; SLOTMOVE STATUS
   PING; ECHO a; HELLO 3; AUTH nobody x; RESET; QUIT; REPLICAOF NO ONE; SLAVEOF NO ONE; ASKING; READONLY; READWRITE
   SUBSCRIBE c & UNSUBSCRIBE; PSUBSCRIBE * & PUNSUBSCRIBE; SSUBSCRIBE c & SUNSUBSCRIBE; PUBLISH c m; SPUBLISH c m
@@ -174,6 +185,7 @@ export const ADMINISTRATIVE = `
 export const MACROS: Readonly<Record<string, string>> = {
   trim: 'MAXLEN,$many|MAXLEN,~,$many|MAXLEN,~,$count,LIMIT,$many|MINID,$id|MINID,~,$id|MAXLEN,0',
   firstDelivery: 'XREADGROUP,GROUP,g2,c0,COUNT,$count,STREAMS,$same,>|XCLAIM,$same,g2,c0,0,$id,FORCE',
+  prefix: 'stream|stream0|stream0|stream1',
   policy: '|KEEPREF|DELREF|ACKED',
   delivery: 'ACKWAIT,$many|ACKWAIT,NONE|MAXDELIVER,2|BACKOFF,1,50|MAXPENDING,$many|ORDERBY,f|ORDERBY,f|ORDERBY,NONE',
   routing: 'FAIRBY,f|FAIRBY,f|FAIRBY,level|FAIRBY,NONE|PRIORITYBY,level|PRIORITYBY,NONE|$filter|FILTER,NONE',

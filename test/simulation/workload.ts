@@ -45,6 +45,7 @@ export class Workload {
     const names = Array.from({ length: rng.between(1, 3) }, () => rng.pick([...TYPES, 'stream', 'group', 'group']))
     if (names.includes('group') && rng.chance(0.2)) names.push('crowd')
     if (names.includes('group') && rng.chance(0.5)) names.push('fair')
+    if (names.includes('group') && rng.chance(0.4)) names.push('prefix')
     this.#fills = names.map(name => FAMILIES[name].fill)
     this.#templates = names.flatMap(name => parse(FAMILIES[name].commands))
     this.#types = names.map(name => (TYPES.includes(name) ? name : 'stream'))

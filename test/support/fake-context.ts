@@ -127,6 +127,11 @@ export class FakeContext implements CommandContext {
     this.#changed = true
   }
   reserveEffects(): void {}
+  reserveSideEffect(): boolean {
+    return true
+  }
+  sideEffect(): void {}
+  noteMember(): void {}
   /** Outcomes are listed as the commands that a follower receives. */
   effect(...args: EffectArgument[]): void {
     this.#changed = true

@@ -19,6 +19,7 @@ import { tokenOf } from '../../types/stream/policy/schedule.js'
 import { HAS_INDEXED_GROUPS } from '../../types/stream/policy/stream-policy.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
+import { INHERITED } from '../../types/stream/prefix/resolve.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { SECTION } from './stream-file.js'
 import type { SectionKind, StreamFileWriter } from './stream-file.js'
@@ -54,7 +55,9 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
       .filter(([name]) => name !== HAS_INDEXED_GROUPS)
       .map(([name, value]) => ['COUNTER', name, value]),
   )
-  const options = Object.entries(policy.settings).flat()
+  const options = Object.entries(policy.settings)
+    .filter(([name]) => name !== INHERITED)
+    .flat()
   if (options.length > 0) write(SECTION.streamOptions, [options])
   write(SECTION.policyState, scheduledEntries(policy))
   write(SECTION.groupOptions, groups.filter(group => group.delivery!.hasPolicy).flatMap(groupOptions))
@@ -119,5 +122,7 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
 function groupOptions({ name, delivery }: StreamGroup): Arguments[] {
   const options = Object.entries(optionsOf(delivery!.policy)).filter(([, value]) => value !== null)
   const weights = Array.from(delivery!.scheduler.tenants.weights(), pair => ['GROUP', name, 'WEIGHT', ...pair])
+  // A prefix group may have a policy without options.
+  if (options.length === 0) return []
   return [['GROUP', name, ...policyArguments(GROUP_OPTIONS, Object.fromEntries(options))], ...weights]
 }

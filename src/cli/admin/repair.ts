@@ -26,6 +26,7 @@ import { PACKED } from '../../keyspace/key-entry.js'
 import type { KeyValue } from '../../types/key-value.js'
 import { Stream } from '../../types/stream/stream.js'
 import { TimerIndex } from '../../types/stream/policy/timer-index.js'
+import { PrefixBook } from '../../types/stream/prefix/prefix-book.js'
 import { typeByCode } from '../../types/types.js'
 import { findingText, quoted } from '../../integrity/finding-text.js'
 import { copyEvidence, copyOthers, copyStore, makeFolder } from './folder-copy.js'
@@ -99,6 +100,7 @@ class Repair {
     // Salvaged streams have new ids, so the next server rebuilds the index.
     const timers = new TimerIndex(this.#rows)
     if (timers.load()) timers.reset()
+    for (const space of PrefixBook.of(this.#rows).spaces.values()) space.rebuild()
     this.#rows.flush()
     this.#retireWaste()
     this.#rows.flush()

@@ -40,6 +40,9 @@ export const aclFaults = {
   hash: 'The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters',
 } as const
 
+/** Ends with a star that is neither escaped nor in a class, so it matches whatever begins with one of its matches. */
+const OPEN_ENDED = /^(?:[^\\[]|\\[^]|\[(?:[^\\\]]|\\[^])*[^-\\\]]\])*\*$/
+
 const READ = 1
 const WRITE = 2
 
@@ -142,7 +145,7 @@ export class AclSelector {
   /** Why the request is denied; undefined when it is allowed. */
   check(row: TableRow, request: Request, keys: () => readonly KeyAccess[]): Denial | undefined {
     if (!this.allows(row, request)) return { reason: Denied.Command, at: 0 }
-    if (!this.allKeys && row.spec.keys.length > 0) {
+    if (!this.allKeys) {
       for (const key of keys()) {
         if (!this.#opensKey(request.text(key.at), key)) return { reason: Denied.Key, at: key.at }
       }
@@ -208,9 +211,13 @@ export class AclSelector {
     return this.allChannels ? ['&*'] : Array.from(this.#channels, channel => `&${channel}`)
   }
 
-  #opensKey(key: string, { reads, writes }: KeyAccess): boolean {
+  #opensKey(key: string, { reads, writes, isPrefix }: KeyAccess): boolean {
     const needed = (reads ? READ : 0) | (writes ? WRITE : 0)
-    for (const [pattern, access] of this.#keys) if ((access & needed) === needed && globMatch(pattern, key)) return true
+    for (const [pattern, access] of this.#keys) {
+      if ((access & needed) !== needed || (isPrefix === true && !OPEN_ENDED.test(pattern))) continue
+      // A star does not match the empty string unless something precedes it.
+      if (globMatch(pattern, key) || (isPrefix === true && /^\*+$/.test(pattern))) return true
+    }
     return false
   }
 

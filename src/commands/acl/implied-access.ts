@@ -4,15 +4,45 @@ import { ReplyError } from '../../base/errors.js'
 import { requestOf } from '../../resp/request.js'
 import { describeDenial } from '../shared/denial-text.js'
 import type { CommandContext } from '../table/context.js'
+import type { KeyAccess } from '../table/key-access.js'
+import type { Server, Session } from '../table/server.js'
 import { logDenial } from './acl-log.js'
 
+type Access = 'R' | 'W' | 'RW'
+
 /** @throws ReplyError unless one selector of the user allows both the command and this access */
-export function requireKeyAccess(ctx: CommandContext, command: string, key: string, access: 'R' | 'W' | 'RW'): void {
+export function requireKeyAccess(ctx: CommandContext, command: string, key: string, access: Access): void {
+  requireAccess(ctx, command, key, access, false)
+}
+
+/** As requireKeyAccess(), for every key that begins with `prefix`. */
+export function requirePrefixAccess(ctx: CommandContext, command: string, prefix: string, access: Access): void {
+  requireAccess(ctx, command, prefix, access, true)
+}
+
+/** As requirePrefixAccess(), without an error or a log entry. */
+export function mayAccessPrefix(
+  account: Session['account'],
+  table: Server['table'],
+  command: string,
+  prefix: string,
+  access: Access,
+): boolean {
+  if (account.unrestricted) return true
+  const request = requestOf([command, prefix])
+  return account.check(table.lookup(request)!, request, [accessOf(access, true)]) === undefined
+}
+
+function accessOf(access: Access, isPrefix: boolean): KeyAccess {
+  return { at: 1, reads: access !== 'W', writes: access !== 'R', isPrefix }
+}
+
+function requireAccess(ctx: CommandContext, command: string, key: string, access: Access, isPrefix: boolean): void {
   const { server, session } = ctx
   if (ctx.replaying || session.account.unrestricted) return
   const request = requestOf([command, key])
   const row = server.table.lookup(request)!
-  const denial = session.account.check(row, request, [{ at: 1, reads: access !== 'W', writes: access !== 'R' }])
+  const denial = session.account.check(row, request, [accessOf(access, isPrefix)])
   if (denial === undefined) return
   const context = session.isScript === true ? 'lua' : 'toplevel'
   logDenial(server, session, context, { denial, row, request, username: session.account.name })

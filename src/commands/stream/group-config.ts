@@ -5,6 +5,9 @@ import { fieldsOfOption, GROUP_OPTIONS, optionsIn } from '../../base/policy-opti
 import type { FieldValue, GroupOptions } from '../../base/policy-options.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
 import { LOOK_AHEAD_DEFAULT, needsIndex, optionsOf, policyOf } from '../../types/stream/delivery/group-policy.js'
+import type { GroupPolicy } from '../../types/stream/delivery/group-policy.js'
+import { weightChanges, weightsOf } from '../../types/stream/prefix/binding.js'
+import { inherit, ownSettings } from '../../types/stream/prefix/resolve.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { Limit } from '../../types/stream/scheduler/tenant.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
@@ -15,6 +18,7 @@ import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
 import { combine } from './group-options.js'
 import type { GroupConfig } from './group-options.js'
 import { reindexPending } from './group-timer.js'
+import { profileOf } from './prefix/adoption.js'
 import { groupAt, pagedGroup } from './stream-arguments.js'
 import { writeFields } from './stream-policy.js'
 
@@ -32,14 +36,15 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
   if (deadLetter !== null) requireKeyAccess(ctx, 'XCFGSET', key, 'R')
   const target = { key, ...pagedGroup(ctx, key, config.group) }
   if (deadLetter === key) throw new ReplyError('ERR DEADLETTER must name another stream')
-  const policy = policyOf(combine(optionsOf(target.group.delivery?.policy ?? {}), config))
+  const before = target.group.delivery?.policy ?? {}
+  const policy: GroupPolicy = inherit(ownAfter(before, config), profileOf(ctx, target.stream)?.groups.get(config.group))
   if (Object.keys(policy).length > 0 || target.group.delivery !== undefined || (pauseMs ?? 0) > 0) {
     // What lag has counted as done must stay so under another filter.
     if (target.group.delivery?.policy.filter !== undefined) advanceIndex(ctx, target, STEP_ENTRIES)
     PolicyOutcome.record(ctx, target, outcome => {
       outcome.configure(policy)
       if (pauseMs !== undefined) outcome.pauseUntil(pauseMs === null ? 0 : ctx.nowMs + pauseMs)
-      if (policy.fairBy !== undefined) for (const [value, weight] of config.weights) outcome.setWeight(value, weight)
+      if (policy.fairBy !== undefined) setWeights(outcome, before, config)
       else if (outcome.delivery.scheduler.tenants.weightedCount > 0) outcome.setWeight(null, null)
       // With few pending entries, deliveries do not pause at all.
       reindexPending(outcome)
@@ -49,6 +54,26 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
     ctx.notify('t', 'xcfgset', key)
   }
   ctx.reply.ok()
+}
+
+/** The settings that the group has itself afterwards. They may depend on inherited ones. @throws ReplyError */
+function ownAfter(before: GroupPolicy, config: GroupConfig): GroupPolicy {
+  const own = optionsOf(ownSettings(before))
+  const merged = Object.entries(combine(optionsOf(before), config)).map(([name, value]) => {
+    const isOwn = name in config.changes || own[name as keyof typeof own] !== null
+    return [name, isOwn ? value : null]
+  })
+  return policyOf(Object.fromEntries(merged) as typeof own)
+}
+
+/** A weight that is cleared falls back to that of a prefix. */
+function setWeights(outcome: PolicyOutcome, before: GroupPolicy, { weights }: GroupConfig): void {
+  const inherited = weightsOf(outcome.delivery.policy)
+  for (const [value, weight] of weightChanges(outcome.delivery, before)) outcome.setWeight(value, weight ?? null)
+  for (const [value, weight] of weights) {
+    outcome.setWeight(value, value === null ? null : (weight ?? inherited.get(value) ?? null))
+    if (value === null) for (const pair of inherited) outcome.setWeight(...pair)
+  }
 }
 
 export function replyGroupConfig(ctx: CommandContext, key: string, name: string): void {

@@ -38,6 +38,11 @@ export function takePolicyNumber(a: Args, option: string, min: number): number {
 /** The arguments after GROUP. @throws ReplyError */
 export function parseGroupConfig(a: Args): GroupConfig {
   if (a.remaining < 2) throw new ReplyError('ERR GROUP needs the name of a group and at least one option')
+  return parseGroupOptions(a)
+}
+
+/** The name of a group, and any options. @throws ReplyError */
+export function parseGroupOptions(a: Args): GroupConfig {
   const config: GroupConfig = { group: a.text(), changes: {}, weights: [] }
   while (a.remaining > 0) {
     const found = OPTIONS.find(([, { keyword }]) => a.take(keyword))

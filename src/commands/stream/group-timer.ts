@@ -6,7 +6,8 @@ import { formatId, ID_MAX, nextId } from '../../base/stream-id.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { REINDEX_FROM } from '../../types/stream/delivery/group-delivery.js'
 import { backoffMs } from '../../types/stream/delivery/group-policy.js'
-import type { ConsumerGroup, Pending, Stream } from '../../types/stream/stream-api.js'
+import { DEAD_LETTER_RETRY_MS } from '../../types/stream/prefix/readiness.js'
+import type { StreamGroup, Pending, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { deadLetter, lettersWaitForDisk } from './delivery/dead-letters.js'
 import { releaseTrimmedBatch } from './delivery/deleted-entries.js'
@@ -18,10 +19,8 @@ import { PolicyOutcome } from './delivery/policy-outcome.js'
 import type { KeyedGroup } from './delivery/policy-outcome.js'
 import { BATCH_BYTES, BATCH_ENTRIES, batchOf } from './delivery/timer-batch.js'
 
-const DEAD_LETTER_RETRY_MS = 1000
-
 /** Returns when to run again, in Unix ms. */
-export function runGroupTimer(ctx: CommandContext, key: string, stream: Stream, group: ConsumerGroup): number {
+export function runGroupTimer(ctx: CommandContext, key: string, stream: StreamValue, group: StreamGroup): number {
   const delivery = group.delivery!
   const { scheduler } = delivery
   const target = { key, stream, group }

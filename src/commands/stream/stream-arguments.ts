@@ -12,6 +12,7 @@ import { createStream, PackedStream, Stream } from '../../types/stream/stream-ap
 import type { ConsumerGroup, NodeLimits, StreamGroup, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
+import { adoptStream } from './prefix/adoption.js'
 
 /** More entries than any stream has: "no COUNT". */
 export const COUNT_ALL = Number.MAX_SAFE_INTEGER
@@ -119,12 +120,24 @@ export function granted<T>(result: T | ReplyError): T {
 
 /** The stream of a key, looked up as Redis' reading commands do. @throws ReplyError WRONGTYPE */
 export function streamAt(ctx: CommandContext, key: string): StreamValue | undefined {
-  return ctx.db.typed<StreamValue>(key, 'stream')
+  return noted(ctx, key, ctx.db.typed<StreamValue>(key, 'stream'))
+}
+
+function noted<S extends StreamValue | undefined>(ctx: CommandContext, key: string, stream: S): S {
+  if (stream?.isMember === true) ctx.noteMember(key)
+  return stream
+}
+
+/** A write does not wait for the background to adopt its stream. */
+function adopted<S extends StreamValue | undefined>(ctx: CommandContext, key: string, stream: S): S | StreamValue {
+  if (stream === undefined || ctx.db.prefixes?.isAdopting !== true || ctx.replaying) return stream
+  adoptStream(ctx, key)
+  return noted(ctx, key, ctx.db.held(key)!.value as StreamValue)
 }
 
 /** As streamAt(), for commands that Redis counts as neither hit nor miss. */
 export function streamToWrite(ctx: CommandContext, key: string): StreamValue | undefined {
-  return ctx.db.typedToWrite<StreamValue>(key, 'stream')
+  return adopted(ctx, key, noted(ctx, key, ctx.db.typedToWrite<StreamValue>(key, 'stream')))
 }
 
 /** As streamToWrite(), in pages: for what only that form has. */
@@ -145,9 +158,10 @@ export function inPages(ctx: CommandContext, key: string, stream: StreamValue): 
 export function withRoom<S extends StreamValue | undefined>(
   ctx: CommandContext,
   key: string,
-  stream: S,
+  found: S,
   bytes: number,
-): S | Stream {
+): S | StreamValue {
+  const stream = adopted(ctx, key, found)
   return stream instanceof PackedStream && !stream.hasRoom(bytes) ? inPages(ctx, key, stream) : stream
 }
 
@@ -159,7 +173,7 @@ export function putStream(ctx: CommandContext, key: string, bytes: number): Stre
 /** The stream of a key if it is one now: for somebody who waits no other type is an error, and no look-up counts. */
 export function streamIfAny(ctx: CommandContext, key: string): StreamValue | undefined {
   const entry = ctx.db.peek(key)
-  return entry?.type === 'stream' ? (entry.value as StreamValue) : undefined
+  return entry?.type === 'stream' ? noted(ctx, key, entry.value as StreamValue) : undefined
 }
 
 /** Both, or the error of XPENDING, XCLAIM and XAUTOCLAIM. @throws ReplyError NOGROUP, WRONGTYPE */
@@ -176,6 +190,12 @@ export function groupToWrite(ctx: CommandContext, key: string, name: string): Fo
 export function pagedGroup(ctx: CommandContext, key: string, name: string): { stream: Stream; group: ConsumerGroup } {
   const stream = inPages(ctx, key, groupToWrite(ctx, key, name).stream)
   return { stream, group: stream.group(name)! }
+}
+
+/** As pagedGroup(), but a packed stream stays so if a prefix gives the group a policy. */
+export function policyGroup(ctx: CommandContext, key: string, name: string): FoundGroup {
+  const found = groupToWrite(ctx, key, name)
+  return found.group.delivery === undefined ? pagedGroup(ctx, key, name) : found
 }
 
 /** @throws ReplyError NOGROUP */

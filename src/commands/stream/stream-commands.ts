@@ -2,6 +2,8 @@
 
 import type { CommandSpec } from '../table/spec.js'
 import { xredrive } from './delivery/redrive.js'
+import { xprefixdel, xprefixget, xprefixlist, xprefixset } from './prefix/prefix-commands.js'
+import { xreadprefix } from './prefix/prefix-read.js'
 import { xautoclaim, xclaim } from './stream-claim.js'
 import { xcfgget, xcfgset } from './stream-config.js'
 import { xcfgrestore } from './stream-config-restore.js'
@@ -36,9 +38,14 @@ export const streamCommands: readonly CommandSpec<never>[] = [
   xlen,
   xnack,
   xpending,
+  xprefixdel,
+  xprefixget,
+  xprefixlist,
+  xprefixset,
   xrange,
   xread,
   xreadgroup,
+  xreadprefix,
   xredrive,
   xrevrange,
   xschedule,

@@ -9,13 +9,15 @@ import { reachOf } from '../../types/stream/groups/unread.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../../types/stream/scheduler/backlog.js'
-import type { ConsumerGroup, Pending } from '../../types/stream/stream-api.js'
+import { hasOwnSettings } from '../../types/stream/prefix/resolve.js'
+import type { Pending, StreamGroup } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { addOrigin } from './delivery/dead-letters.js'
+import type { PagedGroup } from './delivery/group-changes.js'
 import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
-import { pagedGroup, takeId } from './stream-arguments.js'
+import { pagedGroup, streamToWrite, takeId } from './stream-arguments.js'
 import { streamNeeded } from './stream-idempotence.js'
 import { ensureGroupPolicy, ensureStreamPolicy, STREAM_COUNTERS, takeInRange } from './stream-policy.js'
 import { putScheduled, takeScheduledFields, takeToken } from './stream-schedule.js'
@@ -46,7 +48,7 @@ function parseStreamState(a: Args): Restore {
   if (a.take('COUNTER')) {
     const { name, value } = takeCounter(a, ['sequence', ...STREAM_COUNTERS])
     return (ctx, key) => {
-      const policy = ensureStreamPolicy(ctx, key, streamNeeded(ctx, key))
+      const policy = streamToWrite(ctx, key)?.policy ?? ensureStreamPolicy(ctx, key, streamNeeded(ctx, key))
       // A repeated token would overwrite a scheduled entry.
       if (name === 'sequence' && value < policy.counter(name)) throw new ReplyError('ERR the sequence cannot decrease')
       policy.setCounter(name, value)
@@ -95,7 +97,10 @@ function parseGroupPiece(a: Args): GroupRestore {
   if (!a.take('COUNTER')) throw new ReplyError(replyErrors.syntax)
   const { name, value } = takeCounter(a, COUNTERS)
   // The request itself is journaled, and INFO does not count it.
-  return ({ ctx, target }) => ensureGroupPolicy(ctx, target.key, target.stream, target.group).setCounter(name, value)
+  return ({ ctx, target }) => {
+    const { key, stream, group } = target as PagedGroup
+    ensureGroupPolicy(ctx, key, stream, group).setCounter(name, value)
+  }
 }
 
 function parseHeld(a: Args): GroupRestore {
@@ -127,8 +132,9 @@ function parseIndexed(a: Args): GroupRestore {
   }
 }
 
-function requireNoPolicy(group: ConsumerGroup): void {
-  if (group.delivery?.hasPolicy === true) throw new ReplyError("ERR restore entries before setting the group's policy")
+function requireNoPolicy(group: StreamGroup): void {
+  if (hasOwnSettings(group.delivery?.policy ?? {}))
+    throw new ReplyError("ERR restore entries before setting the group's policy")
 }
 
 function parseRedriven(a: Args): GroupRestore {

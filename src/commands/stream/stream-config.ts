@@ -3,6 +3,8 @@
 import { quoting, ReplyError, replyErrors } from '../../base/errors.js'
 import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../base/policy-options.js'
 import { streamErrors } from '../../base/stream-errors.js'
+import type { Scalars } from '../../types/stream/policy/policy-codec.js'
+import { inherit, ownSettings } from '../../types/stream/prefix/resolve.js'
 import { Stream } from '../../types/stream/stream-api.js'
 import type { IdempotenceLimits } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
@@ -10,6 +12,7 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { replyGroupConfig, setGroupConfig } from './group-config.js'
 import { DEAD_LETTER_KEY, parseGroupConfig } from './group-options.js'
+import { profileOf } from './prefix/adoption.js'
 import { attempt, granted, streamAt } from './stream-arguments.js'
 import { idempotenceDefaults, streamNeeded, takeIdempotenceLimit } from './stream-idempotence.js'
 import {
@@ -27,12 +30,12 @@ const OPTIONS = Object.values(STREAM_OPTIONS).map(({ keyword }) => keyword)
 /** Undefined: not set. */
 type Value = number | string | undefined
 
-interface StreamConfig {
+export interface StreamConfig {
   readonly idempotence: Partial<IdempotenceLimits>
   readonly changes: Map<string, Value>
 }
 
-function parseStreamConfig(a: Args): StreamConfig {
+export function parseStreamConfig(a: Args): StreamConfig {
   if (a.remaining === 0) throw new ReplyError(streamErrors.windowParameterMissing)
   const config: StreamConfig = { idempotence: {}, changes: new Map() }
   while (a.remaining > 0) {
@@ -57,7 +60,7 @@ function takeValue(a: Args, option: string): Value {
   if (a.remaining === 0) throw new ReplyError(`ERR ${option} needs a value, or NONE`)
   if (a.take('NONE')) return undefined
   if (option === 'DROP') {
-    if (a.take('ACKED')) return undefined
+    if (a.take('ACKED')) return 'acked'
     if (a.take('ANY')) return 'any'
     throw new ReplyError('ERR DROP must be ACKED, ANY or NONE')
   }
@@ -83,17 +86,24 @@ function setStreamConfig(ctx: CommandContext, key: string, stream: Stream, confi
   ctx.reply.ok()
 }
 
-function setPolicy(ctx: CommandContext, key: string, stream: Stream, changes: StreamConfig['changes']): void {
-  const settings = { ...stream.policy?.settings }
-  const effect: (string | number)[] = ['XCFGSET', key]
+export function withChanges(present: Scalars, changes: StreamConfig['changes']): Scalars {
+  const settings = { ...present }
   for (const [option, value] of changes) {
     if (value === undefined) delete settings[option.toLowerCase()]
     else settings[option.toLowerCase()] = value
-    effect.push(option, value ?? 'NONE')
   }
-  if (stream.policy === undefined && Object.keys(settings).length === 0) return
-  ensureStreamPolicy(ctx, key, stream).configure(settings)
-  ctx.effect(effect)
+  return settings
+}
+
+function setPolicy(ctx: CommandContext, key: string, stream: Stream, changes: StreamConfig['changes']): void {
+  const own = withChanges(ownSettings(stream.policy?.settings), changes)
+  if (stream.policy === undefined && Object.keys(own).length === 0) return
+  ensureStreamPolicy(ctx, key, stream).configure(inherit(own, profileOf(ctx, stream)?.settings))
+  ctx.effect(
+    'XCFGSET',
+    key,
+    [...changes].flatMap(([option, value]) => [option, value ?? 'NONE']),
+  )
   ctx.touched(key)
   ctx.notify('t', 'xcfgset', key)
 }

@@ -16,7 +16,7 @@ import {
   attempt,
   granted,
   idAt,
-  pagedGroup,
+  policyGroup,
   putStream,
   rangeIdAt,
   streamToWrite,
@@ -144,7 +144,8 @@ const setId = defineCommand<GroupOptions>({
     if (options.id === DOLLAR) ctx.effect('XGROUP', 'SETID', key, options.group, formatId(id), ...read)
     else ctx.changed()
     ctx.notify('t', 'xgroup-setid', key)
-    if (group.delivery?.reindexFrom !== undefined) startReindexing(ctx, { key, ...pagedGroup(ctx, key, options.group) })
+    if (group.delivery?.reindexFrom !== undefined)
+      startReindexing(ctx, { key, ...policyGroup(ctx, key, options.group) })
   },
 })
 

@@ -13,7 +13,7 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { nackWithPolicy } from './delivery/failures.js'
 import { takePolicyNumber } from './group-options.js'
-import { attempt, granted, groupOf, groupToWrite, pagedGroup, withRoom } from './stream-arguments.js'
+import { attempt, granted, groupOf, groupToWrite, policyGroup, withRoom } from './stream-arguments.js'
 import { EFFECT_FRAMING_BYTES } from './stream-policy.js'
 import { openGroup } from './stream-preload.js'
 import type { FoundGroup } from './stream-arguments.js'
@@ -119,7 +119,7 @@ function runNack(ctx: CommandContext, options: NackOptions): void {
     // A dead letter shows the true count.
     const counted: Nack = fatal ? { ...nack, mode: 'fail' } : nack
     const request = { ...nack, fatal, deliveriesAfter: (before?: Count) => deliveriesAfter(counted, before) }
-    return ctx.reply.integer(nackWithPolicy(ctx, { key, ...pagedGroup(ctx, key, options.group) }, request))
+    return ctx.reply.integer(nackWithPolicy(ctx, { key, ...policyGroup(ctx, key, options.group) }, request))
   }
   if (owner !== undefined) {
     ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length + group.name.length + nack.ids.length * ID_ARGUMENT_BYTES)

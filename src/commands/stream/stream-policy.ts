@@ -51,7 +51,9 @@ export function backlogRoom(stream: StreamValue, wanted: number): number {
   const { policy } = stream
   const limit = policy?.limits.maxbacklog
   if (policy === undefined || limit === undefined || stream.groupCount === 0) return wanted
-  if (policy.backlogHeadroom < wanted) policy.backlogHeadroom = Math.max(limit - slowestGroup(stream).backlog, 0)
+  // Only a stream in pages keeps it current.
+  const isKnown = stream.object !== undefined && policy.backlogHeadroom >= wanted
+  if (!isKnown) policy.backlogHeadroom = Math.max(limit - slowestGroup(stream).backlog, 0)
   return Math.min(policy.backlogHeadroom, wanted)
 }
 

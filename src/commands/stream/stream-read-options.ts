@@ -115,7 +115,7 @@ export function budgetOf({ countMax, sizeMax }: ReadOptions): ReadBudget | undef
   return new ReadBudget(countMax ?? COUNT_ALL, sizeMax ?? Infinity)
 }
 
-function takeTimeoutMs(a: Args): number {
+export function takeTimeoutMs(a: Args): number {
   const timeoutMs = a.integer(streamErrors.timeoutNotAnInteger)
   if (timeoutMs < 0) throw new ReplyError(streamErrors.timeoutNegative)
   return timeoutMs

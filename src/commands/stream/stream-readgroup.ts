@@ -7,15 +7,7 @@ import { equalIds, ID_MAX, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
-import { Stream } from '../../types/stream/stream-api.js'
-import type {
-  Consumer,
-  GroupConsumer,
-  StreamGroup,
-  Pending,
-  StreamValue,
-  WireSlice,
-} from '../../types/stream/stream-api.js'
+import type { GroupConsumer, StreamGroup, Pending, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import { mayBeCold, preloadAcks } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext, Wait } from '../table/context.js'
@@ -133,7 +125,7 @@ function take(
     outcome.journal(ctx.nowMs, false)
     reply = history
   } else if (hasDelivery(target) && needsPlan(target.group, options, ctx.nowMs)) {
-    reply = readWithPolicy(ctx, options, target, consumer as Consumer, budget)
+    reply = readWithPolicy(ctx, options, target, consumer, budget)
   } else if (options.claimIdleMs !== undefined) {
     const deliveries = claimAndDeliver(ctx, options, target, consumer, budget)
     if (deliveries.count > 0) {
@@ -353,7 +345,7 @@ class ReadGroupWait implements Wait {
     let ms = Infinity
     for (const key of this.keys) {
       const stream = streamIfAny(ctx, key)
-      ms = Math.min(ms, nextLookMs(ctx, stream instanceof Stream ? stream.group(group) : undefined, this.options))
+      ms = Math.min(ms, nextLookMs(ctx, stream?.group(group), this.options))
       if (claimIdleMs === undefined) continue
       // An idle entry that a limit holds back stays due, and is not worth frequent looks.
       const delivery = stream?.group(group)?.delivery

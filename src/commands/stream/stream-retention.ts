@@ -7,7 +7,7 @@ import type { RetentionStep } from '../../types/stream/policy/retention.js'
 import { RETENTION_DELAY_MS } from '../../types/stream/policy/stream-policy.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { preloadDeletion } from '../../types/stream/preload.js'
-import type { ConsumerGroup, Stream } from '../../types/stream/stream-api.js'
+import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { addToCounter, EFFECT_FRAMING_BYTES } from './stream-policy.js'
 
@@ -17,7 +17,7 @@ const GROUPS_PER_PAUSE_MS = 10
 const ID_ARGUMENT_BYTES = STREAM_ID_TEXT_BYTES_MAX + '$41\r\n\r\n'.length
 
 /** Runs one step. Returns when to run again, in Unix ms. */
-export function runRetention(ctx: CommandContext, key: string, stream: Stream, policy: StreamPolicy): number {
+export function runRetention(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {
   const { nowMs } = ctx
   if (!hasRetention(policy.limits) || stream.length === 0) return Infinity
   if (nowMs < policy.retentionPausedUntilMs) return policy.retentionPausedUntilMs
@@ -38,13 +38,13 @@ export function runRetention(ctx: CommandContext, key: string, stream: Stream, p
 }
 
 /** A redriven entry has its own copy, and one in flight holds its ORDERBY value until its delivery ends. */
-function staysPending({ delivery }: ConsumerGroup, id: StreamId): boolean {
+function staysPending({ delivery }: StreamGroup, id: StreamId): boolean {
   if (delivery === undefined) return false
   const { scheduler } = delivery
   return scheduler.payloadOf(id) !== undefined || (scheduler.isOrdered(id) && scheduler.holdOf(id) === undefined)
 }
 
-function apply(ctx: CommandContext, key: string, stream: Stream, policy: StreamPolicy, step: RetentionStep): void {
+function apply(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy, step: RetentionStep): void {
   const { prefix, holes, unfinished } = step
   const pending = step.pending
     .map(({ group, ids }) => ({ group, ids: ids.filter(id => !staysPending(group, id)) }))

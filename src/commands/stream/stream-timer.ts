@@ -5,6 +5,7 @@ import type { Stream } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { wakeIndexedGroups } from './delivery/indexing.js'
 import { runGroupTimer } from './group-timer.js'
+import { runPackedTimer } from './prefix/packed-timer.js'
 import { runRetention } from './stream-retention.js'
 import { addDueEntries } from './stream-schedule.js'
 import { forgetReceipts } from './stream-schedule-receipts.js'
@@ -24,7 +25,9 @@ export function runTimer(ctx: CommandContext, key: string, timer: Timer): number
   }
   const entry = ctx.db.peek(key)
   if (entry?.objectId !== timer.streamId) return undefined
+  if (timer.streamId === 0) return runPackedTimer(ctx, entry, timer)
   const stream = entry.value as Stream
+  if (stream.isMember) ctx.noteMember(key)
   if (timer.groupId !== 0) {
     const group = stream.group(timer.groupName)
     if (group?.object.id !== timer.groupId || group.policy === undefined) return undefined

@@ -144,7 +144,7 @@ function append(ctx: CommandContext, options: AddOptions, present: StreamValue |
   const { request } = ctx
   const from = request.headerOf(idIndex + 1)
   if (request.to - from > ENTRY_BYTES_MAX) throw new ReplyError(streamErrors.tooLarge)
-  if (present?.policy !== undefined) checkBacklog(ctx, present)
+  if (present?.limits?.maxbacklog !== undefined) checkBacklog(ctx, present)
   const stream = present ?? putStream(ctx, options.key, roomFor(request, options))
   stream.append(id, (request.argc - idIndex - 1) / 2, request.buffer, from, request.to, nodeLimits(ctx))
   return stream
@@ -166,12 +166,12 @@ function runAdd(ctx: CommandContext, options: AddOptions): void {
   const stream = withRoom(ctx, key, streamToWrite(ctx, key), roomFor(ctx.request, options))
   if (stream === undefined && !options.makeStream) return ctx.reply.nullBulk()
   const id = newId(options, stream, ctx.nowMs)
-  const { policy } = append(ctx, options, stream, id)
+  append(ctx, options, stream, id)
   ctx.reply.streamId(id)
   journalAdd(ctx, options, id)
   ctx.touched(key)
   ctx.notify('t', 'xadd', key)
-  if (policy?.hasIndexedGroups === true) indexAdded(ctx, key, stream!)
+  if (stream?.object !== undefined && stream.policy?.hasIndexedGroups === true) indexAdded(ctx, key, stream)
 }
 
 function runAddWith(ctx: CommandContext, options: AddOptions): void {
@@ -200,7 +200,7 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
     ctx.notify('t', 'xtrim', key)
     held?.releaseTrimmed()
   }
-  if (stream.policy?.hasIndexedGroups === true) indexAdded(ctx, key, stream)
+  if (stream.object !== undefined && stream.policy?.hasIndexedGroups === true) indexAdded(ctx, key, stream)
 }
 
 function journalTrimmedAdd(ctx: CommandContext, options: AddOptions, id: StreamId, trimmed: TrimOutcome): void {

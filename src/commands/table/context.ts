@@ -47,6 +47,16 @@ export interface CommandContext {
   /** Journals the request now, if changed() called for that, so that further effects can follow it. */
   journalRequest?(): void
 
+  /**
+   * Journals a change that the command did not ask for, in the selected or the given database. It leaves the request to
+   * be journaled, and stays if the command fails.
+   */
+  sideEffect(database: number, args: readonly EffectArgument[]): void
+  /** As reserveEffects(), for a side effect; false when there is no room. */
+  reserveSideEffect(bytes: number): boolean
+  /** The command may change this stream, which is under a prefix: its place in the ready set is settled afterwards. */
+  noteMember(key: string): void
+
   /** The key's value changed, appeared or went: wakes WATCH and the blocked. `db` defaults to the selected one. */
   touched(key: string, db?: Database): void
   /**
@@ -55,7 +65,7 @@ export interface CommandContext {
    */
   touchedAll(db: Database): void
   /** The value is what it was, but somebody who waits for `key` may find what it waits for: wakes the blocked only. */
-  wake(key: string): void
+  wake(key: string, db?: Database): void
   /** The commands that are blocked on a key of the selected database. */
   waitsOn?(key: string): Iterable<Wait>
   /** Databases were emptied, or would have been: clients that cache keys forget them all. */

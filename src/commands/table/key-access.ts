@@ -32,10 +32,13 @@ export interface KeyAccess {
    * neither. */
   readonly reads: boolean
   readonly writes: boolean
+  /** The argument stands for all keys that begin with it. */
+  readonly isPrefix?: boolean
 }
 
 /** What the request does to its keys; nothing when its arguments fit no specification, as it will be refused. */
-export function keyAccesses(spec: Pick<CommandSpec, 'keys'>, request: Request): KeyAccess[] {
+export function keyAccesses(spec: Pick<CommandSpec, 'keys' | 'prefix'>, request: Request): KeyAccess[] {
+  if (spec.prefix !== undefined) return [{ at: 1, reads: true, writes: spec.prefix === 'RW', isPrefix: true }]
   return keyPlaces(spec, request).map(({ at, key }) => {
     const flags = flagsIn(key, request)
     return {

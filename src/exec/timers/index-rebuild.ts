@@ -2,7 +2,8 @@
 
 import { unlessDamaged } from '../../base/errors.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
-import type { Stream } from '../../types/stream/stream-api.js'
+import { reindexTimer } from '../../types/stream/prefix/counting.js'
+import type { Stream, StreamValue } from '../../types/stream/stream-api.js'
 
 const KEYS_PER_STEP = 16
 
@@ -20,8 +21,11 @@ export function* rebuildTimerIndex(
       const db = databaseOf(slot)
       if (db === undefined) break
       const found = db.look(cursor, KEYS_PER_STEP)
-      for (const { name } of found.entries.filter(key => key.type === 'stream' && !key.isPacked)) {
-        unlessDamaged(() => db.indexStream(name, db.held(name)!.value as Stream), undefined)
+      for (const { name, isPacked } of found.entries.filter(key => key.type === 'stream')) {
+        unlessDamaged(() => {
+          if (!isPacked) db.indexStream(name, db.held(name)!.value as Stream)
+          else if (db.prefixes?.covers(name) === true) reindexTimer(db, name, db.held(name)!.value as StreamValue)
+        }, undefined)
       }
       cursor = found.cursor
       yield

@@ -4,6 +4,7 @@
 import { isAllocationFailure } from '../../base/allocation.js'
 import type { Clock } from '../../base/clock.js'
 import { CorruptionError, ReplyError } from '../../base/errors.js'
+import { adoptSome, mayAdopt } from '../../commands/stream/prefix/adoption.js'
 import { runTimer } from '../../commands/stream/stream-timer.js'
 import type { PolicyTimers } from '../../commands/table/server.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
@@ -29,6 +30,7 @@ const RETRY_MS = 1000
 const BATCH = 32
 /** Timers that fell due within this time do not queue behind a backlog of older ones. */
 const RECENT_MS = 250
+const ADOPTED_PER_STEP = 32
 const COLD_RUNS_MAX = 64
 const CACHED_SLOTS_MAX = 4096
 
@@ -161,10 +163,10 @@ export class TimerDriver implements PolicyTimers {
   readonly #slice = (): void => {
     this.#observe()
     const { clock } = this.#host
-    const { timers } = this.#follow()
+    const keyspace = this.#follow()
     this.#timeout = this.#immediate = undefined
     this.#wakeMs = -Infinity
-    let nextMs = timers.incomplete ? 0 : timers.soonestMs
+    let nextMs = this.#hasScan(keyspace) ? 0 : keyspace.timers.soonestMs
     if (this.manual || !this.mayRun) {
       this.#forgetRuns()
       nextMs = Infinity
@@ -199,9 +201,32 @@ export class TimerDriver implements PolicyTimers {
         continue
       }
       const nextMs = this.#refill(keyspace)
-      if (this.#ready.length === 0 && !keyspace.timers.incomplete) return nextMs
+      if (this.#ready.length === 0 && !this.#hasScan(keyspace)) return nextMs
     } while (!runner.dead && clock.monotonicUs() < untilUs)
     return 0
+  }
+
+  /** Whether a pass over the keys has work. */
+  #hasScan(keyspace: Keyspace): boolean {
+    return keyspace.timers.incomplete || this.#adopting(keyspace) !== undefined
+  }
+
+  #adopting(keyspace: Keyspace): Database | undefined {
+    for (const [index, space] of keyspace.prefixes.spaces) {
+      if (keyspace.hasDatabase(index) && mayAdopt(this.#host.executor.server, space)) return keyspace.database(index)
+    }
+    return undefined
+  }
+
+  #adoptSome(keyspace: Keyspace, db: Database): void {
+    const { context, failures } = this.#host.executor.runner
+    this.#bind(keyspace, db)
+    try {
+      adoptSome(context, ADOPTED_PER_STEP)
+    } catch (error) {
+      context.abandonRecord()
+      failures.stop(error, 'the adoption of streams')
+    }
   }
 
   /** Queues a batch of due timers. Returns when the one after them is due. */
@@ -209,6 +234,8 @@ export class TimerDriver implements PolicyTimers {
     const { runner } = this.#host.executor
     this.#host.enforceBudget()
     if (keyspace.timers.incomplete) runner.background(() => this.#rebuildSome(keyspace))
+    const adopting = this.#adopting(keyspace)
+    if (adopting !== undefined) runner.background(() => this.#adoptSome(keyspace, adopting))
     const { nowMs } = runner.clock
     const busy = this.#busy.take(nowMs, BATCH / 2)
     this.#ready = []
@@ -270,6 +297,7 @@ export class TimerDriver implements PolicyTimers {
     } finally {
       misses.disarm()
     }
+    if (found !== undefined) context.settlePrefixes()
     this.#endCold(name)
   }
 
@@ -305,8 +333,8 @@ export class TimerDriver implements PolicyTimers {
     this.#cold.delete(name)
   }
 
-  #locate(keyspace: Keyspace, { streamId }: Timer): { db: Database; key: string } | undefined {
-    const location = keyspace.timers.locationOf(streamId)
+  #locate(keyspace: Keyspace, timer: Timer): { db: Database; key: string } | undefined {
+    const location = keyspace.timers.locationOf(timer)
     const db = location && this.#databaseOf(keyspace, location.slot)
     return location && db && { db, key: location.key }
   }

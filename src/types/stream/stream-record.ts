@@ -13,6 +13,8 @@ import type { HeadRow } from './head-row.js'
 import { Idempotence } from './idempotence.js'
 import { LastId } from './last-id.js'
 import { StreamPolicy } from './policy/stream-policy.js'
+import type { StreamSettings } from './policy/stream-policy.js'
+import type { Membership } from './prefix/membership.js'
 import { encodeHead } from './stream-head.js'
 import type { StreamHead } from './stream-head.js'
 import { MacroNodes } from './trim/macro-nodes.js'
@@ -95,6 +97,26 @@ export abstract class StreamRecord extends Row implements HeadRow {
   /** A stream that already has a key also needs Database.indexStream(). */
   createPolicy(): StreamPolicy {
     return (this.policy = new StreamPolicy(this))
+  }
+
+  get limits(): StreamSettings | undefined {
+    return this.policy?.limits
+  }
+
+  get isMember(): boolean {
+    return this.policy?.membership !== undefined
+  }
+
+  get membership(): Membership | undefined {
+    return this.policy?.membership
+  }
+
+  setMembership(membership: Membership): void {
+    this.policy!.setMembership(membership)
+  }
+
+  get isQuiet(): boolean {
+    return false
   }
 
   get length(): number {

@@ -1,5 +1,5 @@
-// What commands can do with a stream, whether it is packed or in pages. Policies, idempotence and long reads exist only
-// in pages: see Stream.
+// What commands can do with a stream, whether it is packed or in pages. Settings of its own, indexed groups,
+// idempotence and long reads exist only in pages: see Stream.
 
 import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
@@ -13,7 +13,9 @@ import type { PelState } from './pel/pel.js'
 import type { Look, LookQuery } from './pel/pel-look.js'
 import type { Claimable, Located, Pending } from './pel/pending.js'
 import type { PolicyRecord } from './policy/policy-record.js'
-import type { StreamPolicy } from './policy/stream-policy.js'
+import type { StreamPolicy, StreamSettings } from './policy/stream-policy.js'
+import type { Membership } from './prefix/membership.js'
+import type { ReadStream } from './scheduler/backlog.js'
 import type { StreamCapacity } from './stream-capacity.js'
 import type { MacroNode, NodeLimits } from './trim/node-rules.js'
 import type { Trim } from './trim/trim.js'
@@ -21,6 +23,14 @@ import type { Trim } from './trim/trim.js'
 export interface StreamValue extends KeyValue, StreamCounters {
   readonly rows: Rows
   readonly policy: StreamPolicy | undefined
+  /** The settings of its policy; cheaper than asking for that. */
+  readonly limits: StreamSettings | undefined
+  /** Whether it has a membership; cheaper than asking for that. */
+  readonly isMember: boolean
+  /** Its place under prefixes. */
+  readonly membership: Membership | undefined
+  /** True only if no group holds an entry, keeps a route or has work for its timer. */
+  readonly isQuiet: boolean
   /** Whether anything was ever set or noted about idempotence. */
   readonly usesIdempotence: boolean
   readonly entryBytes: number
@@ -42,12 +52,19 @@ export interface StreamValue extends KeyValue, StreamCounters {
   /** XSETID, checked by the caller. */
   setId(lastId: StreamId, entriesAdded: Count | undefined, maxDeletedId: StreamId | undefined): void
 
+  /** In pages it needs a policy record. */
+  setMembership(membership: Membership): void
+
   has(id: StreamId): boolean
   get(id: StreamId): WireSlice | undefined
   first(): WireSlice | undefined
   last(): WireSlice | undefined
   /** Number of entries below `id`. */
   rank(id: StreamId): number
+  /** `rank` must be below the length. */
+  idAtRank(rank: number): StreamId
+  /** The fewest entries from the front that have `bytes` together. */
+  countCovering(bytes: number): number
   /** Number of entries in [start, end]. */
   countRange(start: StreamId, end: StreamId): number
   /** Number of entries above `id`. */
@@ -83,6 +100,7 @@ export interface StreamGroup {
   /** latin1. */
   readonly name: string
   readonly rows: Rows
+  readonly stream: ReadStream
   readonly policy: PolicyRecord | undefined
   /** Undefined for a group that never had a policy. */
   readonly delivery: GroupDelivery | undefined
@@ -120,6 +138,10 @@ export interface StreamGroup {
   consumer(name: string): GroupConsumer | undefined
   /** Names ascending by bytes. */
   consumers(): readonly GroupConsumer[]
+  /** For a scan that spans commands. */
+  consumerNumbers(): Float64Array
+  /** Loads nothing, so the consumer may have been deleted. */
+  peekConsumer(number: number): Pick<GroupConsumer, 'name' | 'seenMs'> | undefined
   /** As StreamValue.inspectGroups(). */
   inspectConsumers(visit: (consumer: GroupConsumer) => void): void
   /** The consumer, and whether it is new: then it was seen at `nowMs` and never active. */
@@ -177,6 +199,8 @@ export interface StreamGroup {
   settlePending(): void
   /** Takes the entry, pending or not, from whoever owns it, and puts it behind all that were released before. */
   release(id: StreamId, deliveries: Count): void
+  /** As release(), for an entry that its policy holds: searches by time pass over it. */
+  hold(id: StreamId, deliveries: Count): void
 }
 
 export interface GroupConsumer {

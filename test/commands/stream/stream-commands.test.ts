@@ -34,7 +34,10 @@ function comparable(info: Info): unknown {
 
 /** Later than the reference. */
 const NEWER = new Set(['xackdel', 'xcfgset', 'xdelex', 'xidmprecord', 'xnack'])
-const OWN = new Set('xcfgget xcfgrestore xextend xredrive xschedule xscheduled xtenants xunschedule'.split(' '))
+const OWN = new Set(
+  `xcfgget xcfgrestore xextend xprefixdel xprefixget xprefixlist xprefixset xreadprefix xredrive xschedule xscheduled
+  xtenants xunschedule`.split(/\s+/),
+)
 
 t.test('COMMAND INFO of each row is that of redis-server', { skip: findRedisServer() === undefined }, async t => {
   const redis = await startRedisServer()

@@ -8,7 +8,7 @@ import type { CommandContext } from '../../table/context.js'
 import { failExhausted, wakeLimitedReaders } from './failures.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
-import type { AnyKeyedGroup, KeyedGroup } from './policy-outcome.js'
+import type { KeyedGroup } from './policy-outcome.js'
 
 export class ClaimRules {
   readonly #exhausted: Pending[] = []
@@ -25,12 +25,7 @@ export class ClaimRules {
     private readonly justId: boolean,
   ) {}
 
-  static of(
-    ctx: CommandContext,
-    target: AnyKeyedGroup,
-    consumer: GroupConsumer,
-    justId: boolean,
-  ): ClaimRules | undefined {
+  static of(ctx: CommandContext, target: KeyedGroup, consumer: GroupConsumer, justId: boolean): ClaimRules | undefined {
     return hasDelivery(target) ? new ClaimRules(ctx, target, target.group.delivery!, consumer, justId) : undefined
   }
 

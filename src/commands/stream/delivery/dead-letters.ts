@@ -11,6 +11,7 @@ import { encodeWords, fieldOf, wordsOf } from '../../../types/stream/delivery/en
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
+import { keepLettersFrom } from '../prefix/letter-targets.js'
 import { nodeLimits, pagedStream } from '../stream-arguments.js'
 import { backlogRefusal } from '../stream-policy.js'
 import { letterRefusal } from './disk-limits.js'
@@ -98,6 +99,7 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   ctx.effect('XADD', key, formatId(id), words)
   ctx.touched(key)
   ctx.notify('t', 'xadd', key)
+  keepLettersFrom(ctx, target, key)
 }
 
 /** The worker's default job ID. */

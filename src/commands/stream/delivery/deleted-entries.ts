@@ -5,8 +5,7 @@ import { ReplyError, unlessDamaged } from '../../../base/errors.js'
 import { compareIds, formatId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { TRIMMED_FROM } from '../../../types/stream/delivery/group-delivery.js'
-import { Stream } from '../../../types/stream/stream-api.js'
-import type { ConsumerGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
@@ -19,15 +18,15 @@ export class HeldEntries {
   private constructor(
     private readonly ctx: CommandContext,
     private readonly key: string,
-    private readonly stream: Stream,
-    private readonly groups: readonly ConsumerGroup[],
+    private readonly stream: StreamValue,
+    private readonly groups: readonly StreamGroup[],
   ) {
     this.#firstId = stream.firstId
   }
 
   /** Before a command deletes entries. Undefined when no group holds or indexes any. @throws PageMiss */
   static of(ctx: CommandContext, key: string, stream: StreamValue | undefined): HeldEntries | undefined {
-    if (!(stream instanceof Stream) || stream.policy === undefined || ctx.replaying) return undefined
+    if (stream === undefined || stream.isQuiet || stream.policy === undefined || ctx.replaying) return undefined
     // A corrupt group must not keep anybody from deleting.
     return unlessDamaged(() => {
       const groups = schedulingGroups(stream)
@@ -71,10 +70,10 @@ export class HeldEntries {
 }
 
 /** The groups that hold entries or are indexed. The stream must have a policy. @throws PageMiss */
-export function schedulingGroups(stream: Stream): ConsumerGroup[] {
+export function schedulingGroups(stream: StreamValue): StreamGroup[] {
   const policy = stream.policy!
   policy.holdingGroups ??= new Set(stream.groups().flatMap(group => (group.policy === undefined ? [] : group.name)))
-  const groups: ConsumerGroup[] = []
+  const groups: StreamGroup[] = []
   for (const name of policy.holdingGroups) {
     const group = stream.group(name)
     if (group?.delivery !== undefined && (group.delivery.scheduler.heldCount > 0 || group.delivery.isIndexed))

@@ -4,6 +4,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { COUNT_MAX } from '../../../types/stream/count.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
 import { backoffMs } from '../../../types/stream/delivery/group-policy.js'
+import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Count, Pending, StreamGroup } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { deadLetter } from './dead-letters.js'
@@ -96,6 +97,8 @@ export function failExhausted(ctx: CommandContext, target: KeyedGroup, rows: rea
 
 /** After entries have left the PEL: readers may be waiting for room, an ORDERBY value or a redriven entry's ID. */
 export function wakeLimitedReaders(ctx: CommandContext, key: string, group: StreamGroup): void {
+  // Cheaper than opening the policy of a packed group.
+  if (group.stream instanceof PackedStream && group.stream.isMember) return ctx.wake(key)
   const { delivery } = group
   if (delivery === undefined) return
   const { policy, record } = delivery

@@ -11,12 +11,18 @@ import { HAS_INDEXED_GROUPS } from '../../../types/stream/policy/stream-policy.j
 import { UNROUTED_FROM } from '../../../types/stream/scheduler/backlog.js'
 import { decodeHold, Queue } from '../../../types/stream/scheduler/hold.js'
 import type { Route } from '../../../types/stream/scheduler/route.js'
-import type { ConsumerGroup, Count, Stream } from '../../../types/stream/stream-api.js'
+import type { ConsumerGroup, Count, Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { ensureGroupPolicy } from '../stream-policy.js'
 
 export interface KeyedGroup {
   readonly key: string
+  readonly stream: StreamValue
+  readonly group: StreamGroup
+}
+
+/** Of an indexed group. */
+export interface PagedGroup extends KeyedGroup {
   readonly stream: Stream
   readonly group: ConsumerGroup
 }
@@ -44,18 +50,25 @@ export interface RoutedEntry {
   readonly route: Route
 }
 
+const PACKED_KINDS: ReadonlySet<string> = new Set(['hold', 'lane', 'ack', 'count', 'value', 'charge'])
+
+/** Whether a packed stream can take it. */
+export function fitsPacked([kind]: Change): boolean {
+  return PACKED_KINDS.has(kind)
+}
+
 const NO_ROUTE = (): Route => ''
 
 export function applyChange(ctx: CommandContext, target: KeyedGroup, change: Change): void {
   const { key, stream, group } = target
-  if (group.policy === undefined) ensureGroupPolicy(ctx, key, stream, group)
+  if (group.policy === undefined) ensureGroupPolicy(ctx, key, stream as Stream, group as ConsumerGroup)
   const delivery = group.delivery!
   applyTo(delivery, group, change, ctx.nowMs)
   delivery.scheduler.tenants.flush()
   if (!stream.policy!.hasIndexedGroups && delivery.isIndexed) stream.policy!.setValue(HAS_INDEXED_GROUPS, '1')
 }
 
-function applyTo(delivery: GroupDelivery, group: ConsumerGroup, change: Change, nowMs: number): void {
+function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, nowMs: number): void {
   const { scheduler, record } = delivery
   switch (change[0]) {
     case 'policy':
@@ -104,7 +117,7 @@ function applyTo(delivery: GroupDelivery, group: ConsumerGroup, change: Change, 
       for (const tenant of change[1]) scheduler.tenants.charge(tenant, 0, nowMs)
       return
     case 'pass':
-      return group.passTo(getId(change[1], 0), change[2] ?? undefined)
+      return (group as ConsumerGroup).passTo(getId(change[1], 0), change[2] ?? undefined)
     default:
       throw new ReplyError(replyErrors.syntax)
   }

@@ -1,7 +1,7 @@
 // CONSUMERTTL: scans a group's consumers in bounded steps, and removes the idle ones.
 
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
-import type { Consumer } from '../../../types/stream/stream-api.js'
+import type { GroupConsumer } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { failuresThatFit, SPACE_POLL_MS } from './disk-limits.js'
 import { fail, failureOf } from './failures.js'
@@ -23,7 +23,8 @@ export function expireConsumers(ctx: CommandContext, target: KeyedGroup): number
     delivery.consumerScan = undefined
     return Infinity
   }
-  for (const { reader } of ctx.waitsOn?.(key) ?? []) {
+  const waitKeys = [key, ...(ctx.db.prefixes?.queuesOf(key).map(queue => queue.waitKey) ?? [])]
+  for (const { reader } of waitKeys.flatMap(waitKey => [...(ctx.waitsOn?.(waitKey) ?? [])])) {
     if (reader?.group === group.name) group.consumer(reader.consumer)?.setSeen(nowMs)
   }
   // Empty polls are not journaled, and nobody can poll a replica or a server that is down.
@@ -60,7 +61,7 @@ export function expireConsumers(ctx: CommandContext, target: KeyedGroup): number
 }
 
 /** Returns how many entries it took from the consumer. */
-function releaseBatch(ctx: CommandContext, target: KeyedGroup, consumer: Consumer): number {
+function releaseBatch(ctx: CommandContext, target: KeyedGroup, consumer: GroupConsumer): number {
   if (consumer.pendingCount === 0) return 0
   const { group } = target
   const owned = batchOf(target, group.pendingRange(ID_MIN, ID_MAX, consumer))

@@ -10,11 +10,11 @@ import { needsIndex } from '../../../types/stream/delivery/group-policy.js'
 import { mayBeCold, preloadEntries, readBacklog } from '../../../types/stream/preload.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../../../types/stream/scheduler/backlog.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
-import type { ConsumerGroup, Stream, StreamValue } from '../../../types/stream/stream-api.js'
+import type { ConsumerGroup, Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { schedulingGroups } from './deleted-entries.js'
 import { lookAheadMax, SPACE_POLL_MS } from './disk-limits.js'
-import type { KeyedGroup, RoutedEntry } from './group-changes.js'
+import type { KeyedGroup, PagedGroup, RoutedEntry } from './group-changes.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { BATCH_BYTES } from './timer-batch.js'
@@ -45,7 +45,7 @@ export function advanceIndex(ctx: CommandContext, target: KeyedGroup, max: numbe
 }
 
 /** When advanceIndex() has work, in Unix ms. */
-export function nextAdvanceMs(ctx: CommandContext, group: ConsumerGroup): number {
+export function nextAdvanceMs(ctx: CommandContext, group: StreamGroup): number {
   const delivery = group.delivery!
   if (!delivery.isIndexed) return Infinity
   const { scheduler, record } = delivery
@@ -88,7 +88,8 @@ function indexRoom(ctx: CommandContext, { scheduler: { backlog } }: GroupDeliver
 }
 
 /** A group whose policy no longer needs an index only empties it, unless that may take entries behind a busy lane. */
-function hasTail({ stream, delivery }: ConsumerGroup): boolean {
+function hasTail(group: StreamGroup): boolean {
+  const { stream, delivery } = group as ConsumerGroup
   const { policy, scheduler } = delivery!
   const start = needsIndex(policy) || policy.orderBy !== undefined ? nextId(scheduler.backlog.reach) : undefined
   if (start === undefined || compareIds(start, stream.lastId) > 0) return false
@@ -98,7 +99,7 @@ function hasTail({ stream, delivery }: ConsumerGroup): boolean {
 
 function indexTail(outcome: PolicyOutcome, max: number): void {
   const { delivery, target } = outcome
-  const { stream, group } = target
+  const { stream, group } = target as PagedGroup
   const { router, scheduler } = delivery
   const lastPendingId = group.lastPendingId() ?? ID_MIN
   const entries: RoutedEntry[] = []

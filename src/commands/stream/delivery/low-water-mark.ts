@@ -5,7 +5,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { positionAfter } from '../../../types/stream/groups/read-progress.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../../../types/stream/scheduler/backlog.js'
 import type { Backlog } from '../../../types/stream/scheduler/backlog.js'
-import type { Stream } from '../../../types/stream/stream-api.js'
+import type { StreamValue } from '../../../types/stream/stream-api.js'
 import type { PolicyOutcome } from './policy-outcome.js'
 
 /** After entries have left the backlog. */
@@ -24,7 +24,7 @@ export function raiseLowWaterMark(outcome: PolicyOutcome): void {
   if (backlog.unroutedFrom !== undefined) outcome.setValue(UNROUTED_FROM, undefined)
 }
 
-function lowWaterMark(stream: Stream, backlog: Backlog): StreamId | undefined {
+function lowWaterMark(stream: StreamValue, backlog: Backlog): StreamId | undefined {
   const [first] = backlog.idsFrom(backlog.floor, 1)
   if (first === undefined) return backlog.indexedTo
   const rank = stream.rank(first)

@@ -15,20 +15,14 @@ import type { Count } from '../../../types/stream/stream-api.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag, keysAt } from '../../table/spec.js'
-import { pagedGroup } from '../stream-arguments.js'
-import type { FoundGroup } from '../stream-arguments.js'
-import { applyChange, encodeIds, encodeRouted } from './group-changes.js'
+import { pagedGroup, policyGroup } from '../stream-arguments.js'
+import { applyChange, encodeIds, encodeRouted, fitsPacked } from './group-changes.js'
 import type { Change, KeyedGroup, RoutedEntry } from './group-changes.js'
 
 export type { KeyedGroup }
 
-/** In either form of a stream. */
-export interface AnyKeyedGroup extends FoundGroup {
-  readonly key: string
-}
-
-/** Whether the group has or had a policy, which only one in pages can. */
-export function hasDelivery<T extends AnyKeyedGroup>(target: T): target is T & KeyedGroup {
+/** Whether the group has or had a policy. */
+export function hasDelivery(target: KeyedGroup): boolean {
   return target.group.delivery !== undefined
 }
 
@@ -231,7 +225,7 @@ export const xgroupstate = defineCommand<GroupState>({
   summary: 'Applies what a delivery policy did to a group.',
   parse: parseGroupState,
   run(ctx, { key, group, changes }) {
-    const target = { key, ...pagedGroup(ctx, key, group) }
+    const target = { key, ...(changes.every(fitsPacked) ? policyGroup : pagedGroup)(ctx, key, group) }
     for (const change of changes) applyChange(ctx, target, change)
     target.group.settlePending()
   },

@@ -7,7 +7,7 @@ import { laneOf } from '../../../types/stream/scheduler/route.js'
 import { Section } from '../../../types/stream/scheduler/scheduler.js'
 import { mayBeCold, preloadEntries, preloadLimit, preloadPending } from '../../../types/stream/preload.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { Consumer, ConsumerGroup, Stream } from '../../../types/stream/stream-api.js'
+import type { GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { catchUpWithTimer, reindexPending } from '../group-timer.js'
 import { DeliveriesReply } from '../stream-claim-read.js'
@@ -35,7 +35,7 @@ const CLEANUPS_MAX = 1000
 const INDEX_STEPS_MAX = 16
 
 /** False when the policy has no say in this read, which then takes the ordinary path. */
-export function needsPlan(group: ConsumerGroup, options: ReadOptions, nowMs: number): boolean {
+export function needsPlan(group: StreamGroup, options: ReadOptions, nowMs: number): boolean {
   const { delivery } = group
   if (delivery === undefined) return false
   const { policy, scheduler } = delivery
@@ -47,7 +47,7 @@ export function needsPlan(group: ConsumerGroup, options: ReadOptions, nowMs: num
 }
 
 /** Fetches the pages of the held entries that are due. */
-export function preloadHeld(stream: Stream, group: ConsumerGroup, options: ReadOptions, nowMs: number): void {
+export function preloadHeld(stream: StreamValue, group: StreamGroup, options: ReadOptions, nowMs: number): void {
   const { scheduler } = group.delivery!
   if (scheduler.heldCount === 0) return
   const ids: StreamId[] = []
@@ -106,14 +106,14 @@ function preloadTurns(ctx: CommandContext, { stream, group }: KeyedGroup, option
 }
 
 /** Whether a read would deliver something, or get closer to it. */
-export function canProgress(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions): boolean {
+export function canProgress(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {
   if (group.delivery!.tokensLeft(ctx.nowMs) < 1) return false
   const needsStep = group.delivery!.reindexFrom === undefined && nextAdvanceMs(ctx, group) <= ctx.nowMs
   return needsStep || !ReadPlan.probe(ctx, group, options).isEmpty
 }
 
 /** Milliseconds until a blocked reader should look again without being woken; Infinity for never. */
-export function nextLookMs(ctx: CommandContext, group: ConsumerGroup | undefined, options: ReadOptions): number {
+export function nextLookMs(ctx: CommandContext, group: StreamGroup | undefined, options: ReadOptions): number {
   const delivery = group?.delivery
   if (group === undefined || delivery === undefined || delivery.reindexFrom !== undefined) return Infinity
   const tokenMs = delivery.nextTokenMs(ctx.nowMs)
@@ -127,7 +127,7 @@ export function readWithPolicy(
   ctx: CommandContext,
   options: ReadOptions,
   target: KeyedGroup & { readonly plan?: ReadPlan },
-  consumer: Consumer,
+  consumer: GroupConsumer,
   budget: ReadBudget | undefined,
 ): StreamReply | undefined {
   // Removing an entry may unblock the next one in its lane.
@@ -145,7 +145,7 @@ function carryOut(
   ctx: CommandContext,
   options: ReadOptions,
   target: KeyedGroup,
-  consumer: Consumer,
+  consumer: GroupConsumer,
   plan: ReadPlan,
 ): void {
   const { key, group } = target

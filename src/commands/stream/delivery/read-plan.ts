@@ -5,14 +5,13 @@ import { compareIds, ID_MAX, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import { LOOK_AHEAD_DEFAULT } from '../../../types/stream/delivery/group-policy.js'
-import type { EntryRun } from '../../../types/stream/entries/entry-run.js'
 import { Allowance } from '../../../types/stream/scheduler/allowance.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
 import { laneOf } from '../../../types/stream/scheduler/route.js'
 import type { Route } from '../../../types/stream/scheduler/route.js'
 import { Section } from '../../../types/stream/scheduler/scheduler.js'
 import { inTurns, Turns } from '../../../types/stream/scheduler/turns.js'
-import type { ConsumerGroup, Pending, WireSlice } from '../../../types/stream/stream-api.js'
+import type { StreamGroup, Pending, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { DELIVERY_BYTES } from '../stream-claim-read.js'
 import type { ReadBudget } from '../stream-read-budget.js'
@@ -27,13 +26,13 @@ const BYTES_MAX = 8 << 20
 const BYPASSED_MAX = 1000
 
 /** Whether entries after the last delivered ID are pending. */
-export function hasPendingAhead(group: ConsumerGroup): boolean {
+export function hasPendingAhead(group: StreamGroup): boolean {
   const last = group.lastPendingId()
   return last !== undefined && compareIds(last, group.lastDeliveredId) > 0
 }
 
 /** Whether this read of an indexed group takes all that waits, which then need not pass through the index. */
-export function bypassesIndex(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions): boolean {
+export function bypassesIndex(ctx: CommandContext, group: StreamGroup, options: ReadOptions): boolean {
   const delivery = group.delivery!
   const { policy, scheduler } = delivery
   if (scheduler.backlog.indexedTo !== undefined || delivery.limitsTenants || policy.orderBy !== undefined) return false
@@ -45,12 +44,7 @@ export function bypassesIndex(ctx: CommandContext, group: ConsumerGroup, options
 }
 
 /** The next deliveries of an indexed group, as far as one read may take them. */
-export function nextTurns(
-  ctx: CommandContext,
-  group: ConsumerGroup,
-  options: ReadOptions,
-  allowance: Allowance,
-): Turns {
+export function nextTurns(ctx: CommandContext, group: StreamGroup, options: ReadOptions, allowance: Allowance): Turns {
   const { scheduler, policy, pendingRoom } = group.delivery!
   const { length, entryBytes } = group.stream
   const fitting = policy.maxDeliver === 1 ? 1 : Math.ceil((BYTES_MAX * (length + 1)) / (entryBytes + 1))
@@ -85,7 +79,7 @@ export class ReadPlan {
   advance = 0
   filtered = 0
 
-  readonly #group: ConsumerGroup
+  readonly #group: StreamGroup
   readonly #delivery: GroupDelivery
   readonly #options: ReadOptions
   readonly #budget: ReadBudget | undefined
@@ -95,7 +89,7 @@ export class ReadPlan {
   #entries = 0
   #bytes = 0
 
-  constructor(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions, budget?: ReadBudget) {
+  constructor(ctx: CommandContext, group: StreamGroup, options: ReadOptions, budget?: ReadBudget) {
     const { nowMs } = ctx
     const delivery = (this.#delivery = group.delivery!)
     this.#group = group
@@ -118,7 +112,7 @@ export class ReadPlan {
   }
 
   /** What a read would deliver first. */
-  static probe(ctx: CommandContext, group: ConsumerGroup, options: ReadOptions): ReadPlan {
+  static probe(ctx: CommandContext, group: StreamGroup, options: ReadOptions): ReadPlan {
     return new ReadPlan(ctx, group, { ...options, count: 1 })
   }
 
@@ -147,7 +141,7 @@ export class ReadPlan {
         this.#addHeld(id, section === Section.Retry)
         continue
       }
-      const entry = this.#group.stream.get(id)
+      const entry = this.#group.entry(id)
       if (entry === undefined) this.dropped.push(id)
       else this.#admit({ id, entry, row: undefined, isRetry: false, route: '' })
       this.#spend(entry)
@@ -219,9 +213,9 @@ export class ReadPlan {
     }
   }
 
-  *#unread(): Generator<EntryRun> {
+  *#unread(): Generator<WireSlice> {
     const { stream, lastDeliveredId } = this.#group
-    for (const run of stream.range(nextId(lastDeliveredId)!, ID_MAX, ENTRIES_MAX)) yield* (run as EntryRun).singly()
+    for (const run of stream.range(nextId(lastDeliveredId)!, ID_MAX, ENTRIES_MAX)) yield* run.singly()
   }
 
   get #isOver(): boolean {

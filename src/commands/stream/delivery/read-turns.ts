@@ -9,10 +9,10 @@ import { ID_NEW } from '../stream-read-options.js'
 import type { ReadOptions } from '../stream-read-options.js'
 import { newEntriesMax } from './disk-limits.js'
 import { hasDelivery, PolicyOutcome } from './policy-outcome.js'
-import type { AnyKeyedGroup } from './policy-outcome.js'
+import type { KeyedGroup } from './policy-outcome.js'
 import { ReadPlan } from './read-plan.js'
 
-export type ReadTarget = AnyKeyedGroup & { readonly id: StreamId }
+export type ReadTarget = KeyedGroup & { readonly id: StreamId }
 
 /** Among the groups of a read, the last attempt of the one with the lowest number is next. */
 const TURN = 'turn'

@@ -4,6 +4,7 @@ import { bulkBytesMax, putBulk } from '../../../base/bulk.js'
 import type { BulkValue } from '../../../base/bulk.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { ENTRY_HEADER_BYTES_MAX, putEntryHeader } from '../../../storage/pages/wire-entry.js'
+import { firstIdOf } from '../entries/entry-run.js'
 import type { WireSlice } from '../entries/entry-run.js'
 
 const CR = 13
@@ -86,6 +87,9 @@ export function sliceOfEntry(bytes: Buffer): WireSlice {
     from: 0,
     to: bytes.length,
     entries: 1,
+    get firstId() {
+      return firstIdOf(slice)
+    },
     bytesOf: entries => entries * bytes.length,
     head: () => slice,
     singly: () => [slice],

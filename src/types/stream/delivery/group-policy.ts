@@ -24,6 +24,9 @@ export type GroupPolicy = {
   readonly filter?: string
   /** A JSON array. */
   readonly filterValues?: string
+  /** Only from a prefix: a JSON array of tenants with their weights, and the end of PAUSE in Unix ms. */
+  readonly weights?: string
+  readonly pausedUntil?: number
 }
 
 /** Weights and a pause are state, not settings. */

@@ -1,6 +1,7 @@
 // Slices of the pages of a stream that answer reads. Used by: entries, entry-finder. Uses: pages/wire-page.
 
 import type { StreamId } from '../../../base/stream-id.js'
+import { EntryCursor } from '../../../storage/pages/wire-entry.js'
 import type { WirePage } from '../../../storage/pages/wire-page.js'
 
 /** Stored entries that lie side by side: `bytes[from, to)` is the RESP of `entries` whole entries. Immutable. */
@@ -9,6 +10,7 @@ export interface WireSlice {
   readonly from: number
   readonly to: number
   readonly entries: number
+  readonly firstId: StreamId
   /** Bytes of its first `entries` entries. */
   bytesOf(entries: number): number
   /** Its first `entries` entries. */
@@ -22,6 +24,12 @@ export function firstIdText({ bytes, from }: WireSlice): string {
   // The entry is '*2', '$<bytes>', the ID, and its fields.
   const start = bytes.indexOf('\n', bytes.indexOf('$', from)) + 1
   return bytes.latin1Slice(start, bytes.indexOf('\r', start))
+}
+
+export function firstIdOf({ bytes, from, to }: WireSlice): StreamId {
+  const cursor = new EntryCursor(bytes, from, to)
+  cursor.next()
+  return { msHi: cursor.msHi, msLo: cursor.msLo, seqHi: cursor.seqHi, seqLo: cursor.seqLo }
 }
 
 /** A slice that knows its page: entries [index, index + entries). Page and index are void once the tree changed. */

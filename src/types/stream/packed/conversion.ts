@@ -40,6 +40,10 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
   for (const node of nodesOf(source.record)) target.adoptNode(node)
   if (!isOpen(source.record)) target.closeNode()
   target.setId(source.lastId, source.entriesAdded, source.maxDeletedId)
+  if (source.policy !== undefined) {
+    target.createPolicy().copyFrom(source.policy)
+    target.setMembership(source.membership!)
+  }
   for (const group of source.groups()) {
     const copy = target.createGroup(group.name, group.lastDeliveredId, group.entriesRead)
     copy.restoreCounters(group)
@@ -49,6 +53,7 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
       if (activeMs !== undefined) consumer.setActive(activeMs)
     }
     if (group.pendingCount > 0) contents.restorePending(group.pendingRecords())
+    if (group.policy !== undefined) copy.createPolicy().copyFrom(group.policy)
   }
   return target
 }

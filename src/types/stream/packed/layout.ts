@@ -1,7 +1,7 @@
 // The record of a packed stream, and access to the fields in it. Frozen; docs/format/packed.md draws it.
 //
-// The header is followed by the entries, their index, the macro nodes, the open node's field names and the groups. The
-// entries come first because they are most of it, and a change moves what lies behind it.
+// The header is followed by the entries, their index, the macro nodes, the open node's field names, the prefix
+// section and the groups. The entries come first because they are most of it, and a change moves what lies behind it.
 
 import type { StreamId } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
@@ -18,7 +18,7 @@ export const HEADER = {
   ENTRY_BYTES: 6,
   NODES: 8,
   MASTER_BYTES: 10,
-  /** Reserved for the number of a policy that streams share; 0. */
+  /** The number of its profile; 0 if it has no prefix section. */
   SHARED_POLICY: 12,
   LAST_ID: 16,
   MAX_DELETED_ID: 32,
@@ -28,6 +28,8 @@ export const HEADER = {
 /** Of one entry. It ends so many bytes after the first one begins. */
 export const INDEX = { ID: 0, END: 16, BYTES: 18 } as const
 export const NODE = { FIRST_ID: 0, LAST_ID: 16, LIVE: 32, DELETED: 34, LISTPACK_BYTES: 38, BYTES: 42 } as const
+/** The membership is followed by the state of the policies. */
+export const SECTION = { SECTION_BYTES: 0, BUSY: 2, MEMBERSHIP: 3 } as const
 /** Then its name, its consumers by name, and its pending entries by ID, as records of a PEL page. */
 export const GROUP = {
   GROUP_BYTES: 0,
@@ -73,8 +75,22 @@ export function masterOffset(record: PackedRecord): number {
   return nodesOffset(record) + headerField(record, HEADER.NODES) * NODE.BYTES
 }
 
-export function groupsOffset(record: PackedRecord): number {
+export function hasSection({ view, at }: PackedRecord): boolean {
+  return view.getInt32(at + HEADER.SHARED_POLICY) !== 0
+}
+
+export function sectionOffset(record: PackedRecord): number {
   return masterOffset(record) + headerField(record, HEADER.MASTER_BYTES)
+}
+
+/** The record must have a prefix section. */
+export function sectionBytes(record: PackedRecord): number {
+  return record.view.getUint16(record.at + sectionOffset(record) + SECTION.SECTION_BYTES)
+}
+
+export function groupsOffset(record: PackedRecord): number {
+  const offset = sectionOffset(record)
+  return hasSection(record) ? offset + record.view.getUint16(record.at + offset + SECTION.SECTION_BYTES) : offset
 }
 
 export function readId(view: DataView, at: number): StreamId {

@@ -5,20 +5,25 @@ import { compareIds, equalIds, ID_MIN } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { EntryCursor } from '../../../storage/pages/wire-entry.js'
 import { PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
+import { MEMBERSHIP, membershipBytes } from '../prefix/membership.js'
 import { PENDING } from './group-cursor.js'
 import {
   compareWith,
   CONSUMER,
   GROUP,
   groupsOffset,
+  hasSection,
   HEADER,
   headerField,
   indexOffset,
   PACKED_STREAM_VERSION,
   readId,
+  SECTION,
+  sectionOffset,
 } from './layout.js'
 import { entryOffset, idAtRank, rankOf } from './packed-entries.js'
 import { nodesOf } from './packed-nodes.js'
+import { decodeStates } from './packed-policies.js'
 
 function expect(condition: boolean, what: string): void {
   if (!condition) throw new CorruptionError(`packed stream ${what}`)
@@ -26,7 +31,8 @@ function expect(condition: boolean, what: string): void {
 
 /** @throws CorruptionError */
 export function checkPackedStream(record: PackedRecord): void {
-  expect(record.length >= HEADER.BYTES && groupsOffset(record) <= record.length, 'is cut off')
+  expect(record.length >= HEADER.BYTES && sectionOffset(record) <= record.length, 'is cut off')
+  if (hasSection(record)) checkSection(record)
   expect(record.bytes[record.at + HEADER.VERSION] === PACKED_STREAM_VERSION, 'has an unknown version')
   checkEntries(record)
   let entries = 0
@@ -38,6 +44,17 @@ export function checkPackedStream(record: PackedRecord): void {
   let offset = groupsOffset(record)
   for (let left = headerField(record, HEADER.GROUPS); left > 0; left--) offset += checkGroup(record, offset)
   expect(offset === record.length, 'has bytes behind its groups')
+}
+
+function checkSection(record: PackedRecord): void {
+  const membership = sectionOffset(record) + SECTION.MEMBERSHIP
+  expect(membership + MEMBERSHIP.BYTES <= record.length, 'is cut off')
+  const [from, to] = [
+    membership + membershipBytes(record.bytes[record.at + membership + MEMBERSHIP.MARKS]),
+    groupsOffset(record),
+  ]
+  expect(from <= to && to <= record.length, 'has a prefix section of the wrong length')
+  if (from < to) decodeStates(record.slice(from, to))
 }
 
 function checkEntries(record: PackedRecord): void {

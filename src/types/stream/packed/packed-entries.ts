@@ -6,6 +6,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { scratchFor } from '../../../storage/packed/scratch.js'
 import { ENTRY_HEADER_BYTES_MAX, EntryCursor, putEntryHeader } from '../../../storage/pages/wire-entry.js'
+import { firstIdOf } from '../entries/entry-run.js'
 import type { WireSlice } from '../entries/entry-run.js'
 import {
   addToField,
@@ -38,6 +39,10 @@ class CopiedSlice implements WireSlice {
     const cursor = new EntryCursor(this.bytes, this.from, this.to)
     for (let i = 0; i < entries; i++) cursor.next()
     return cursor.at - this.from
+  }
+
+  get firstId(): StreamId {
+    return firstIdOf(this)
   }
 
   head(entries: number): WireSlice {

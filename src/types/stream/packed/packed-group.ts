@@ -1,12 +1,15 @@
-// A consumer group of a packed stream. It has no policy: setting one promotes the stream.
+// A consumer group of a packed stream. Only a prefix gives it a policy: setting one of its own promotes the stream.
 
 import { putLatin1 } from '../../../base/copy-bytes.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Rows } from '../../../storage/rows.js'
 import type { Count } from '../count.js'
+import type { GroupDelivery } from '../delivery/group-delivery.js'
 import type { WireSlice } from '../entries/entry-run.js'
 import { atMost, deliveryOf, entriesReadAfter, lagOf, positionAfter } from '../groups/read-progress.js'
 import type { GroupCounters } from '../groups/read-progress.js'
+import type { PelObserver } from '../pel/pending.js'
+import type { PolicyRecord } from '../policy/policy-record.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from '../stream-value.js'
 import type { GroupsHome } from './group-cursor.js'
 import {
@@ -23,17 +26,20 @@ import {
 } from './layout.js'
 import { idAtRank, rankOf, sliceOf } from './packed-entries.js'
 import { PackedPel } from './packed-pel.js'
+import type { PackedPolicies } from './packed-policies.js'
+
+type GroupHome = StreamValue & GroupsHome & { readonly policies: PackedPolicies | undefined }
 
 export class PackedGroup extends PackedPel implements StreamGroup {
-  readonly #stream: StreamValue
+  readonly #stream: GroupHome
 
-  constructor(stream: StreamValue & GroupsHome, name: string, offset: number) {
+  constructor(stream: GroupHome, name: string, offset: number) {
     super(stream, name, offset)
     this.#stream = stream
   }
 
   /** Adds an empty group whose name belongs at `offset`. The caller sets its ID. */
-  static insert(stream: StreamValue & GroupsHome, name: string, offset: number): PackedGroup {
+  static insert(stream: GroupHome, name: string, offset: number): PackedGroup {
     const { record } = stream
     const length = GROUP.NAME + name.length
     const at = record.splice(groupsOffset(record) + offset, 0, length)
@@ -53,12 +59,21 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     return this.#stream.rows
   }
 
-  get policy(): undefined {
-    return undefined
+  get stream(): StreamValue {
+    return this.#stream
   }
 
-  get delivery(): undefined {
-    return undefined
+  get policy(): PolicyRecord | undefined {
+    return this.delivery?.record
+  }
+
+  get delivery(): GroupDelivery | undefined {
+    const { policies } = this.#stream
+    return policies?.has(this.name) === true ? policies.delivery(this.name, this) : undefined
+  }
+
+  protected override get observer(): PelObserver | undefined {
+    return this.#stream.policies?.observer(this.name, this)
   }
 
   get dropped(): boolean {
@@ -122,6 +137,14 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     this.record.view.setFloat64(this.at + GROUP.NEXT_RELEASE, nextRelease)
   }
 
+  consumerNumbers(): Float64Array {
+    return Float64Array.from(this.consumers(), consumer => consumer.number)
+  }
+
+  peekConsumer(number: number): GroupConsumer | undefined {
+    return this.consumers().find(consumer => consumer.number === number)
+  }
+
   inspectConsumers(visit: (consumer: GroupConsumer) => void): void {
     for (const consumer of this.consumers()) visit(consumer)
   }
@@ -132,6 +155,7 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     const number = this.nextConsumer
     const consumer = this.addConsumer(number, name, nowMs)
     this.record.view.setUint32(this.at + GROUP.NEXT_CONSUMER, number + 1)
+    this.#stream.policies?.observer(this.name, this)?.onConsumerCreated(nowMs)
     return { consumer, created: true }
   }
 

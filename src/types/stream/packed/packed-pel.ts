@@ -6,18 +6,29 @@ import { StreamIdList } from '../../../base/stream-id-list.js'
 import type { Count } from '../count.js'
 import type { WireSlice } from '../entries/entry-run.js'
 import type { Look, LookQuery } from '../pel/pel-look.js'
-import { PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
+import { HELD, PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
 import { Pending } from '../pel/pending.js'
-import type { Claimable, Located } from '../pel/pending.js'
+import type { Claimable, Located, PelObserver } from '../pel/pending.js'
 import type { GroupConsumer } from '../stream-value.js'
 import { GroupCursor, PENDING } from './group-cursor.js'
 import { addToField, compareWith, GROUP, rankAmong, readCount, readId, writeCount, writeId } from './layout.js'
 import { ABSENT, findEntry, idAtRank, sliceOf } from './packed-entries.js'
 
 /** A pending entry is known by its rank. Methods are those of StreamGroup. */
-export class PackedPel extends GroupCursor {
+export abstract class PackedPel extends GroupCursor {
+  protected abstract get observer(): PelObserver | undefined
+
   get releasedCount(): number {
     return this.record.view.getUint16(this.at + GROUP.RELEASED)
+  }
+
+  /** Unix ms of the oldest delivery that is in flight; Infinity if there is none. */
+  get oldestDeliveryMs(): number {
+    let oldestMs = Infinity
+    for (let rank = this.pendingCount - 1; rank >= 0; rank--) {
+      if (this.#ownerAt(rank) !== RELEASED) oldestMs = Math.min(oldestMs, this.#timeAt(rank))
+    }
+    return oldestMs
   }
 
   /** The place of the next entry that is released. */
@@ -69,17 +80,18 @@ export class PackedPel extends GroupCursor {
   }
 
   oldestPending(deliveredMaxMs: number): Pending[] {
-    const isOwned = (rank: number): number => Number(this.#ownerAt(rank) !== RELEASED)
-    const ranks = this.#idleRanks(0, this.pendingCount, deliveredMaxMs)
-    return this.#read(ranks.sort((a, b) => isOwned(a) - isOwned(b) || this.#timeAt(a) - this.#timeAt(b)))
+    const held = this.#idleRanks(0, this.pendingCount, HELD).filter(rank => this.#timeAt(rank) === HELD)
+    return this.oldestUnheld(deliveredMaxMs).concat(this.#read(held))
   }
 
   oldestUnheld(deliveredMaxMs: number): Pending[] {
-    return this.oldestPending(deliveredMaxMs)
+    const isOwned = (rank: number): number => Number(this.#ownerAt(rank) !== RELEASED)
+    const ranks = this.#idleRanks(0, this.pendingCount, Math.min(deliveredMaxMs, HELD - 1))
+    return this.#read(ranks.sort((a, b) => isOwned(a) - isOwned(b) || this.#timeAt(a) - this.#timeAt(b)))
   }
 
   *claimable(deliveredMaxMs: number): Generator<Claimable<WireSlice>> {
-    for (const row of this.oldestPending(deliveredMaxMs)) {
+    for (const row of this.oldestUnheld(deliveredMaxMs)) {
       const entry = this.entry(row.id)
       if (entry !== undefined) yield { row, entry }
     }
@@ -93,7 +105,7 @@ export class PackedPel extends GroupCursor {
     return sinceMs
   }
 
-  lookForIdle({ start, deliveredMaxMs, foundMax, rowsMax, goesOn }: LookQuery): Look {
+  lookForIdle({ start, deliveredMaxMs, foundMax, rowsMax, goesOn, accepts }: LookQuery): Look {
     assert(!goesOn, 'a packed PEL is too short for the search that skips pages')
     const count = this.pendingCount
     const idle: number[] = []
@@ -106,7 +118,7 @@ export class PackedPel extends GroupCursor {
     ) {
       const id = this.#idAt(rank)
       if (findEntry(this.record, id) === ABSENT) deletedIds.push(id)
-      else if (this.#isIdle(rank, deliveredMaxMs)) idle.push(rank)
+      else if (this.#isIdle(rank, deliveredMaxMs) && accepts?.(this.#read([rank])[0]) !== false) idle.push(rank)
     }
     const claims = this.#read(idle).map(row => ({ row, entry: this.entry(row.id)!, place: undefined }))
     return { claims, deletedIds, next: rank < count ? this.#idAt(rank) : undefined }
@@ -169,6 +181,10 @@ export class PackedPel extends GroupCursor {
     this.record.view.setFloat64(this.at + GROUP.NEXT_RELEASE, place + 1)
   }
 
+  hold(id: StreamId, deliveries: Count): void {
+    this.put(id, RELEASED, HELD, deliveries)
+  }
+
   /** Creates or overwrites a pending entry. @param owner a consumer's number, or RELEASED with its place as the time */
   put(id: StreamId, owner: number, timeOrPlace: number, deliveries: Count): void {
     this.record.willChange()
@@ -178,6 +194,8 @@ export class PackedPel extends GroupCursor {
     const at = isNew ? this.splice(this.#placeOf(rank), 0, PEL_RECORD_BYTES, GROUP.PENDING, 1) : this.#placeOf(rank)
     this.#write(at, id, owner, timeOrPlace, deliveries)
     this.#countReleased(Number(owner === RELEASED) - Number(wasReleased))
+    if (owner !== RELEASED) this.observer?.onDelivered(timeOrPlace)
+    if (wasReleased && timeOrPlace !== HELD) this.observer?.onUnheld(id)
   }
 
   /** Makes the stream's entries [from, to) pending, each delivered once. */
@@ -191,6 +209,7 @@ export class PackedPel extends GroupCursor {
     let at = this.splice(this.#placeOf(count), 0, (to - from) * PEL_RECORD_BYTES, GROUP.PENDING, to - from)
     for (let rank = from; rank < to; rank++, at += PEL_RECORD_BYTES)
       this.#write(at, idAtRank(record, rank), owner, nowMs, 1)
+    this.observer?.onDelivered(nowMs)
   }
 
   /** Returns how many the consumer owned. */
@@ -228,7 +247,8 @@ export class PackedPel extends GroupCursor {
   }
 
   #isIdle(rank: number, deliveredMaxMs: number): boolean {
-    return this.#timeAt(rank) <= deliveredMaxMs || this.#ownerAt(rank) === RELEASED
+    const time = this.#timeAt(rank)
+    return time <= deliveredMaxMs || (this.#ownerAt(rank) === RELEASED && time !== HELD)
   }
 
   #idleRanks(from: number, to: number, deliveredMaxMs: number): number[] {
@@ -256,11 +276,15 @@ export class PackedPel extends GroupCursor {
   }
 
   #remove(from: number, to: number): void {
+    const { observer } = this
+    const observed =
+      observer === undefined ? undefined : Array.from({ length: to - from }, (_, i) => this.#idAt(from + i))
     let released = 0
     if (this.releasedCount > 0)
       for (let rank = from; rank < to; rank++) if (this.#ownerAt(rank) === RELEASED) released++
     this.splice(this.#placeOf(from), (to - from) * PEL_RECORD_BYTES, 0, GROUP.PENDING, from - to)
     this.#countReleased(-released)
+    if (observed !== undefined) for (const id of observed) observer!.onRemoved(id)
   }
 
   #countReleased(delta: number): void {

@@ -14,6 +14,9 @@ import type { KeyValue } from '../../key-value.js'
 import { addCounts } from '../count.js'
 import type { Count } from '../count.js'
 import type { WireSlice } from '../entries/entry-run.js'
+import type { StreamPolicy, StreamSettings } from '../policy/stream-policy.js'
+import { NO_PROFILE, uncounted } from '../prefix/membership.js'
+import type { Membership, Profile } from '../prefix/membership.js'
 import type { StreamCapacity } from '../stream-capacity.js'
 import { digestStream } from '../stream-digest.js'
 import type { StreamValue } from '../stream-value.js'
@@ -27,6 +30,7 @@ import {
   compareWith,
   GROUP,
   groupsOffset,
+  hasSection,
   HEADER,
   headerField,
   PACKED_STREAM_VERSION,
@@ -36,8 +40,18 @@ import {
   writeId,
 } from './layout.js'
 import { checkPackedStream } from './packed-check.js'
-import { ABSENT, appendEntry, findEntry, idAtRank, rankOf, removeEntries, sliceOf } from './packed-entries.js'
+import {
+  ABSENT,
+  appendEntry,
+  entryOffset,
+  findEntry,
+  idAtRank,
+  rankOf,
+  removeEntries,
+  sliceOf,
+} from './packed-entries.js'
 import { PackedGroup } from './packed-group.js'
+import { PackedPolicies } from './packed-policies.js'
 import { applyTrim, countAppended, countRemoved, dropNodesAbove, nodesOf, planTrim } from './packed-nodes.js'
 
 /**
@@ -56,6 +70,7 @@ export class PackedStream implements StreamValue, GroupsHome {
   /** The groups that were looked up, so that each has one cursor. */
   #firstGroup: PackedGroup | undefined = undefined
   #otherGroups: Map<string, PackedGroup> | undefined = undefined
+  #policies: PackedPolicies | undefined = undefined
 
   constructor(
     readonly rows: Rows,
@@ -84,8 +99,51 @@ export class PackedStream implements StreamValue, GroupsHome {
     return undefined
   }
 
-  get policy(): undefined {
-    return undefined
+  /** Only under a prefix, or after it. */
+  get policies(): PackedPolicies | undefined {
+    return hasSection(this.record) ? (this.#policies ??= new PackedPolicies(this)) : undefined
+  }
+
+  get policy(): StreamPolicy | undefined {
+    return this.policies?.policy
+  }
+
+  get limits(): StreamSettings | undefined {
+    return this.policies?.profile?.settings
+  }
+
+  get isMember(): boolean {
+    return hasSection(this.record)
+  }
+
+  get membership(): Membership | undefined {
+    return this.policies?.membership
+  }
+
+  setMembership(membership: Membership): void {
+    this.policies!.setMembership(membership)
+  }
+
+  get isQuiet(): boolean {
+    return this.policies?.isQuiet !== false
+  }
+
+  /**
+   * Gives it the settings of a profile, and leaves it uncounted. Call `policies.save()` afterwards.
+   * @param profile undefined outside all prefixes
+   */
+  bind(profile: Profile | undefined, nowMs: number): void {
+    if (!this.isMember) PackedPolicies.addSection(this.record, NO_PROFILE)
+    const policies = this.policies!
+    for (const group of this.groups()) {
+      const hasPolicy = policies.has(group.name) || profile?.groups.has(group.name) === true
+      if (hasPolicy && group.pendingCount > 0) policies.delivery(group.name, group)
+    }
+    policies.bind(profile, nowMs)
+    policies.setMembership(uncounted(profile?.number ?? NO_PROFILE))
+    if (profile !== undefined || !policies.save() || !policies.isEmpty) return
+    policies.removeSection()
+    this.#policies = undefined
   }
 
   get usesIdempotence(): boolean {
@@ -210,6 +268,16 @@ export class PackedStream implements StreamValue, GroupsHome {
     return rankOf(this.record, id)
   }
 
+  idAtRank(rank: number): StreamId {
+    return idAtRank(this.record, rank)
+  }
+
+  countCovering(bytes: number): number {
+    let count = 0
+    while (count < this.length && entryOffset(this.record, count) - HEADER.BYTES < bytes) count++
+    return count
+  }
+
   countRange(start: StreamId, end: StreamId): number {
     return Math.max(rankOf(this.record, end, true) - this.rank(start), 0)
   }
@@ -307,6 +375,7 @@ export class PackedStream implements StreamValue, GroupsHome {
     record.splice(group.at - record.at, group.memoryUsage(), 0)
     addToField(record, HEADER.GROUPS, -1)
     this.generation++
+    this.policies?.forget(name)
     if (group === this.#firstGroup) this.#firstGroup = undefined
     else this.#otherGroups?.delete(name)
     return true

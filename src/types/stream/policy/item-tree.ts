@@ -115,7 +115,7 @@ export class ItemTree {
   }
 
   /** As from(), without a view for each item. */
-  cursor(key: Buffer): ItemCursor {
+  cursor(key: Buffer): KeyCursor {
     return new ItemCursor(this.#pages, this.#pages?.seek(key))
   }
 
@@ -172,8 +172,14 @@ export class ItemTree {
 }
 
 /** Void once the tree changes. */
-export class ItemCursor {
+export interface KeyCursor {
   /** Undefined after the last item. */
+  readonly page: Pick<ItemPage, 'bytes' | 'keyStart' | 'keyEnd'> | undefined
+  readonly index: number
+  next(): void
+}
+
+export class ItemCursor implements KeyCursor {
   page: ItemPage | undefined
   index: number
   readonly #pages: ItemPages | undefined

@@ -15,19 +15,22 @@ export interface StoredPolicy {
   readonly roots: readonly Buffer[]
   /** Infinity: no timer. */
   readonly dueMs: number
+  /** Of a stream under a prefix. */
+  readonly membership?: Buffer | undefined
 }
 
 const packr = new Packr({ useRecords: false, variableMapSize: true })
 
-export function encodePolicy({ settings, state, roots, dueMs }: StoredPolicy): Buffer {
-  return packr.pack([settings, state, roots, dueMs === Infinity ? null : dueMs])
+export function encodePolicy({ settings, state, roots, dueMs, membership }: StoredPolicy): Buffer {
+  const elements = [settings, state, roots, dueMs === Infinity ? null : dueMs]
+  return packr.pack(membership === undefined ? elements : [...elements, membership])
 }
 
 /** @throws CorruptionError naming `what` */
 export function decodePolicy(bytes: Buffer, what: string): StoredPolicy {
-  const [settings, state, roots, dueMs] = unpackArray(bytes)
+  const [settings, state, roots, dueMs, last] = unpackArray(bytes)
   if (isScalars(settings) && isScalars(state) && isRoots(roots) && (dueMs === null || typeof dueMs === 'number')) {
-    return { settings, state, roots, dueMs: dueMs ?? Infinity }
+    return { settings, state, roots, dueMs: dueMs ?? Infinity, ...(Buffer.isBuffer(last) && { membership: last }) }
   }
   throw new CorruptionError(`${what} has a malformed policy`)
 }
@@ -42,7 +45,7 @@ function unpackArray(bytes: Buffer): unknown[] {
   }
 }
 
-function isScalars(value: unknown): value is Scalars {
+export function isScalars(value: unknown): value is Scalars {
   if (typeof value !== 'object' || value === null) return false
   return Object.values(value).every(item => typeof item === 'number' || typeof item === 'string')
 }

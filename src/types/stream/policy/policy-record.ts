@@ -10,6 +10,7 @@ import { ItemTree } from './item-tree.js'
 import type { TreeOwner } from './item-tree.js'
 import { decodePolicy, encodePolicy, TREES_MAX } from './policy-codec.js'
 import type { Scalars } from './policy-codec.js'
+import { SmallTree } from './small-tree.js'
 import { TIME_MS_MAX, TimerIndex } from './timer-index.js'
 import type { TimerTarget } from './timer-index.js'
 
@@ -18,12 +19,23 @@ const RECORD_BYTES = 600
 
 export type PolicyOwner = Row & TreeOwner
 
+/** The policy of a packed stream or group. Its owner stores it, and derives its timer. */
+export interface PackedPolicy {
+  readonly settings: Scalars
+  readonly state: Record<string, number | string>
+  /** See SmallTree. */
+  readonly trees: readonly (readonly string[])[]
+}
+
 export class PolicyRecord {
   /** For a typed view of the record; never stored. */
   cache: unknown
   protected readonly index: TimerIndex | undefined
   protected released = false
-  readonly #owner: PolicyOwner
+  /** What a stream under a prefix stores with its policy, encoded. */
+  protected storedMembership: Buffer | undefined
+  readonly #owner: TreeOwner
+  readonly #isPacked: boolean
   readonly #target: TimerTarget
   #settings: Scalars = {}
   #state: Record<string, number | string> = {}
@@ -34,18 +46,26 @@ export class PolicyRecord {
   /** The earliest wakeAt() since the timer's handler began. */
   #requestedMs = Infinity
 
-  /** @param bytes the result of encode() @throws CorruptionError */
-  constructor(owner: PolicyOwner, target: TimerTarget, bytes?: Buffer) {
+  /** @param stored for a PolicyOwner, the result of encode() @throws CorruptionError */
+  constructor(owner: TreeOwner, target: TimerTarget, stored?: Buffer | PackedPolicy) {
     this.#owner = owner
     this.#target = target
+    this.#isPacked = stored !== undefined && 'trees' in stored
+    if (stored !== undefined && 'trees' in stored) {
+      this.#settings = stored.settings
+      this.#state = stored.state
+      this.#trees = stored.trees.map(items => new SmallTree(owner, items))
+      return
+    }
     this.index = TimerIndex.of(owner.rows)
-    if (bytes === undefined) owner.touch()
+    if (stored === undefined) owner.touch()
     else {
-      const { settings, state, roots, dueMs } = decodePolicy(bytes, `object ${owner.object.id}`)
+      const { settings, state, roots, dueMs, membership } = decodePolicy(stored, `object ${owner.object.id}`)
       this.#settings = settings
       this.#state = state
       this.#trees = roots.map(root => new ItemTree(owner, root))
       this.#dueMs = dueMs
+      this.storedMembership = membership && Buffer.from(membership)
     }
     owner.rows.cache.heldBytes += RECORD_BYTES
   }
@@ -101,7 +121,7 @@ export class PolicyRecord {
 
   tree(number: number): ItemTree {
     assert(number < TREES_MAX, 'a policy has few trees')
-    while (this.#trees.length <= number) this.#trees.push(new ItemTree(this.#owner))
+    while (this.#trees.length <= number) this.#trees.push(new (this.#isPacked ? SmallTree : ItemTree)(this.#owner))
     return this.#trees[number]
   }
 
@@ -111,6 +131,7 @@ export class PolicyRecord {
 
   /** Has the handler run at `unixMs` or earlier. Call it wherever a change is applied, so that replay does too. */
   wakeAt(unixMs: number): void {
+    if (this.#isPacked) return
     if (unixMs < this.#requestedMs) this.#requestedMs = unixMs
     if (unixMs < this.#dueMs) this.#setTimer(unixMs)
   }
@@ -135,7 +156,7 @@ export class PolicyRecord {
   #setTimer(unixMs: number): void {
     const dueMs = unixMs > TIME_MS_MAX ? Infinity : Math.max(Math.ceil(unixMs), 0)
     // Not the owner's touch(): moving a timer is not a write to the stream.
-    this.#owner.rows.touch(this.#owner)
+    this.#owner.rows.touch(this.#owner as PolicyOwner)
     this.index?.move(this.#target, this.#dueMs, dueMs)
     this.#dueMs = dueMs
   }
@@ -144,7 +165,14 @@ export class PolicyRecord {
     const roots = this.#trees.map(tree => tree.encodeRoot())
     // Reading may add unused trees, and must not change the encoding.
     while (roots.at(-1)?.length === 0) roots.pop()
-    return encodePolicy({ settings: this.#settings, state: this.#state, roots, dueMs: this.#dueMs })
+    const dueMs = this.#isPacked ? 0 : this.#dueMs
+    return encodePolicy({
+      settings: this.#settings,
+      state: this.#state,
+      roots,
+      dueMs,
+      membership: this.storedMembership,
+    })
   }
 
   /** Frees its memory when the owner is unloaded. */
@@ -168,7 +196,9 @@ export class PolicyRecord {
     this.configure(source.#settings)
     this.#state = { ...source.#state }
     for (const [number, tree] of source.#trees.entries()) {
-      if (salvageStep === undefined) this.tree(number).copyFrom(tree)
+      if (source.#isPacked || this.#isPacked)
+        for (const { key, value } of tree.from()) this.tree(number).set(key, value)
+      else if (salvageStep === undefined) this.tree(number).copyFrom(tree)
       else this.tree(number).salvageFrom(tree, salvageStep)
     }
     this.wakeAt(0)

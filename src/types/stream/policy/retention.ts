@@ -2,10 +2,9 @@
 
 import { compareIds, ID_MAX, idOf } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { ConsumerGroup } from '../groups/group.js'
 import { isUnread, reachOf, skipUnread } from '../groups/unread.js'
 import { eachAmong } from '../id-order.js'
-import type { Stream } from '../stream.js'
+import type { StreamGroup, StreamValue } from '../stream-value.js'
 import { expiryOf } from './stream-policy.js'
 import type { StreamSettings } from './stream-policy.js'
 
@@ -24,7 +23,7 @@ export interface RetentionStep {
   /** How many of the prefix some group has not read and acknowledged. */
   unfinished: number
   /** The pending entries among the prefix. */
-  pending: { group: ConsumerGroup; ids: StreamId[] }[]
+  pending: { group: StreamGroup; ids: StreamId[] }[]
   /** Entries that were examined and stay. */
   spared: number
   /** Where the next step continues, if not at the front. */
@@ -39,13 +38,18 @@ export function hasRetention({ maxage, maxlen, maxbytes }: StreamSettings): bool
 }
 
 /** The Unix ms from which some entry is beyond a limit, unless the stream is written to. Opens no group. */
-export function exceedsLimitsAtMs(stream: Stream, { maxage, maxlen, maxbytes }: StreamSettings): number {
+export function exceedsLimitsAtMs(stream: StreamValue, { maxage, maxlen, maxbytes }: StreamSettings): number {
   if (stream.length > (maxlen ?? Infinity) || stream.entryBytes > (maxbytes ?? Infinity)) return 0
   return maxage === undefined ? Infinity : expiryOf(stream.firstId, maxage)
 }
 
 /** @param cursor that of the previous step @throws PageMiss */
-export function planRetention(stream: Stream, limits: StreamSettings, nowMs: number, cursor?: StreamId): RetentionStep {
+export function planRetention(
+  stream: StreamValue,
+  limits: StreamSettings,
+  nowMs: number,
+  cursor?: StreamId,
+): RetentionStep {
   const excess = excessEntries(stream, limits, nowMs)
   const { read, finished } = groupProgress(stream)
   const eligible = limits.drop === 'any' ? stream.length : read
@@ -82,9 +86,9 @@ export function planRetention(stream: Stream, limits: StreamSettings, nowMs: num
 }
 
 /** How many entries at the front are beyond a limit. */
-function excessEntries(stream: Stream, { maxage, maxlen, maxbytes, drop }: StreamSettings, nowMs: number): number {
+function excessEntries(stream: StreamValue, { maxage, maxlen, maxbytes, drop }: StreamSettings, nowMs: number): number {
   // A work queue keeps its entries before its first group is created, and while that group is being replaced.
-  const awaitsGroup = maxlen === 0 && drop === undefined && stream.groupCount === 0
+  const awaitsGroup = maxlen === 0 && drop !== 'any' && stream.groupCount === 0
   return Math.max(
     maxlen === undefined || awaitsGroup ? 0 : stream.length - maxlen,
     maxage === undefined || maxage >= nowMs ? 0 : stream.rank(idOf(nowMs - maxage)),
@@ -93,7 +97,7 @@ function excessEntries(stream: Stream, { maxage, maxlen, maxbytes, drop }: Strea
 }
 
 /** How many entries at the front all groups have looked at, and how many precede all that any of them needs. */
-function groupProgress(stream: Stream): { read: number; finished: number } {
+function groupProgress(stream: StreamValue): { read: number; finished: number } {
   if (stream.groupCount === 0) return { read: stream.length, finished: stream.length }
   let lastRead = ID_MAX
   let lowWaterMark = ID_MAX
@@ -108,11 +112,11 @@ function groupProgress(stream: Stream): { read: number; finished: number } {
   return { read, finished: Math.min(stream.length - stream.countAfter(lowWaterMark), stream.rank(firstPending)) }
 }
 
-function batchSize(stream: Stream, entriesMax: number, bytesMax: number): number {
+function batchSize(stream: StreamValue, entriesMax: number, bytesMax: number): number {
   return Math.min(entriesMax, Math.ceil((bytesMax * stream.length) / stream.entryBytes))
 }
 
-function dropAll(stream: Stream, ids: readonly StreamId[], read: number, step: RetentionStep): void {
+function dropAll(stream: StreamValue, ids: readonly StreamId[], read: number, step: RetentionStep): void {
   const unfinished = new Set([...ids.slice(read), ...unreadAmong(stream, ids)])
   step.pending = pendingByGroup(stream, ids)
   for (const pending of step.pending) for (const id of pending.ids) unfinished.add(id)
@@ -120,7 +124,7 @@ function dropAll(stream: Stream, ids: readonly StreamId[], read: number, step: R
   step.unfinished = unfinished.size
 }
 
-function dropFinished(stream: Stream, ids: readonly StreamId[], atFront: boolean, step: RetentionStep): void {
+function dropFinished(stream: StreamValue, ids: readonly StreamId[], atFront: boolean, step: RetentionStep): void {
   const spared = new Set([...pendingByGroup(stream, ids).flatMap(pending => pending.ids), ...unreadAmong(stream, ids)])
   if (atFront) while (step.prefix < ids.length && !spared.has(ids[step.prefix])) step.prefix++
   step.holes = ids.slice(step.prefix).filter(id => !spared.has(id))
@@ -128,13 +132,13 @@ function dropFinished(stream: Stream, ids: readonly StreamId[], atFront: boolean
 }
 
 /** In indexed groups. */
-function unreadAmong(stream: Stream, ids: readonly StreamId[]): StreamId[] {
+function unreadAmong(stream: StreamValue, ids: readonly StreamId[]): StreamId[] {
   const indexed = stream.groups().filter(group => group.delivery?.isIndexed === true)
   return indexed.flatMap(group => ids.filter(id => isUnread(group, id)))
 }
 
 /** Returns the objects of `ids` themselves, so that sets can compare them. */
-function pendingByGroup(stream: Stream, ids: readonly StreamId[]): RetentionStep['pending'] {
+function pendingByGroup(stream: StreamValue, ids: readonly StreamId[]): RetentionStep['pending'] {
   return stream.groups().flatMap(group => {
     const isPending = group.pendingCount === 0 ? [] : eachAmong(ids, group.pendingAmong(ids))
     return isPending.includes(true) ? [{ group, ids: ids.filter((_, i) => isPending[i]) }] : []

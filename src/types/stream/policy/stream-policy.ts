@@ -2,10 +2,12 @@
 // stream also has one when only its groups have policies, because their timers find the key through it.
 
 import type { StreamId } from '../../../base/stream-id.js'
-import type { ItemTree } from './item-tree.js'
+import { decodeMembership, encodeMembership } from '../prefix/membership.js'
+import type { Membership } from '../prefix/membership.js'
+import type { ItemTree, TreeOwner } from './item-tree.js'
 import type { Scalars } from './policy-codec.js'
 import { PolicyRecord } from './policy-record.js'
-import type { PolicyOwner } from './policy-record.js'
+import type { PackedPolicy, PolicyOwner } from './policy-record.js'
 import type { WriteObserver } from './timer-index.js'
 
 /** Retention waits this long after a write, so that it trims in batches. */
@@ -19,12 +21,13 @@ export interface StreamSettings {
   readonly maxage?: number
   readonly maxlen?: number
   readonly maxbytes?: number
-  readonly drop?: 'any'
+  /** 'acked' is the default, and is stored only to override a prefix. */
+  readonly drop?: 'any' | 'acked'
   readonly maxbacklog?: number
   readonly fsync?: 'always'
 }
 
-export interface PolicyStream extends PolicyOwner {
+export interface PolicyStream extends TreeOwner {
   readonly length: number
   readonly entryBytes: number
   /** The first entry's ID, if it is known without a read. */
@@ -52,10 +55,24 @@ export class StreamPolicy extends PolicyRecord implements WriteObserver {
   holdingGroups: Set<string> | undefined
   readonly #stream: PolicyStream
   #written = false
+  #membership: Membership | undefined
 
-  constructor(stream: PolicyStream, bytes?: Buffer) {
-    super(stream, { streamId: stream.object.id, groupId: 0, groupName: '' }, bytes)
+  constructor(stream: PolicyStream, stored?: Buffer | PackedPolicy) {
+    super(stream, { streamId: stream.object.id, groupId: 0, groupName: '' }, stored)
     this.#stream = stream
+    this.#membership = this.storedMembership && decodeMembership(this.storedMembership)
+  }
+
+  /** Of a stream in pages. */
+  get membership(): Membership | undefined {
+    return this.#membership
+  }
+
+  setMembership(membership: Membership | undefined): void {
+    // Not the stream's touch(): this is no write to it.
+    this.#stream.rows.touch(this.#stream as PolicyStream & PolicyOwner)
+    this.#membership = membership
+    this.storedMembership = membership && encodeMembership(membership)
   }
 
   get limits(): StreamSettings {

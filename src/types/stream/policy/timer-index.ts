@@ -38,6 +38,12 @@ export interface StreamLocation {
   readonly key: string
 }
 
+/** A packed stream has no object id, so its one timer has a number and holds the location itself. */
+export function packedTimer(number: number, { slot, key }: StreamLocation): TimerTarget {
+  const slotText = String.fromCharCode(slot >>> 24, (slot >>> 16) & 255, (slot >>> 8) & 255, slot & 255)
+  return { streamId: 0, groupId: number, groupName: slotText + key }
+}
+
 export interface WriteObserver {
   /** Called once the command that wrote has ended. True when its reply must wait for a journal sync. */
   afterWrite(nowMs: number): boolean
@@ -160,8 +166,11 @@ export class TimerIndex extends Row {
     return { timers, nextMs }
   }
 
-  locationOf(streamId: number): StreamLocation | undefined {
-    const value = this.#resetIfCorrupt(() => this.#locations.get(idKey(streamId)))
+  locationOf({ streamId, groupName }: TimerTarget): StreamLocation | undefined {
+    const value =
+      streamId === 0
+        ? Buffer.from(groupName, 'latin1')
+        : this.#resetIfCorrupt(() => this.#locations.get(idKey(streamId)))
     return value && { slot: value.readUInt32BE(0), key: value.latin1Slice(SLOT_BYTES) }
   }
 

@@ -3,7 +3,7 @@
 
 import { getId, ID_MIN, STREAM_ID_BYTES } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
-import type { ItemCursor, ItemTree } from '../policy/item-tree.js'
+import type { ItemTree, KeyCursor } from '../policy/item-tree.js'
 import { keyOf } from './keys.js'
 
 export class SubQueues {
@@ -37,7 +37,7 @@ export class SubQueueCursor {
 
   constructor(
     private readonly name: string,
-    private readonly items: ItemCursor,
+    private readonly items: KeyCursor,
   ) {
     this.#read()
   }

@@ -1,0 +1,165 @@
+// Brings streams in line with the prefix definitions. Only a primary decides to, and journals it as XPREFIXAPPLY.
+
+import { unlessDamaged } from '../../../base/errors.js'
+import { ID_MIN } from '../../../base/stream-id.js'
+import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
+import { GROUP, SECTION } from '../../../types/stream/packed/layout.js'
+import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
+import { bindPaged, needsPages } from '../../../types/stream/prefix/binding.js'
+import { enter, leave, recount } from '../../../types/stream/prefix/counting.js'
+import { membershipBytes, NO_PROFILE } from '../../../types/stream/prefix/membership.js'
+import type { Profile } from '../../../types/stream/prefix/membership.js'
+import type { PrefixSpace } from '../../../types/stream/prefix/prefix-space.js'
+import { INHERITED } from '../../../types/stream/prefix/resolve.js'
+import { PackedStream } from '../../../types/stream/stream-api.js'
+import type { Stream, StreamValue } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import type { Server } from '../../table/server.js'
+
+export const APPLY_COMMAND = 'XPREFIXAPPLY'
+export const ADOPTED_COMMAND = 'XPREFIXADOPTED'
+
+const FRAMING_BYTES = 64
+/** Looking at a name costs far less than adopting a stream. */
+const NAMES_PER_STREAM = 8
+
+/** The profile that a stream has now, which may be outdated. */
+export function profileOf(ctx: CommandContext, { membership }: StreamValue): Profile | undefined {
+  return membership && ctx.keyspace.prefixes.profiles.get(membership.profile)
+}
+
+/**
+ * Adopts the stream of a key if it needs that. What was looked up of it before is void afterwards.
+ * @returns false when it has to wait: it belongs to another shard, or the journal has no room
+ * @throws PageMiss, CorruptionError
+ */
+export function adoptStream(ctx: CommandContext, key: string, db: Database = ctx.db): boolean {
+  const space = db.prefixes
+  const entry = db.held(key)
+  if (space === undefined || entry?.type !== 'stream') return true
+  const stream = entry.value as StreamValue
+  const profile = space.profileOf(key)
+  const missing = [...(profile?.groups.keys() ?? [])].filter(name => stream.group(name) === undefined)
+  if (missing.length === 0 && isBound(stream, profile)) return true
+  const bytes = missing.reduce((sum, name) => sum + FRAMING_BYTES + name.length, FRAMING_BYTES + key.length)
+  if (!db.mayChange(key) || !ctx.reserveSideEffect(bytes)) return false
+  // Corruption shows here, before the first change.
+  if (!entry.isPacked) stream.groups()
+  ctx.keyspace.rows.misses.disarm()
+  applyProfile(ctx, db, entry, missing)
+  ctx.sideEffect(db.index, [APPLY_COMMAND, key, ...missing])
+  return true
+}
+
+function isBound(stream: StreamValue, profile: Profile | undefined): boolean {
+  const { membership } = stream
+  if (profile !== undefined) return membership?.isCounted === true && membership.profile === profile.number
+  if (membership !== undefined) return membership.profile === NO_PROFILE && stream instanceof PackedStream
+  return stream.policy?.settings[INHERITED] === undefined
+}
+
+/** What XPREFIXAPPLY does. @param groups to create, unless they exist */
+export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry, groups: readonly string[]): void {
+  const key = entry.name
+  const profile = db.prefixes?.profileOf(key)
+  let stream = entry.value as StreamValue
+  if (stream instanceof PackedStream && !fits(stream, profile, groups)) stream = db.promote(entry) as Stream
+  leave(db, key, stream)
+  for (const name of groups) {
+    if (stream.group(name) !== undefined) continue
+    stream.createGroup(name, ID_MIN, undefined)
+    ctx.notify('t', 'xgroup-create', key, db)
+  }
+  if (stream instanceof PackedStream) stream.bind(profile, ctx.nowMs)
+  else bindInPages(db, key, stream as Stream, profile, ctx.nowMs)
+  stream = savePolicies(db, entry)
+  db.prefixes?.removeStray(key)
+  ctx.wake(key, db)
+  if (profile === undefined) return
+  enter(db, stream, profile.number)
+  recount(db, key, stream, { nowMs: ctx.nowMs, wake: waitKey => ctx.wake(waitKey, db) })
+}
+
+function fits(stream: PackedStream, profile: Profile | undefined, groups: readonly string[]): boolean {
+  if (profile === undefined) return true
+  if (needsPages(profile) || stream.groupCount + groups.length > PACKED_LIMITS.groups) return false
+  const sectionBytes = SECTION.MEMBERSHIP + membershipBytes(profile.queues.length)
+  return stream.hasRoom(groups.reduce((sum, name) => sum + GROUP.NAME + name.length, sectionBytes))
+}
+
+function bindInPages(db: Database, key: string, stream: Stream, profile: Profile | undefined, nowMs: number): void {
+  if (stream.policy === undefined) {
+    if (profile === undefined) return
+    stream.createPolicy()
+    db.indexStream(key, stream)
+  }
+  bindPaged(stream, profile, nowMs)
+  stream.policy!.setMembership(undefined)
+  stream.policy!.noteWrite()
+}
+
+/** Writes back what has changed of a packed stream's policies, or promotes it. Returns the stream as it is then. */
+export function savePolicies(db: Database, entry: KeyEntry): StreamValue {
+  const stream = entry.value as StreamValue
+  return stream instanceof PackedStream && stream.policies?.save() === false ? (db.promote(entry) as Stream) : stream
+}
+
+/** Whether adoptSome() has work that it may do. A group takes space, so it waits when the disk reserve is used up. */
+export function mayAdopt(server: Server, space: PrefixSpace): boolean {
+  return space.isAdopting && !space.isStalled && server.durability?.headroom?.exhausted !== true
+}
+
+/** A step of the background work in the selected database, of about `max` streams. Reads block. */
+export function adoptSome(ctx: CommandContext, max: number): void {
+  const { db } = ctx
+  const space = db.prefixes!
+  let left = max
+  for (const key of space.strays) {
+    if (left === 0) return
+    if (!adoptIfReadable(ctx, key)) continue
+    space.removeStray(key)
+    left--
+  }
+  if (space.needsPass) continuePass(ctx, space, left)
+  else space.isStalled = space.strays.size > 0
+  db.prefixBook.dropIfUnused(db.index)
+}
+
+function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): void {
+  const pass = (space.pass ??= { cursor: 0n, hasSkipped: false })
+  let names = max * NAMES_PER_STREAM
+  do {
+    const found = ctx.db.look(pass.cursor, NAMES_PER_STREAM)
+    pass.cursor = found.cursor
+    names -= Math.max(found.entries.length, 1)
+    for (const { name, type } of found.entries) {
+      if (type !== 'stream' || !space.awaitsPass(name)) continue
+      names -= NAMES_PER_STREAM
+      if (!adoptIfReadable(ctx, name)) pass.hasSkipped = true
+    }
+  } while (pass.cursor !== 0n && names > 0)
+  // Corruption may have started it over.
+  if (pass.cursor !== 0n || space.pass !== pass) return
+  space.pass = undefined
+  space.isStalled = pass.hasSkipped
+  if (pass.hasSkipped) return
+  space.endPass(true)
+  ctx.sideEffect(ctx.db.index, [ADOPTED_COMMAND])
+}
+
+/** A corrupt stream is adopted after its repair. */
+function adoptIfReadable(ctx: CommandContext, key: string): boolean {
+  return ctx.keyspace.rows.misses.suspended(() => unlessDamaged(() => adoptStream(ctx, key), true))
+}
+
+/** Keys that could not be changed may be now: they are served and adopted again. */
+export function scopeChanged(ctx: CommandContext): void {
+  for (const [index, space] of ctx.keyspace.prefixes.spaces) {
+    space.isStalled = false
+    if (space.pass?.hasSkipped === true) space.pass = undefined
+    for (const queue of space.queues) {
+      queue.unpark()
+      ctx.wake(queue.waitKey, ctx.keyspace.database(index))
+    }
+  }
+}

@@ -1,0 +1,99 @@
+// What XPREFIXSET and XPREFIXDEL make of a catalog. These functions look at no data.
+
+import { ReplyError } from '../../../base/errors.js'
+import { optionsOf, policyOf } from '../../../types/stream/delivery/group-policy.js'
+import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
+import { weightsOf } from '../../../types/stream/prefix/binding.js'
+import { definitionOf, encodeDefinition } from '../../../types/stream/prefix/catalog.js'
+import type { Catalog, Definition } from '../../../types/stream/prefix/catalog.js'
+import { combine } from '../group-options.js'
+import type { GroupConfig } from '../group-options.js'
+import { withChanges } from '../stream-config.js'
+import type { StreamConfig } from '../stream-config.js'
+
+export const PREFIX_LIMITS = {
+  /** Of a prefix, and of a group's name. */
+  nameBytes: 1024,
+  prefixes: 1024,
+  groups: 1024,
+  groupsPerStream: 16,
+  weights: 1000,
+  catalogBytes: 1 << 20,
+} as const
+
+/** @throws ReplyError */
+export function setStreamOptions(catalog: Catalog, prefix: string, changes: StreamConfig['changes']): Catalog {
+  const present = definitionOf(catalog, prefix) ?? { prefix, settings: {}, groups: [] }
+  return withDefinition(catalog, { ...present, settings: withChanges(present.settings, changes) })
+}
+
+/** @throws ReplyError */
+export function setGroupOptions(catalog: Catalog, prefix: string, config: GroupConfig, nowMs: number): Catalog {
+  const present = definitionOf(catalog, prefix) ?? { prefix, settings: {}, groups: [] }
+  const name = config.group
+  const settings = groupSettings(present.groups.find(group => group.name === name)?.settings ?? {}, config, nowMs)
+  const groups = [...present.groups.filter(group => group.name !== name), { name, settings }]
+  return withDefinition(catalog, { ...present, groups: groups.sort((a, b) => (a.name < b.name ? -1 : 1)) })
+}
+
+/** @param group undefined for the prefix with all its groups */
+export function deleteDefinition(catalog: Catalog, prefix: string, group: string | undefined): Catalog {
+  const definitions = catalog.definitions.flatMap(definition => {
+    if (definition.prefix !== prefix) return [definition]
+    if (group === undefined) return []
+    const groups = definition.groups.filter(({ name }) => name !== group)
+    if (groups.length === definition.groups.length) return [definition]
+    return groups.length + Object.keys(definition.settings).length === 0 ? [] : [{ ...definition, groups }]
+  })
+  return { ...catalog, definitions }
+}
+
+function groupSettings(before: GroupPolicy, config: GroupConfig, nowMs: number): GroupPolicy {
+  const settings = policyOf(combine(optionsOf(before), config))
+  const weights = weightsOf(before)
+  for (const [value, weight] of config.weights) {
+    if (value === null) weights.clear()
+    else if (weight === null) weights.delete(value)
+    else weights.set(value, weight)
+  }
+  if (weights.size > PREFIX_LIMITS.weights) {
+    throw new ReplyError(`ERR a prefix group has at most ${PREFIX_LIMITS.weights} weights`)
+  }
+  const { pauseMs } = config.changes
+  const pausedUntil = pauseMs === undefined ? before.pausedUntil : pauseMs ? nowMs + pauseMs : undefined
+  return {
+    ...settings,
+    ...(settings.fairBy !== undefined && weights.size > 0 && { weights: JSON.stringify([...weights]) }),
+    ...(pausedUntil !== undefined && { pausedUntil }),
+  }
+}
+
+function withDefinition(catalog: Catalog, definition: Definition): Catalog {
+  const others = catalog.definitions.filter(({ prefix }) => prefix !== definition.prefix)
+  const definitions = [...others, definition].sort((a, b) => (a.prefix < b.prefix ? -1 : 1))
+  checkLimits(definitions)
+  return { ...catalog, definitions }
+}
+
+function checkLimits(definitions: readonly Definition[]): void {
+  const refuse = (what: string): never => {
+    throw new ReplyError(`ERR ${what}`)
+  }
+  const limits = PREFIX_LIMITS
+  if (definitions.length > limits.prefixes) refuse(`a database has at most ${limits.prefixes} prefixes`)
+  let [groups, bytes] = [0, 0]
+  // In their order, a prefix comes right before those that begin with it.
+  const chain: Definition[] = []
+  for (const definition of definitions) {
+    while (chain.length > 0 && !definition.prefix.startsWith(chain.at(-1)!.prefix)) chain.pop()
+    chain.push(definition)
+    if (chain.reduce((sum, one) => sum + one.groups.length, 0) > limits.groupsPerStream) {
+      refuse(`a stream can be in at most ${limits.groupsPerStream} prefix groups`)
+    }
+    groups += definition.groups.length
+    bytes += encodeDefinition(definition).length
+  }
+  if (groups > limits.groups) refuse(`a database has at most ${limits.groups} prefix groups`)
+  if (bytes > limits.catalogBytes)
+    refuse(`the prefix definitions of a database take at most ${limits.catalogBytes} bytes`)
+}

@@ -1,0 +1,32 @@
+// The one timer of a packed stream under a prefix, which does the work of all its policies.
+
+import type { KeyEntry } from '../../../keyspace/keyspace.js'
+import type { Timer } from '../../../types/stream/policy/timer-index.js'
+import type { PackedStream } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { runGroupTimer } from '../group-timer.js'
+import { runRetention } from '../stream-retention.js'
+import { settleMember } from './settling.js'
+
+/** As runTimer(). @param entry of a packed key */
+export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Timer): number | undefined {
+  if (entry.type !== 'stream') return undefined
+  const key = entry.name
+  const stream = entry.value as PackedStream
+  const { membership } = stream
+  if (membership?.timer !== timer.groupId) return undefined
+  let timerMs = Infinity
+  try {
+    for (const group of stream.groups()) {
+      if (group.delivery !== undefined) timerMs = Math.min(timerMs, runGroupTimer(ctx, key, stream, group))
+    }
+    timerMs = Math.min(timerMs, runRetention(ctx, key, stream, stream.policy!))
+  } catch (error) {
+    ctx.noteMember(key)
+    throw error
+  }
+  ctx.keyspace.rows.misses.disarm()
+  if (timer.dueMs !== membership.timerMs) ctx.keyspace.timers.move(timer, timer.dueMs, membership.timerMs)
+  settleMember(ctx, entry, { timerMs })
+  return Math.max(timerMs, ctx.nowMs)
+}

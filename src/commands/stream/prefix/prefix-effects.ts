@@ -1,0 +1,61 @@
+// The journal-only commands of prefixes. See docs/format/prefixes.md.
+
+import { decodeCatalog } from '../../../types/stream/prefix/catalog.js'
+import type { Catalog } from '../../../types/stream/prefix/catalog.js'
+import type { CommandContext } from '../../table/context.js'
+import { defineCommand, Flag, keysAt } from '../../table/spec.js'
+import type { CommandSpec } from '../../table/spec.js'
+import { ADOPTED_COMMAND, APPLY_COMMAND, applyProfile } from './adoption.js'
+
+export const LOAD_COMMAND = 'XPREFIXLOAD'
+
+/** Replaces the definitions of the selected database, without journaling that. Its streams follow by adoption. */
+export function loadCatalog(ctx: CommandContext, catalog: Catalog): void {
+  const { db } = ctx
+  const space = db.prefixBook.spaceOf(db.index)
+  const gone = space.setCatalog(catalog)
+  if (db.size === 0) space.endPass(true)
+  for (const { waitKey } of [...gone, ...space.queues]) ctx.wake(waitKey)
+  db.prefixBook.dropIfUnused(db.index)
+}
+
+const INTERNAL = { flags: Flag.Write | Flag.Internal, categories: [], group: 'stream', since: '8.8.0' } as const
+
+const load = defineCommand({
+  ...INTERNAL,
+  name: LOAD_COMMAND.toLowerCase(),
+  arity: 2,
+  keys: [],
+  summary: 'Replaces all prefix definitions of a database.',
+  parse: a => decodeCatalog(a.bytes().toString()),
+  run: loadCatalog,
+})
+
+const apply = defineCommand({
+  ...INTERNAL,
+  name: APPLY_COMMAND.toLowerCase(),
+  arity: -2,
+  keys: keysAt(['RW', 'update'], 1),
+  summary: 'Creates groups on a stream, and gives it the settings of its prefixes.',
+  parse: a => ({ key: a.text(), groups: Array.from({ length: a.remaining }, () => a.text()) }),
+  run(ctx, { key, groups }) {
+    const entry = ctx.db.held(key)
+    if (entry?.type === 'stream') applyProfile(ctx, ctx.db, entry, groups)
+    ctx.db.prefixBook.dropIfUnused(ctx.db.index)
+  },
+})
+
+const adopted = defineCommand({
+  ...INTERNAL,
+  name: ADOPTED_COMMAND.toLowerCase(),
+  arity: 1,
+  keys: [],
+  summary: 'Notes that all streams of a database have the settings of their prefixes.',
+  parse: () => undefined,
+  run({ db }) {
+    db.prefixes?.endPass(false)
+    db.prefixBook.dropIfUnused(db.index)
+  },
+})
+
+export const prefixEffects: readonly CommandSpec<never>[] = [load, apply, adopted]

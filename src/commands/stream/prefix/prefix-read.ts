@@ -1,0 +1,116 @@
+// XREADPREFIX: its arguments, and its wait for a stream to become ready.
+
+import { ReplyError, replyErrors } from '../../../base/errors.js'
+import type { Reply } from '../../../resp/reply.js'
+import type { ReadyQueue } from '../../../types/stream/prefix/ready-queue.js'
+import type { Args } from '../../table/args.js'
+import type { CommandContext, Wait } from '../../table/context.js'
+import { defineCommand, Flag } from '../../table/spec.js'
+import { COUNT_ALL, takeCount } from '../stream-arguments.js'
+import { BLOCK_NOT, takeTimeoutMs } from '../stream-read-options.js'
+import type { ReadOptions } from '../stream-read-options.js'
+import { queueNeeded, settingsOf, takeName } from './prefix-commands.js'
+import { PrefixTurns } from './prefix-turns.js'
+
+interface PrefixRead {
+  readonly prefix: string
+  readonly options: ReadOptions
+}
+
+function parseRead(a: Args): PrefixRead {
+  const prefix = takeName(a, 'prefix')
+  const options: ReadOptions = {
+    group: takeName(a, 'group'),
+    consumer: a.text(),
+    count: COUNT_ALL,
+    blockMs: BLOCK_NOT,
+    noAck: false,
+    claimIdleMs: undefined,
+    countMax: undefined,
+    sizeMax: undefined,
+    keys: [],
+    ids: [],
+  }
+  while (a.remaining > 0) {
+    if (a.remaining > 1 && a.take('COUNT')) options.count = takeCount(a) || COUNT_ALL
+    else if (a.remaining > 1 && a.take('BLOCK')) options.blockMs = takeTimeoutMs(a)
+    else if (a.take('NOACK')) options.noAck = true
+    else throw new ReplyError(replyErrors.syntax)
+  }
+  return { prefix, options }
+}
+
+function pausedForMs(ctx: CommandContext, queue: ReadyQueue): number {
+  return Math.max((settingsOf(ctx, queue).pausedUntil ?? 0) - ctx.nowMs, 0)
+}
+
+/** False, and nothing is written, when there is nothing to deliver. */
+function serve(ctx: CommandContext, queue: ReadyQueue, options: ReadOptions): boolean {
+  queue.lastReadMs = ctx.nowMs
+  return pausedForMs(ctx, queue) === 0 && new PrefixTurns(ctx, queue, options).serve()
+}
+
+class PrefixWait implements Wait {
+  readonly kind = 'stream'
+  readonly keys: readonly string[]
+  readonly timeoutMs: number
+  readonly reader: ReadOptions
+  retryMs: number | undefined
+
+  constructor(
+    ctx: CommandContext,
+    queue: ReadyQueue,
+    readonly read: PrefixRead,
+  ) {
+    this.keys = [queue.waitKey]
+    this.timeoutMs = read.options.blockMs
+    this.reader = read.options
+    this.#lookAhead(ctx, queue)
+  }
+
+  /** While time alone can make a stream ready, every reader has to know when. */
+  get exclusive(): boolean {
+    return this.retryMs === undefined
+  }
+
+  serve(ctx: CommandContext): boolean {
+    const { prefix, options } = this.read
+    const queue = queueNeeded(ctx, prefix, options.group)
+    if (serve(ctx, queue, options)) return true
+    this.#lookAhead(ctx, queue)
+    return false
+  }
+
+  #lookAhead(ctx: CommandContext, queue: ReadyQueue): void {
+    const { nowMs } = ctx
+    const dueMs = ctx.keyspace.rows.misses.suspended(() => (queue.readyCount(nowMs) > 0 ? nowMs : queue.nextDueMs))
+    const ms = pausedForMs(ctx, queue) || Math.max(dueMs - nowMs, 1)
+    this.retryMs = ms === Infinity ? undefined : ms
+  }
+
+  onTimeout(reply: Reply): void {
+    reply.nullArray()
+  }
+}
+
+export const xreadprefix = defineCommand<PrefixRead>({
+  name: 'xreadprefix',
+  arity: -4,
+  flags: Flag.Write | Flag.Blocking,
+  categories: ['stream'],
+  keys: [],
+  prefix: 'R',
+  group: 'stream',
+  since: '8.8.0',
+  summary: 'New entries and retries of all streams under a prefix, for a consumer of its group; can wait for some.',
+  complexity: 'O(N) in the entries returned, however many streams are idle',
+  syntax: 'prefix group consumer [COUNT count] [BLOCK milliseconds] [NOACK]',
+  parse: parseRead,
+  run(ctx, read) {
+    const { prefix, options } = read
+    const queue = queueNeeded(ctx, prefix, options.group)
+    if (serve(ctx, queue, options)) return
+    if (options.blockMs === BLOCK_NOT || !ctx.mayBlock) ctx.reply.nullArray()
+    else ctx.block(new PrefixWait(ctx, queue, read))
+  },
+})

@@ -1,0 +1,213 @@
+// One XREADPREFIX: the ready streams take turns until the reply is full. Each round shares what is left of COUNT.
+
+import { CorruptionError, ReplyError } from '../../../base/errors.js'
+import type { KeyEntry } from '../../../keyspace/keyspace.js'
+import { rebuildIfCorrupt } from '../../../types/stream/prefix/counting.js'
+import type { Mark } from '../../../types/stream/prefix/membership.js'
+import { isPlain } from '../../../types/stream/prefix/readiness.js'
+import type { ReadyQueue, Ticket } from '../../../types/stream/prefix/ready-queue.js'
+import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
+import type { CommandContext } from '../../table/context.js'
+import { newEntriesMax, requireConsumerRoom, SPACE_POLL_MS } from '../delivery/disk-limits.js'
+import { needsPlan, nextLookMs, prepareTargets, readWithPolicy } from '../delivery/policy-read.js'
+import type { KeyedGroup } from '../delivery/policy-outcome.js'
+import { ReadPlan } from '../delivery/read-plan.js'
+import { withRoom } from '../stream-arguments.js'
+import { journalDelivery, reserveOutcomes } from '../stream-outcomes.js'
+import { preloadRead } from '../stream-preload.js'
+import { ID_NEW } from '../stream-read-options.js'
+import type { ReadOptions } from '../stream-read-options.js'
+import { EntriesReply, writeStreamReplies } from '../stream-read.js'
+import { useConsumer } from '../stream-readgroup.js'
+import { profileOf } from './adoption.js'
+import { settleMember } from './settling.js'
+
+/** The reply is not streamed, and others wait for it. */
+const ENTRIES_MAX = 10_000
+const BYTES_MAX = 8 << 20
+/** Turns of streams that deliver nothing after all. */
+const IDLE_TURNS_MAX = 1000
+const PRELOADED_MAX = 256
+const CORRUPT_RETRY_MS = 10_000
+
+const NOTHING: readonly WireSlice[] = []
+
+export class PrefixTurns {
+  readonly #ctx: CommandContext
+  readonly #queue: ReadyQueue
+  /** Its count is that of the present turn. */
+  readonly #options: ReadOptions
+  readonly #replies = new Map<string, readonly WireSlice[]>()
+  #entriesLeft: number
+  #bytesLeft = BYTES_MAX
+  #idleTurnsLeft = IDLE_TURNS_MAX
+  /** Why a stream could not be served; the reply, unless another one was. */
+  #failure: Error | undefined
+
+  constructor(ctx: CommandContext, queue: ReadyQueue, options: ReadOptions) {
+    this.#ctx = ctx
+    this.#queue = queue
+    this.#options = { ...options }
+    this.#entriesLeft = Math.min(options.count, ENTRIES_MAX)
+  }
+
+  /** False, and nothing is written, when there is nothing to deliver. @throws PageMiss, ReplyError, CorruptionError */
+  serve(): boolean {
+    const ctx = this.#ctx
+    while (this.#hasRoom) {
+      let tickets: Ticket[] = []
+      rebuildIfCorrupt(ctx.db, () => (tickets = this.#queue.next(ctx.nowMs, this.#entriesLeft)))
+      if (tickets.length === 0) break
+      const share = Math.floor(this.#entriesLeft / tickets.length)
+      this.#preload(tickets, share)
+      ctx.keyspace.rows.misses.disarm()
+      const queue = this.#queue
+      // Corruption replaces the queue.
+      const isCurrent = (): boolean => ctx.keyspace.prefixes.queues.get(queue.id) === queue
+      for (const ticket of tickets) if (this.#hasRoom && isCurrent()) this.#turn(ticket, share)
+      if (!isCurrent()) break
+    }
+    if (this.#replies.size === 0 && this.#failure !== undefined) throw this.#failure
+    if (this.#replies.size === 0) return false
+    writeStreamReplies(
+      ctx,
+      Array.from(this.#replies, ([key, slices]) => new EntriesReply(key, slices)),
+    )
+    return true
+  }
+
+  get #hasRoom(): boolean {
+    return this.#entriesLeft > 0 && this.#bytesLeft > 0 && this.#idleTurnsLeft > 0
+  }
+
+  #preload(tickets: readonly Ticket[], share: number): void {
+    const { db, keyspace, nowMs } = this.#ctx
+    const options = this.#options
+    keyspace.rows.misses.gather(Math.min(tickets.length, PRELOADED_MAX), i => {
+      const entry = db.held(tickets[i].key)
+      if (entry?.type !== 'stream' || entry.quarantined) return
+      const stream = entry.value as StreamValue
+      const group = entry.isPacked ? undefined : stream.group(options.group)
+      if (group !== undefined) preloadRead({ stream, group }, ID_NEW, { ...options, count: share }, nowMs)
+    })
+  }
+
+  #turn(ticket: Ticket, share: number): void {
+    const ctx = this.#ctx
+    const queue = this.#queue
+    const before = this.#entriesLeft
+    try {
+      const entry = this.#holderOf(ticket)
+      if (entry !== undefined) this.#serveStream(entry, ticket, share)
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error
+      this.#failure = error
+      rebuildIfCorrupt(ctx.db, () => queue.postpone(ticket, ctx.nowMs + CORRUPT_RETRY_MS))
+    }
+    if (this.#entriesLeft === before) this.#idleTurnsLeft--
+  }
+
+  /** The key of the stream that has the ticket. A ticket that nobody has is removed. */
+  #holderOf(ticket: Ticket): KeyEntry | undefined {
+    const { db, nowMs } = this.#ctx
+    const queue = this.#queue
+    const entry = db.peek(ticket.key)
+    if (entry === undefined && db.held(ticket.key) !== undefined) {
+      // It has expired, and cannot be removed at present.
+      queue.postpone(ticket, nowMs + CORRUPT_RETRY_MS)
+      return undefined
+    }
+    const mark = entry?.type === 'stream' ? this.#markOf(entry.value as StreamValue) : undefined
+    const isHeld = mark?.ticket === ticket.number
+    if (isHeld && mark.dueMs !== ticket.dueMs) queue.postpone(ticket, mark.dueMs)
+    else if (!isHeld) this.#remove(ticket.number, ticket.dueMs)
+    return isHeld ? entry : undefined
+  }
+
+  #markOf(stream: StreamValue): Mark | undefined {
+    const at = profileOf(this.#ctx, stream)?.queues.indexOf(this.#queue.id) ?? -1
+    return at < 0 ? undefined : stream.membership!.marks.at(at)
+  }
+
+  #serveStream(entry: KeyEntry, ticket: Ticket, share: number): void {
+    const ctx = this.#ctx
+    const { key } = ticket
+    const stream = withRoom(ctx, key, entry.value as StreamValue, this.#options.consumer.length)
+    // Adoption may just have given it another ticket, or none.
+    const mark = this.#markOf(stream)
+    if (mark === undefined || mark.ticket === 0) return
+    const group = stream.group(this.#options.group)
+    let notBeforeMs = 0
+    try {
+      if (group !== undefined && ctx.db.mayChange(key)) {
+        const slices = this.#take({ key, stream, group }, share)
+        if (slices === undefined) return settleMember(ctx, entry)
+        if (slices.length > 0) this.#add(key, slices)
+        else notBeforeMs = ctx.nowMs + nextLookMs(ctx, group, { ...this.#options, noAck: false })
+      }
+    } catch (error) {
+      if (!(error instanceof ReplyError || error instanceof CorruptionError)) throw error
+      this.#failure = error
+      notBeforeMs = ctx.nowMs + (error instanceof ReplyError ? SPACE_POLL_MS : CORRUPT_RETRY_MS)
+    }
+    this.#remove(mark.ticket, mark.dueMs)
+    settleMember(ctx, entry, { served: this.#queue, notBeforeMs })
+  }
+
+  #remove(ticket: number, dueMs: number): void {
+    rebuildIfCorrupt(this.#ctx.db, () => this.#queue.remove(ticket, dueMs))
+  }
+
+  /** Undefined when the stream keeps its turn for the next read. */
+  #take(target: KeyedGroup, share: number): readonly WireSlice[] | undefined {
+    const ctx = this.#ctx
+    const options = this.#options
+    const { key, stream, group } = target
+    const fitting = Math.ceil((this.#bytesLeft * stream.length) / (stream.entryBytes + 1))
+    options.count = Math.max(Math.min(share, this.#entriesLeft, fitting), 1)
+    requireConsumerRoom(ctx, group, options.consumer)
+    reserveOutcomes(ctx, key, options, 0)
+    const policy = profileOf(ctx, stream)!.groups.get(group.name)!
+    if (isPlain(stream, group, policy)) {
+      const room = options.noAck ? Infinity : (policy.maxPending ?? Infinity) - group.pendingCount
+      return this.#takeNew(target, Math.min(options.count, room))
+    }
+    const [prepared] = prepareTargets(ctx, options, [{ ...target, id: ID_NEW }])
+    if (!needsPlan(group, options, ctx.nowMs)) return this.#takeNew(target, options.count)
+    const next = ReadPlan.probe(ctx, group, options)
+    if (next.isEmpty) return NOTHING
+    if (next.isLastAttempt && !options.noAck && this.#replies.size > 0) return void (this.#idleTurnsLeft = 0)
+    const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
+    if (created) ctx.effect('XGROUP', 'CREATECONSUMER', key, group.name, options.consumer)
+    const reply = readWithPolicy(ctx, options, prepared, consumer, undefined) as EntriesReply | undefined
+    if (reply === undefined) return NOTHING
+    // Entries that were disposed of on the way may have hidden a last attempt.
+    const deliveries = options.noAck ? undefined : group.pending(reply.slices[0].firstId)?.deliveries
+    if (deliveries !== undefined && group.delivery!.isExhausted(deliveries)) this.#idleTurnsLeft = 0
+    return reply.slices
+  }
+
+  #takeNew({ key, group }: KeyedGroup, count: number): readonly WireSlice[] {
+    const ctx = this.#ctx
+    const options = this.#options
+    const max = Math.min(count, newEntriesMax(ctx, group, options))
+    if (max <= 0 || !group.hasNew()) return NOTHING
+    const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
+    // Otherwise the delivery creates it, on a Redis replica too.
+    if (created && options.noAck) ctx.effect('XGROUP', 'CREATECONSUMER', key, group.name, options.consumer)
+    const slices = group.deliver(consumer, max, ctx.nowMs, options.noAck)
+    if (!options.noAck) consumer.setActive(ctx.nowMs)
+    let entries = 0
+    for (const slice of slices) entries += slice.entries
+    journalDelivery(ctx, key, options, group, entries)
+    return slices
+  }
+
+  #add(key: string, slices: readonly WireSlice[]): void {
+    for (const { entries, from, to } of slices) {
+      this.#entriesLeft -= entries
+      this.#bytesLeft -= to - from
+    }
+    this.#replies.set(key, this.#replies.get(key)?.concat(slices) ?? slices)
+  }
+}

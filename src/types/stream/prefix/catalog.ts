@@ -1,0 +1,70 @@
+// The prefix definitions of one database, as an immutable value. Strings are latin1.
+
+import { CorruptionError } from '../../../base/errors.js'
+import type { GroupPolicy } from '../delivery/group-policy.js'
+import { isScalars } from '../policy/policy-codec.js'
+import type { Scalars } from '../policy/policy-codec.js'
+
+export interface GroupDefinition {
+  readonly name: string
+  readonly settings: GroupPolicy
+}
+
+export interface Definition {
+  readonly prefix: string
+  /** As StreamSettings. */
+  readonly settings: Scalars
+  /** Ascending by name. */
+  readonly groups: readonly GroupDefinition[]
+}
+
+export interface Catalog {
+  /** Its version in a cluster; 0 on a single node. */
+  readonly stamp: number
+  /** Ascending by prefix. */
+  readonly definitions: readonly Definition[]
+}
+
+export const EMPTY_CATALOG: Catalog = { stamp: 0, definitions: [] }
+
+const encodings = new WeakMap<Definition, string>()
+
+/** Equal definitions have equal encodings. */
+export function encodeDefinition(definition: Definition): string {
+  let text = encodings.get(definition)
+  if (text === undefined) {
+    const { prefix, settings } = definition
+    const groups = definition.groups.map(group => ({ name: group.name, settings: sorted(group.settings) }))
+    encodings.set(definition, (text = JSON.stringify({ prefix, settings: sorted(settings), groups })))
+  }
+  return text
+}
+
+export function sorted(settings: Scalars): Scalars {
+  return Object.fromEntries(Object.entries(settings).sort(([a], [b]) => (a < b ? -1 : 1)))
+}
+
+/** JSON. */
+export function encodeCatalog({ stamp, definitions }: Catalog): string {
+  return `{"stamp":${stamp},"definitions":[${definitions.map(encodeDefinition).join()}]}`
+}
+
+/** @throws CorruptionError */
+export function decodeCatalog(text: string): Catalog {
+  try {
+    const catalog = JSON.parse(text) as Catalog
+    if (Number.isSafeInteger(catalog.stamp) && catalog.definitions.every(isDefinition)) return catalog
+  } catch {
+    // Reported below.
+  }
+  throw new CorruptionError('the prefix definitions are malformed')
+}
+
+function isDefinition({ prefix, settings, groups }: Definition): boolean {
+  const isGroup = (group: GroupDefinition): boolean => typeof group.name === 'string' && isScalars(group.settings)
+  return typeof prefix === 'string' && isScalars(settings) && groups.every(isGroup)
+}
+
+export function definitionOf({ definitions }: Catalog, prefix: string): Definition | undefined {
+  return definitions.find(definition => definition.prefix === prefix)
+}

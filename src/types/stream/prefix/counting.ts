@@ -1,0 +1,178 @@
+// Keeps a stream's tickets, its share of the totals and, if it is packed, its timer in step with its contents.
+
+import { CorruptionError, unlessDamaged } from '../../../base/errors.js'
+import { PackedStream } from '../packed/packed-stream.js'
+import { packedTimer, TIME_MS_MAX } from '../policy/timer-index.js'
+import type { StreamLocation, TimerIndex } from '../policy/timer-index.js'
+import type { StreamValue } from '../stream-value.js'
+import { COUNT_MAX, NO_MARK, uncounted } from './membership.js'
+import type { Mark, Membership, Profile } from './membership.js'
+import type { PrefixBook } from './prefix-book.js'
+import type { PrefixSpace } from './prefix-space.js'
+import { HOLDS_LETTERS, readyAtMs, timerDueMs } from './readiness.js'
+import { PARKED } from './ready-queue.js'
+import type { ReadyQueue } from './ready-queue.js'
+
+/** The database of a stream. */
+export interface StreamHome {
+  readonly prefixes: PrefixSpace | undefined
+  readonly prefixBook: PrefixBook
+  readonly timers: TimerIndex
+  readonly slotNumber: number
+  mayChange(key: string): boolean
+}
+
+export interface Recount {
+  readonly nowMs: number
+  /** A stream has got a ticket. */
+  wake(waitKey: string): void
+}
+
+/** What the caller has just found out, in place of an estimate. */
+export interface Findings {
+  /** The queue whose ticket was used, and is gone from it. */
+  readonly served?: ReadyQueue
+  /** Unix ms before which that queue's readers need not look again. */
+  readonly notBeforeMs?: number
+  readonly timerMs?: number
+}
+
+const NO_FINDINGS: Findings = {}
+
+/** After its adoption; the stream is not counted. */
+export function enter(home: StreamHome, stream: StreamValue, number: number): void {
+  const book = home.prefixBook
+  const profile = book.profiles.get(number)!
+  book.touch()
+  profile.streams++
+  for (const id of profile.queues) book.queues.get(id)!.count(1, 0, 0)
+  stream.setMembership({ ...uncounted(number), isCounted: true, marks: profile.queues.map(() => NO_MARK) })
+}
+
+/** Takes the stream out of the queues and totals, without changing it. */
+export function leave(home: StreamHome, key: string, { membership }: StreamValue): void {
+  if (membership?.isCounted !== true) return
+  const book = home.prefixBook
+  moveTimer(home, key, membership, 0, 0)
+  const profile = book.profiles.get(membership.profile)
+  if (profile === undefined) return
+  book.touch()
+  profile.streams--
+  rebuildIfCorrupt(home, () => {
+    for (const [i, { ticket, dueMs, lag, pending }] of membership.marks.entries()) {
+      const queue = book.queues.get(profile.queues[i])
+      queue?.count(-1, -lag, -pending)
+      if (ticket !== 0) queue?.remove(ticket, dueMs)
+    }
+  })
+}
+
+/** After the stream has changed. Reads block. Returns false if one of its prefix groups is missing. */
+export function recount(home: StreamHome, key: string, stream: StreamValue, at: Recount, found = NO_FINDINGS): boolean {
+  const { membership } = stream
+  const book = home.prefixBook
+  const profile = membership?.isCounted === true ? book.profiles.get(membership.profile) : undefined
+  if (membership === undefined || profile === undefined) return true
+  let { marks, timer, timerMs } = membership
+  let isWhole = true
+  for (let i = 0; i < marks.length; i++) {
+    const queue = book.queues.get(profile.queues[i])
+    if (queue === undefined) continue
+    const before = queue === found.served ? { ...marks[i], ticket: 0 } : marks[i]
+    let wanted = wantedMark(stream, profile, queue, before, at.nowMs)
+    if (wanted === undefined) [wanted, isWhole] = [UNREADY, false]
+    let { dueMs } = wanted
+    if (queue === found.served) dueMs = Math.max(dueMs, found.notBeforeMs ?? 0)
+    if (dueMs !== Infinity) dueMs = home.mayChange(key) ? Math.min(dueMs, PARKED - 1) : PARKED
+    const mark = moveMark(home, queue, key, before, wanted, dueMs, at)
+    if (mark === marks[i]) continue
+    if (marks === membership.marks) marks = marks.slice()
+    ;(marks as Mark[])[i] = mark
+  }
+  const wantedMs = stream instanceof PackedStream ? (found.timerMs ?? timerDueMs(stream, profile, at.nowMs)) : Infinity
+  // As every timer it is a lower bound, which only a run raises.
+  if (wantedMs > TIME_MS_MAX) timerMs = timer = 0
+  else if (timer === 0 || found.timerMs !== undefined || Math.max(wantedMs, at.nowMs) < timerMs) {
+    timer ||= book.newTimer()
+    timerMs = Math.ceil(Math.max(wantedMs, at.nowMs))
+  }
+  const hasMoved = timer !== membership.timer || timerMs !== membership.timerMs
+  if (hasMoved) moveTimer(home, key, membership, timer, timerMs)
+  if (hasMoved || marks !== membership.marks) {
+    stream.setMembership({ profile: profile.number, isCounted: true, timer, timerMs, marks })
+  }
+  return isWhole
+}
+
+/** Infinity as the due time stands for no ticket. */
+type WantedMark = Omit<Mark, 'ticket'>
+
+const UNREADY: WantedMark = { dueMs: Infinity, lag: 0, pending: 0 }
+
+/** Undefined if the group is missing. */
+function wantedMark(
+  stream: StreamValue,
+  profile: Profile,
+  queue: ReadyQueue,
+  before: Mark,
+  nowMs: number,
+): WantedMark | undefined {
+  try {
+    const group = stream.group(queue.group)
+    if (group === undefined) return undefined
+    if (!stream.isQuiet && group.policy?.value(HOLDS_LETTERS) !== undefined) return UNREADY
+    return {
+      dueMs: readyAtMs(stream, group, profile.groups.get(queue.group)!, nowMs),
+      lag: Math.min(group.lag(), COUNT_MAX),
+      pending: Math.min(group.pendingCount, COUNT_MAX),
+    }
+  } catch (error) {
+    if (!(error instanceof CorruptionError)) throw error
+    // A reader meets the corruption, and reports it.
+    return { ...before, dueMs: 0 }
+  }
+}
+
+function moveMark(
+  home: StreamHome,
+  queue: ReadyQueue,
+  key: string,
+  before: Mark,
+  { lag, pending }: WantedMark,
+  dueMs: number,
+  at: Recount,
+): Mark {
+  const hasCounts = lag === before.lag && pending === before.pending
+  if (!hasCounts) queue.count(0, lag - before.lag, pending - before.pending)
+  // A ticket that has fallen due keeps its place.
+  const stays = before.ticket === 0 ? dueMs === Infinity : dueMs === before.dueMs || (dueMs === 0 && isDue(before, at))
+  if (stays) return hasCounts ? before : { ticket: before.ticket, dueMs: before.dueMs, lag, pending }
+  let ticket = 0
+  rebuildIfCorrupt(home, () => {
+    if (before.ticket !== 0) queue.remove(before.ticket, before.dueMs)
+    if (dueMs !== Infinity) ticket = queue.add(key, dueMs, at.nowMs)
+  })
+  if (ticket !== 0 && dueMs !== PARKED) at.wake(queue.waitKey)
+  return { ticket, dueMs: ticket === 0 ? 0 : dueMs, lag, pending }
+}
+
+function isDue({ dueMs }: Mark, { nowMs }: Recount): boolean {
+  return dueMs <= nowMs
+}
+
+function moveTimer(home: StreamHome, key: string, before: Membership, timer: number, timerMs: number): void {
+  if (before.timer === 0 && timer === 0) return
+  const location: StreamLocation = { slot: home.slotNumber, key }
+  const fromMs = before.timer === 0 ? Infinity : before.timerMs
+  home.timers.move(packedTimer(timer || before.timer, location), fromMs, timer === 0 ? Infinity : timerMs)
+}
+
+/** Enters the timer of a packed stream in an index that is being rebuilt. */
+export function reindexTimer(home: StreamHome, key: string, { membership }: StreamValue): void {
+  if (membership?.isCounted === true) moveTimer(home, key, uncounted(0), membership.timer, membership.timerMs)
+}
+
+/** The queues are derived, and their callers are in the middle of a change. */
+export function rebuildIfCorrupt(home: StreamHome, work: () => void): void {
+  if (!unlessDamaged(() => (work(), true), false)) home.prefixes?.rebuild()
+}

@@ -1,0 +1,112 @@
+// What a stream stores about its place under prefixes. It is derived and local, like a timer: no journal, digest or
+// export has it. Layout: docs/format/prefixes.md.
+
+import type { GroupPolicy } from '../delivery/group-policy.js'
+import type { Scalars } from '../policy/policy-codec.js'
+
+/** What the definitions of a database come to for some of its streams. It never changes. */
+export interface Profile {
+  readonly number: number
+  /** As they are in effect on a stream that has none of its own. */
+  readonly settings: Scalars
+  readonly groups: ReadonlyMap<string, GroupPolicy>
+  /** The ids of the ready queues that the streams take part in. */
+  readonly queues: readonly number[]
+}
+
+/** A stream as one queue has counted it. */
+export interface Mark {
+  /** 0 for none. */
+  readonly ticket: number
+  /** Unix ms from which the ticket is served; 0 if it is ready. */
+  readonly dueMs: number
+  readonly lag: number
+  readonly pending: number
+}
+
+export interface Membership {
+  /** The number of its profile. */
+  readonly profile: number
+  /** False after a change of key, until it is adopted there: the marks and the timer are void. */
+  readonly isCounted: boolean
+  /** Names the one timer of a packed stream; 0 for none. */
+  readonly timer: number
+  readonly timerMs: number
+  /** One for each queue of the profile. */
+  readonly marks: readonly Mark[]
+}
+
+export const NO_MARK: Mark = { ticket: 0, dueMs: 0, lag: 0, pending: 0 }
+/** The profile number of a packed stream that has left all prefixes, and still has counters or held entries. */
+export const NO_PROFILE = 0xffffffff
+export const COUNT_MAX = 0xffffffff
+
+export const MEMBERSHIP = { COUNTED: 0, MARKS: 1, TIMER: 2, TIMER_MS: 8, BYTES: 14 } as const
+export const MARK = { TICKET: 0, DUE_MS: 6, LAG: 12, PENDING: 16, BYTES: 20 } as const
+const TWO_32 = 4294967296
+
+export function uncounted(profile: number): Membership {
+  return { profile, isCounted: false, timer: 0, timerMs: 0, marks: [] }
+}
+
+export function membershipBytes(marks: number): number {
+  return MEMBERSHIP.BYTES + marks * MARK.BYTES
+}
+
+export function readMembership(profile: number, view: DataView, at: number): Membership {
+  const marks: Mark[] = []
+  for (let left = view.getUint8(at + MEMBERSHIP.MARKS), from = at + MEMBERSHIP.BYTES; left > 0; left--) {
+    marks.push({
+      ticket: getU48(view, from + MARK.TICKET),
+      dueMs: getU48(view, from + MARK.DUE_MS),
+      lag: view.getUint32(from + MARK.LAG),
+      pending: view.getUint32(from + MARK.PENDING),
+    })
+    from += MARK.BYTES
+  }
+  return {
+    profile,
+    isCounted: view.getUint8(at + MEMBERSHIP.COUNTED) === 1,
+    timer: getU48(view, at + MEMBERSHIP.TIMER),
+    timerMs: getU48(view, at + MEMBERSHIP.TIMER_MS),
+    marks,
+  }
+}
+
+/** All but the profile. */
+export function writeMembership({ isCounted, timer, timerMs, marks }: Membership, view: DataView, at: number): void {
+  view.setUint8(at + MEMBERSHIP.COUNTED, Number(isCounted))
+  view.setUint8(at + MEMBERSHIP.MARKS, marks.length)
+  setU48(view, at + MEMBERSHIP.TIMER, timer)
+  setU48(view, at + MEMBERSHIP.TIMER_MS, timerMs)
+  for (let i = 0, to = at + MEMBERSHIP.BYTES; i < marks.length; i++, to += MARK.BYTES) {
+    setU48(view, to + MARK.TICKET, marks[i].ticket)
+    setU48(view, to + MARK.DUE_MS, marks[i].dueMs)
+    view.setUint32(to + MARK.LAG, marks[i].lag)
+    view.setUint32(to + MARK.PENDING, marks[i].pending)
+  }
+}
+
+/** For a stream in pages: the profile's number (4 bytes), then the rest. */
+export function encodeMembership(membership: Membership): Buffer {
+  const bytes = Buffer.allocUnsafe(4 + membershipBytes(membership.marks.length))
+  bytes.writeUInt32BE(membership.profile)
+  writeMembership(membership, new DataView(bytes.buffer), bytes.byteOffset + 4)
+  return bytes
+}
+
+/** Undefined when the bytes are not one. */
+export function decodeMembership(bytes: Buffer): Membership | undefined {
+  if (bytes.length !== 4 + membershipBytes(bytes[4 + MEMBERSHIP.MARKS])) return undefined
+  return readMembership(bytes.readUInt32BE(), new DataView(bytes.buffer), bytes.byteOffset + 4)
+}
+
+function getU48(view: DataView, at: number): number {
+  const high = view.getUint16(at)
+  return high === 0 ? view.getUint32(at + 2) : high * TWO_32 + view.getUint32(at + 2)
+}
+
+function setU48(view: DataView, at: number, value: number): void {
+  view.setUint16(at, value / TWO_32)
+  view.setUint32(at + 2, value)
+}

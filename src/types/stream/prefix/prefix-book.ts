@@ -1,0 +1,143 @@
+// The prefixes of all databases: one meta row, which checkpoints write together with the streams that it counts.
+// See docs/format/prefixes.md.
+
+import { Packr } from 'msgpackr'
+import { CorruptionError } from '../../../base/errors.js'
+import type { Inspection } from '../../../storage/btree/inspection.js'
+import { Row, StoreObject, Table } from '../../../storage/row.js'
+import type { Rows } from '../../../storage/rows.js'
+import { PrefixSpace } from './prefix-space.js'
+import type { CountedProfile, SpaceOwner, StoredSpace } from './prefix-space.js'
+import type { ReadyQueue } from './ready-queue.js'
+
+const RECORD_KEY = Buffer.from('prefixes')
+const VERSION = 1
+/** An estimate for each queue and profile. */
+const ITEM_BYTES = 256
+
+type Stored = [version: number, lastNumber: number, lastTimer: number, spaces: [number, StoredSpace][]]
+
+const packr = new Packr({ useRecords: false, copyBuffers: true })
+const books = new WeakMap<Rows, PrefixBook>()
+
+export class PrefixBook extends Row implements SpaceOwner {
+  /** Owns the pages in memory. It is never dropped, so it needs no id. */
+  readonly object = new StoreObject(0)
+  /** By database. */
+  readonly spaces = new Map<number, PrefixSpace>()
+  readonly queues = new Map<number, ReadyQueue>()
+  readonly profiles = new Map<number, CountedProfile>()
+  /** The running command has changed the key of a packed stream with FSYNC ALWAYS. */
+  needsSync = false
+  #lastNumber = 0
+  #lastTimer = 0
+
+  constructor(readonly rows: Rows) {
+    super()
+  }
+
+  /** Creates the book in which the streams of `rows` find their profiles. */
+  static attach(rows: Rows): PrefixBook {
+    const book = new PrefixBook(rows)
+    books.set(rows, book)
+    return book
+  }
+
+  /** Offline tools load it on first use. @throws CorruptionError */
+  static of(rows: Rows): PrefixBook {
+    let book = books.get(rows)
+    if (book === undefined) {
+      book = new PrefixBook(rows)
+      book.load()
+      books.set(rows, book)
+    }
+    return book
+  }
+
+  /** @throws CorruptionError */
+  load(): void {
+    const bytes = this.rows.read(Table.Meta, RECORD_KEY)
+    if (bytes === undefined) return
+    try {
+      const [version, lastNumber, lastTimer, spaces] = packr.unpack(bytes) as Stored
+      if (version !== VERSION) throw new Error('its version is unknown')
+      this.#lastNumber = lastNumber
+      this.#lastTimer = lastTimer
+      for (const [database, stored] of spaces) this.spaces.set(database, new PrefixSpace(this, stored))
+    } catch (error) {
+      throw new CorruptionError(`meta row "prefixes": ${(error as Error).message}`)
+    }
+  }
+
+  /** Creates it if necessary. */
+  spaceOf(database: number): PrefixSpace {
+    let space = this.spaces.get(database)
+    if (space === undefined) {
+      this.touch()
+      this.spaces.set(database, (space = new PrefixSpace(this)))
+    }
+    return space
+  }
+
+  /** A database without prefixes then pays for none. */
+  dropIfUnused(database: number): void {
+    const space = this.spaces.get(database)
+    if (space?.isUnused !== true) return
+    space.endPass(true)
+    this.spaces.delete(database)
+  }
+
+  /** SWAPDB. */
+  swap(a: number, b: number): void {
+    const [first, second] = [this.spaces.get(a), this.spaces.get(b)]
+    if (first === second) return
+    this.touch()
+    this.spaces.delete(a)
+    this.spaces.delete(b)
+    if (first !== undefined) this.spaces.set(b, first)
+    if (second !== undefined) this.spaces.set(a, second)
+  }
+
+  /** For a queue or a profile. */
+  newNumber(): number {
+    // A profile is made on demand, also for a command that only reads.
+    this.rows.misses.suspended(() => this.touch())
+    return ++this.#lastNumber
+  }
+
+  newTimer(): number {
+    this.touch()
+    return ++this.#lastTimer
+  }
+
+  /** Loads and verifies the stored row. */
+  check(inspection: Inspection): void {
+    inspection.attempt(() => this.load())
+    for (const queue of this.queues.values()) queue.check(inspection)
+  }
+
+  touch(): void {
+    this.rows.touch(this)
+  }
+
+  get table(): Table {
+    return Table.Meta
+  }
+
+  get owner(): undefined {
+    return undefined
+  }
+
+  rowKey(): Buffer {
+    return RECORD_KEY
+  }
+
+  encodeRow(): Buffer {
+    const spaces = Array.from(this.spaces, ([database, space]): [number, StoredSpace] => [database, space.stored()])
+    return Buffer.from(packr.pack([VERSION, this.#lastNumber, this.#lastTimer, spaces] satisfies Stored))
+  }
+
+  rowBytes(): number {
+    return ITEM_BYTES * (1 + this.queues.size + this.profiles.size)
+  }
+}

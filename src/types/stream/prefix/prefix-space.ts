@@ -1,0 +1,328 @@
+// The prefixes of one database: its definitions, a ready queue for each group, and what adoption has yet to do.
+//
+// Invariant: a stream has the profile of its key and is counted, unless it is a stray or under a changed prefix.
+
+import type { GroupPolicy } from '../delivery/group-policy.js'
+import type { TreeOwner } from '../policy/item-tree.js'
+import type { Scalars } from '../policy/policy-codec.js'
+import { decodeCatalog, EMPTY_CATALOG, encodeCatalog, encodeDefinition, sorted } from './catalog.js'
+import type { Catalog, Definition, GroupDefinition } from './catalog.js'
+import type { Profile } from './membership.js'
+import { queueKey, ReadyQueue } from './ready-queue.js'
+import type { StoredQueue } from './ready-queue.js'
+import { inherit, isLetterTarget } from './resolve.js'
+
+/** With more, a pass over all keys finds them. */
+const STRAYS_MAX = 1024
+const CHANGED_MAX = 64
+
+export interface SpaceOwner extends TreeOwner {
+  /** Of all databases, by id. */
+  readonly queues: Map<number, ReadyQueue>
+  readonly profiles: Map<number, CountedProfile>
+  newNumber(): number
+}
+
+export interface CountedProfile extends Profile {
+  /** Counted streams that have it. */
+  streams: number
+}
+
+type ProfileContent = [settings: Scalars, groups: [string, GroupPolicy][], queues: number[]]
+
+export type StoredSpace = [
+  catalog: string,
+  queues: StoredQueue[],
+  profiles: [number: number, streams: number, content: string][],
+  changed: string[],
+  strays: string[],
+  hasLostTrack: boolean,
+]
+
+/** The keys whose longest prefix is one definition. */
+interface Branch {
+  /** Shortest first. */
+  readonly chain: readonly Definition[]
+  /** The groups whose dead letters must not come back to them through these keys. */
+  readonly senders: readonly GroupDefinition[]
+  /** By the names of the groups that a dead-letter target goes without. */
+  readonly profiles: Map<string, CountedProfile>
+}
+
+export class PrefixSpace {
+  /** Keys that have got a stream which is not adopted yet. */
+  readonly strays = new Set<string>()
+  /** Where the pass over the keys goes on. It starts over after a restart, which changes their order. */
+  pass: { cursor: bigint; hasSkipped: boolean } | undefined
+  /** All that is left to adopt belongs to another shard at present. */
+  isStalled = false
+  readonly #owner: SpaceOwner
+  #catalog = EMPTY_CATALOG
+  #definitions = new Map<string, Definition>()
+  /** Of the prefixes, descending. */
+  #lengths: number[] = []
+  #branches = new Map<Definition, Branch>()
+  /** By wait key, in the order of the catalog. */
+  #queues = new Map<string, ReadyQueue>()
+  /** By content. */
+  readonly #profiles = new Map<string, CountedProfile>()
+  /** Prefixes whose streams may have an outdated profile. */
+  #changed: string[] = []
+  /** Any stream may be uncounted here, whatever the primary has adopted. */
+  #hasLostTrack = false
+
+  /** @throws CorruptionError */
+  constructor(owner: SpaceOwner, stored?: StoredSpace) {
+    this.#owner = owner
+    if (stored === undefined) return
+    const [catalog, queues, profiles, changed, strays, hasLostTrack] = stored
+    this.#index(decodeCatalog(catalog), queues.values())
+    for (const [number, streams, content] of profiles) this.#addProfile(number, content).streams = streams
+    for (const key of strays) this.strays.add(key)
+    this.#changed = changed
+    this.#hasLostTrack = hasLostTrack
+  }
+
+  get catalog(): Catalog {
+    return this.#catalog
+  }
+
+  get queues(): Iterable<ReadyQueue> {
+    return this.#queues.values()
+  }
+
+  get needsPass(): boolean {
+    return this.#changed.length > 0 || this.#hasLostTrack
+  }
+
+  get isAdopting(): boolean {
+    return this.needsPass || this.strays.size > 0
+  }
+
+  get isUnused(): boolean {
+    return this.#catalog.stamp === 0 && this.#definitions.size === 0 && !this.isAdopting
+  }
+
+  definition(prefix: string): Definition | undefined {
+    return this.#definitions.get(prefix)
+  }
+
+  queue(prefix: string, group: string): ReadyQueue | undefined {
+    return this.#queues.get(queueKey(prefix, group))
+  }
+
+  /** The longest prefix comes last. */
+  queuesOf(key: string): ReadyQueue[] {
+    return this.profileOf(key)?.queues.map(id => this.#owner.queues.get(id)!) ?? []
+  }
+
+  /** Whether a stream with this key is under a prefix, or may still think so. */
+  covers(key: string): boolean {
+    return this.#longest(key) !== undefined || this.awaitsPass(key) || this.strays.has(key)
+  }
+
+  awaitsPass(key: string): boolean {
+    if (this.#changed.length > 0 && this.#changed.some(prefix => key.startsWith(prefix))) return true
+    return this.#hasLostTrack && this.#longest(key) !== undefined
+  }
+
+  /** The streams that have adopted the prefix. */
+  streamCount(prefix: string): number {
+    let streams = 0
+    for (const [content, profile] of this.#profiles)
+      if (prefixOf(content).startsWith(prefix)) streams += profile.streams
+    return streams
+  }
+
+  /** What the definitions give a stream with this key; undefined outside all prefixes. */
+  profileOf(key: string): CountedProfile | undefined {
+    const longest = this.#longest(key)
+    if (longest === undefined) return undefined
+    const branch = this.#branches.get(longest) ?? this.#addBranch(longest)
+    const excluded = branch.senders.filter(({ settings }) => isLetterTarget(settings, key)).map(({ name }) => name)
+    const variant = excluded.length === 0 ? '' : JSON.stringify(excluded)
+    let profile = branch.profiles.get(variant)
+    if (profile === undefined) branch.profiles.set(variant, (profile = this.#resolve(branch.chain, excluded)))
+    return profile
+  }
+
+  /** Returns the queues that have gone. */
+  setCatalog(catalog: Catalog): ReadyQueue[] {
+    this.#owner.touch()
+    const [before, queues] = [this.#definitions, [...this.queues]]
+    this.#index(catalog)
+    const hasTarget = (definition?: Definition): boolean =>
+      definition?.groups.some(({ settings }) => settings.deadLetter !== undefined) === true
+    for (const prefix of new Set([...before.keys(), ...this.#definitions.keys()])) {
+      const [old, now] = [before.get(prefix), this.#definitions.get(prefix)]
+      if (old !== undefined && now !== undefined && encodeDefinition(old) === encodeDefinition(now)) continue
+      this.#noteChange(prefix)
+      if (!hasTarget(old) && !hasTarget(now)) continue
+      // A target may lie outside the prefix, under a shorter one.
+      for (const { settings } of [...(old?.groups ?? []), ...(now?.groups ?? [])]) {
+        const { deadLetter } = settings
+        if (deadLetter !== undefined && this.#longest(deadLetter) !== undefined) this.#noteChange(deadLetter)
+      }
+    }
+    this.#forgetProfiles()
+    const gone = queues.filter(queue => !this.#queues.has(queue.waitKey))
+    for (const queue of gone) this.#dropQueue(queue)
+    return gone
+  }
+
+  addStray(key: string): void {
+    this.#owner.touch()
+    this.isStalled = false
+    if (this.strays.add(key).size <= STRAYS_MAX) return
+    this.strays.clear()
+    this.#hasLostTrack = true
+    this.pass = undefined
+  }
+
+  removeStray(key: string): void {
+    if (this.strays.size === 0 || !this.strays.has(key)) return
+    this.#owner.touch()
+    this.strays.delete(key)
+  }
+
+  /** @param isOwn this server has made the pass, and not its primary */
+  endPass(isOwn: boolean): void {
+    this.#owner.touch()
+    this.#changed = []
+    this.pass = undefined
+    if (isOwn) this.#hasLostTrack = false
+    this.#forgetProfiles()
+  }
+
+  /** Empties the queues. With new ids they void all marks, so a pass fills them again. */
+  rebuild(): void {
+    this.#renewQueues()
+    this.#hasLostTrack = true
+    this.isStalled = false
+  }
+
+  /** The database has been emptied. */
+  flush(): void {
+    this.#renewQueues()
+    this.strays.clear()
+    for (const profile of this.#profiles.values()) profile.streams = 0
+    this.endPass(true)
+  }
+
+  stored(): StoredSpace {
+    return [
+      encodeCatalog(this.#catalog),
+      Array.from(this.queues, queue => queue.stored()),
+      Array.from(this.#profiles, ([content, { number, streams }]) => [number, streams, content]),
+      this.#changed,
+      [...this.strays],
+      this.#hasLostTrack,
+    ]
+  }
+
+  #renewQueues(): void {
+    this.#owner.touch()
+    for (const queue of this.queues) this.#dropQueue(queue)
+    this.#queues.clear()
+    this.#index(this.#catalog)
+    this.pass = undefined
+  }
+
+  #dropQueue(queue: ReadyQueue): void {
+    queue.drop()
+    this.#owner.queues.delete(queue.id)
+  }
+
+  #noteChange(prefix: string): void {
+    const changed = this.#changed.filter(other => !other.startsWith(prefix))
+    if (!changed.some(other => prefix.startsWith(other))) changed.push(prefix)
+    this.#changed = changed.length > CHANGED_MAX ? [changed.reduce(commonPrefix)] : changed
+    this.pass = undefined
+    this.isStalled = false
+  }
+
+  #index(catalog: Catalog, stored?: Iterator<StoredQueue, undefined>): void {
+    const owner = this.#owner
+    const { definitions } = (this.#catalog = catalog)
+    this.#definitions = new Map(definitions.map(definition => [definition.prefix, definition]))
+    this.#lengths = [...new Set(definitions.map(({ prefix }) => prefix.length))].sort((a, b) => b - a)
+    this.#branches = new Map()
+    const queues = definitions.flatMap(({ prefix, groups }) =>
+      groups.map(({ name }) => {
+        const state = stored?.next().value
+        return this.queue(prefix, name) ?? new ReadyQueue(owner, state?.[0] ?? owner.newNumber(), prefix, name, state)
+      }),
+    )
+    this.#queues = new Map(queues.map(queue => [queue.waitKey, queue]))
+    for (const queue of queues) owner.queues.set(queue.id, queue)
+  }
+
+  #longest(key: string): Definition | undefined {
+    for (const length of this.#lengths) {
+      const definition = length <= key.length ? this.#definitions.get(key.slice(0, length)) : undefined
+      if (definition !== undefined) return definition
+    }
+    return undefined
+  }
+
+  #addBranch(longest: Definition): Branch {
+    const { definitions } = this.#catalog
+    const chain = definitions.filter(({ prefix }) => longest.prefix.startsWith(prefix))
+    const shares = (prefix: string, name: string): boolean =>
+      chain.some(one => overlap(one.prefix, prefix) && one.groups.some(group => group.name === name))
+    const senders = definitions.flatMap(({ prefix, groups }) =>
+      groups.filter(({ name, settings }) => settings.deadLetter !== undefined && shares(prefix, name)),
+    )
+    const branch = { chain, senders, profiles: new Map() }
+    this.#branches.set(longest, branch)
+    return branch
+  }
+
+  #resolve(chain: readonly Definition[], excluded: readonly string[]): CountedProfile {
+    const groups = new Map<string, GroupPolicy>()
+    const queues: number[] = []
+    for (const definition of chain) {
+      for (const { name, settings } of definition.groups.filter(group => !excluded.includes(group.name))) {
+        groups.set(name, { ...groups.get(name), ...settings })
+        queues.push(this.queue(definition.prefix, name)!.id)
+      }
+    }
+    const inEffect = (defaults: Scalars): Scalars => sorted(inherit({}, defaults))
+    const settings = inEffect(Object.assign({}, ...chain.map(definition => definition.settings)) as Scalars)
+    const parts: ProfileContent = [settings, Array.from(groups, ([name, own]) => [name, inEffect(own)]), queues]
+    const content = JSON.stringify([...parts, chain.at(-1)!.prefix])
+    return this.#profiles.get(content) ?? this.#addProfile(this.#owner.newNumber(), content)
+  }
+
+  #addProfile(number: number, content: string): CountedProfile {
+    const [settings, groups, queues] = JSON.parse(content) as ProfileContent
+    const profile = { number, settings, groups: new Map(groups), queues, streams: 0 }
+    this.#profiles.set(content, profile)
+    this.#owner.profiles.set(number, profile)
+    return profile
+  }
+
+  #forgetProfiles(): void {
+    this.#branches.clear()
+    for (const [content, { number, streams }] of this.#profiles) {
+      if (streams > 0 && !this.isUnused) continue
+      this.#profiles.delete(content)
+      this.#owner.profiles.delete(number)
+    }
+  }
+}
+
+/** The longest prefix of a profile's streams. */
+function prefixOf(content: string): string {
+  return (JSON.parse(content) as [...ProfileContent, string])[3]
+}
+
+function overlap(a: string, b: string): boolean {
+  return a.startsWith(b) || b.startsWith(a)
+}
+
+function commonPrefix(a: string, b: string): string {
+  let length = 0
+  while (length < a.length && a[length] === b[length]) length++
+  return a.slice(0, length)
+}

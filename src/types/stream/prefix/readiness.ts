@@ -1,0 +1,66 @@
+// When a stream under a prefix next needs a reader or its timer. The answers read no entry, and err on the early side.
+
+import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
+import type { GroupPolicy } from '../delivery/group-policy.js'
+import type { PackedStream } from '../packed/packed-stream.js'
+import { exceedsLimitsAtMs, hasRetention } from '../policy/retention.js'
+import { RETENTION_DELAY_MS } from '../policy/stream-policy.js'
+import type { StreamSettings } from '../policy/stream-policy.js'
+import { Queue } from '../scheduler/hold.js'
+import type { StreamGroup, StreamValue } from '../stream-value.js'
+import type { Profile } from './membership.js'
+
+/** In the state of a group that has sent dead letters to this very stream from another one. */
+export const HOLDS_LETTERS = 'holds-letters'
+export const DEAD_LETTER_RETRY_MS = 1000
+
+/** Whether the group has nothing but new entries to deliver, in ID order and limited by MAXPENDING alone. */
+export function isPlain(stream: StreamValue, group: StreamGroup, policy: GroupPolicy): boolean {
+  if ((policy.orderBy ?? policy.rate ?? policy.pausedUntil) !== undefined || policy.maxDeliver === 1) return false
+  return stream.isQuiet && group.releasedCount === 0
+}
+
+/** Unix ms from which a read may get an entry: 0 for now, Infinity for not until the stream changes. */
+export function readyAtMs(stream: StreamValue, group: StreamGroup, policy: GroupPolicy, nowMs: number): number {
+  if (isPlain(stream, group, policy)) {
+    return group.hasNew() && group.pendingCount < (policy.maxPending ?? Infinity) ? 0 : Infinity
+  }
+  const { delivery } = group
+  if (delivery === undefined) return group.hasNew() ? 0 : Infinity
+  if (delivery.reindexFrom !== undefined) return Infinity
+  const { scheduler } = delivery
+  const hasFirsts = delivery.pendingRoom > 0 && (scheduler.length(Queue.New) > 0 || group.hasNew())
+  const workMs = hasFirsts || scheduler.length(Queue.Due) > 0 ? 0 : scheduler.firstDueMs(Queue.Retry)
+  const readyMs = Math.max(workMs, nowMs + delivery.nextTokenMs(nowMs))
+  return readyMs <= nowMs ? 0 : readyMs
+}
+
+/** Unix ms at which the timer of a packed stream may have work; Infinity for not until the stream changes. */
+export function timerDueMs(stream: PackedStream, profile: Profile, nowMs: number): number {
+  let dueMs = retentionDueMs(stream, profile.settings, nowMs)
+  const { isQuiet } = stream
+  for (const [name, { ackWait, consumerTtl }] of profile.groups) {
+    const group = stream.group(name)
+    if (group === undefined) continue
+    if (ackWait !== undefined) dueMs = Math.min(dueMs, group.oldestDeliveryMs + ackWait)
+    if (consumerTtl !== undefined && group.consumerCount > 0) dueMs = Math.min(dueMs, nowMs + consumerTtl / 2)
+    if (isQuiet && group.releasedCount === 0) continue
+    const { scheduler, reindexFrom, trimmedFrom } = group.delivery!
+    if (group.releasedCount > scheduler.heldCount || (reindexFrom ?? trimmedFrom) !== undefined) return nowMs
+    if (scheduler.length(Queue.Dead) > 0) dueMs = Math.min(dueMs, nowMs + DEAD_LETTER_RETRY_MS)
+  }
+  return dueMs
+}
+
+function retentionDueMs(stream: PackedStream, limits: StreamSettings, nowMs: number): number {
+  if (!hasRetention(limits) || stream.length === 0) return Infinity
+  if (limits.drop !== 'any' && stream.groups().some(group => needsAll(stream, group))) return Infinity
+  return Math.max(exceedsLimitsAtMs(stream, limits), nowMs + RETENTION_DELAY_MS)
+}
+
+/** Whether every entry is unread or pending. */
+function needsAll(stream: PackedStream, group: StreamGroup): boolean {
+  const read = stream.length - group.lag()
+  if (read === 0 || read > group.pendingCount) return read === 0
+  return group.pendingAmong(stream.idsIn(ID_MIN, ID_MAX, read)).count === read
+}

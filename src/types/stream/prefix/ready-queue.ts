@@ -1,0 +1,184 @@
+// The streams of one prefix group that have something to deliver, in the order of their turns, and the group's totals.
+// Streams join at the end and leave at the front, so the pages in use are few however long the queue is.
+
+import type { Inspection } from '../../../storage/btree/inspection.js'
+import { getU48, putU48 } from '../../../storage/row.js'
+import { ItemTree } from '../policy/item-tree.js'
+import type { ItemCursor, TreeOwner } from '../policy/item-tree.js'
+import { TIME_MS_MAX } from '../policy/timer-index.js'
+
+/** The due time of a stream that another shard serves at present. */
+export const PARKED = TIME_MS_MAX
+
+/** No key has this character, since keys are latin1. */
+const SEPARATOR = '\u0100'
+const KEY = { DUE_MS: 0, TICKET: 6, BYTES: 12 } as const
+const SINCE_BYTES = 6
+
+export interface Ticket {
+  readonly number: number
+  /** 0 if the stream was ready at once. */
+  dueMs: number
+  /** Unix ms from which the stream has waited for a reader. */
+  readonly sinceMs: number
+  readonly key: string
+}
+
+export type StoredQueue = [id: number, lastTicket: number, totals: number[], ready: Buffer, waiting: Buffer]
+
+/** What blocked readers wait on, in place of a key. */
+export function queueKey(prefix: string, group: string): string {
+  return SEPARATOR + prefix + SEPARATOR + group
+}
+
+export function isQueueKey(key: string): boolean {
+  return key.startsWith(SEPARATOR)
+}
+
+const scratch = Buffer.alloc(KEY.BYTES)
+let valueScratch = Buffer.alloc(0)
+
+export class ReadyQueue {
+  readonly waitKey: string
+  streams = 0
+  /** Sums over the streams. */
+  lag = 0
+  pending = 0
+  /** Unix ms of the latest XREADPREFIX; 0 if there was none since the start. */
+  lastReadMs = 0
+  readonly #owner: TreeOwner
+  readonly #ready: ItemTree
+  readonly #waiting: ItemTree
+  #lastTicket = 0
+  /** Parked tickets up to this one are looked at again. */
+  #unparkedTo = 0
+
+  constructor(
+    owner: TreeOwner,
+    /** Never used twice. */
+    readonly id: number,
+    readonly prefix: string,
+    readonly group: string,
+    stored?: StoredQueue,
+  ) {
+    this.#owner = owner
+    this.waitKey = queueKey(prefix, group)
+    this.#ready = new ItemTree(owner, stored?.[3])
+    this.#waiting = new ItemTree(owner, stored?.[4])
+    if (stored === undefined) return
+    this.#lastTicket = this.#unparkedTo = stored[1]
+    ;[this.streams, this.lag, this.pending] = stored[2]
+  }
+
+  count(streams: number, lag: number, pending: number): void {
+    this.#owner.touch()
+    this.streams += streams
+    this.lag += lag
+    this.pending += pending
+  }
+
+  /** Returns the number of the new ticket. */
+  add(key: string, dueMs: number, nowMs: number): number {
+    this.#owner.touch()
+    this.#put(++this.#lastTicket, dueMs, dueMs === 0 || dueMs === PARKED ? nowMs : dueMs, key)
+    return this.#lastTicket
+  }
+
+  remove(ticket: number, dueMs: number): void {
+    this.#treeOf(dueMs).delete(keyOf(dueMs, ticket))
+  }
+
+  /** For a stream that cannot be opened. The ticket keeps its number, by which the stream knows it. */
+  postpone(ticket: Ticket, dueMs: number): void {
+    this.remove(ticket.number, ticket.dueMs)
+    this.#put(ticket.number, dueMs, dueMs || ticket.sinceMs, ticket.key)
+    ticket.dueMs = dueMs
+  }
+
+  unpark(): void {
+    this.#unparkedTo = this.#lastTicket
+  }
+
+  /** The next `max` tickets to serve, the longest waiting first. @throws PageMiss, CorruptionError */
+  next(nowMs: number, max: number): Ticket[] {
+    const ready = ticketsOf(this.#ready, 0, max, () => true)
+    if (this.#waiting.count === 0) return ready
+    const due = ticketsOf(this.#waiting, 0, max, ticket => ticket.dueMs <= nowMs)
+    const unparked = ticketsOf(this.#waiting, PARKED, max, ticket => ticket.number <= this.#unparkedTo)
+    if (due.length + unparked.length === 0) return ready
+    return [...unparked, ...due, ...ready].sort((a, b) => a.sinceMs - b.sinceMs).slice(0, max)
+  }
+
+  readyCount(nowMs: number): number {
+    const waiting = this.#waiting
+    if (waiting.count === 0) return this.#ready.count
+    const unparked = waiting.rank(keyOf(PARKED, this.#unparkedTo + 1)) - waiting.rank(keyOf(PARKED, 0))
+    return this.#ready.count + waiting.rank(keyOf(nowMs + 1, 0)) + unparked
+  }
+
+  /** Streams that wait for a backoff, a rate or the end of a pause. */
+  waitingCount(nowMs: number): number {
+    return this.#waiting.rank(keyOf(PARKED, 0)) - this.#waiting.rank(keyOf(nowMs + 1, 0))
+  }
+
+  /** How long the next stream has waited for a reader. */
+  oldestReadyMs(nowMs: number): number | undefined {
+    const [first] = this.next(nowMs, 1)
+    return first && Math.max(nowMs - first.sinceMs, 0)
+  }
+
+  /** Unix ms at which time alone makes a stream ready; Infinity for never. */
+  get nextDueMs(): number {
+    const first = this.#waiting.first()
+    const dueMs = first === undefined ? PARKED : getU48(first.key, KEY.DUE_MS)
+    return dueMs === PARKED ? Infinity : dueMs
+  }
+
+  drop(): void {
+    this.#ready.clear()
+    this.#waiting.clear()
+  }
+
+  stored(): StoredQueue {
+    const totals = [this.streams, this.lag, this.pending]
+    return [this.id, this.#lastTicket, totals, this.#ready.encodeRoot(), this.#waiting.encodeRoot()]
+  }
+
+  check(inspection: Inspection): void {
+    for (const tree of [this.#ready, this.#waiting]) tree.check(inspection, 'rebuildable items of a ready set')
+  }
+
+  #treeOf(dueMs: number): ItemTree {
+    return dueMs === 0 ? this.#ready : this.#waiting
+  }
+
+  #put(ticket: number, dueMs: number, sinceMs: number, key: string): void {
+    if (valueScratch.length !== SINCE_BYTES + key.length) valueScratch = Buffer.allocUnsafe(SINCE_BYTES + key.length)
+    putU48(valueScratch, 0, sinceMs)
+    valueScratch.latin1Write(key, SINCE_BYTES)
+    this.#treeOf(dueMs).set(keyOf(dueMs, ticket), valueScratch)
+  }
+}
+
+/** Valid until the next call. */
+function keyOf(dueMs: number, ticket: number): Buffer {
+  putU48(scratch, KEY.DUE_MS, dueMs)
+  putU48(scratch, KEY.TICKET, ticket)
+  return scratch
+}
+
+function ticketsOf(tree: ItemTree, fromMs: number, max: number, accepts: (ticket: Ticket) => boolean): Ticket[] {
+  const tickets: Ticket[] = []
+  for (const items = tree.cursor(keyOf(fromMs, 0)) as ItemCursor; items.page !== undefined; items.next()) {
+    const { page, index } = items
+    const [at, value] = [page.keyStart(index), page.valueAt(index)]
+    const ticket = {
+      number: getU48(page.bytes, at + KEY.TICKET),
+      dueMs: getU48(page.bytes, at + KEY.DUE_MS),
+      sinceMs: getU48(value, 0),
+      key: value.latin1Slice(SINCE_BYTES),
+    }
+    if (!accepts(ticket) || tickets.push(ticket) === max) break
+  }
+  return tickets
+}
