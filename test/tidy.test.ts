@@ -23,7 +23,7 @@ const documents = ['README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', ...filesIn('d
 
 /** Lowest first. A layer imports only itself and those before it. */
 const LAYERS = `base config native runtime resp storage types keyspace rdb commands metrics memory exec scripting
-  recovery integrity replication cluster net http server index.ts sdk cli millrace.ts`.split(/\s+/)
+  recovery integrity replication cluster archive net http server index.ts sdk cli millrace.ts`.split(/\s+/)
 /** Layers that may import only some of those before them. */
 const ONLY: Record<string, readonly string[]> = {
   storage: ['base', 'native', 'runtime'],

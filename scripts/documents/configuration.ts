@@ -2,7 +2,7 @@
 
 import { INERT_PARTS } from '../../src/config/config-inert.js'
 import { OPTION_PARTS } from '../../src/config/config-options.js'
-import type { Option } from '../../src/config/config-options.js'
+import type { Option } from '../../src/config/option.js'
 
 const HEAD = `# Configuration
 

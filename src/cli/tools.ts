@@ -42,9 +42,25 @@ export const TOOLS: ReadonlyMap<string, Tool> = new Map<string, Tool>([
   [
     'restore',
     {
-      takes: '<backup> <folder> [--no-check]',
-      summary: 'Makes a data folder out of a backup, which is verified first.',
+      takes: '<backup or archive> <folder> [--until <time>] [--no-check]',
+      summary: 'Makes a data folder out of a backup, or out of an archive as it was at a given time.',
       load: async () => (await import('./admin/backup.js')).restoreTool,
+    },
+  ],
+  [
+    'history',
+    {
+      takes: '<archive> [--key <name>] [--db <n>] [--since <time>] [--until <time>] [--json]',
+      summary: 'Lists the commands that deleted or overwrote a key, or the times that an archive can restore.',
+      load: async () => (await import('./admin/archive-history.js')).historyTool,
+    },
+  ],
+  [
+    'restore-stream',
+    {
+      takes: '<archive> <key> --until <time> [--as <name>] [--url <url>]',
+      summary: 'Brings one stream with its groups from an archive into a running server.',
+      load: async () => (await import('./admin/stream-restore.js')).restoreStreamTool,
     },
   ],
   [

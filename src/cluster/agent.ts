@@ -182,6 +182,10 @@ export class ClusterAgent implements LocalNode {
     return role instanceof PrimaryRole ? 'primary' : role instanceof ReplicaRole ? 'replica' : 'none'
   }
 
+  get evidence(): ShardEvidence | undefined {
+    return this.#guard.evidence
+  }
+
   onChange(listener: () => void): void {
     this.#listeners.push(listener)
   }

@@ -17,6 +17,7 @@ export function companionFiles(values: ConfigValues, configFiles: Iterable<strin
     ...configFiles,
     ...outputFiles(values),
     resolve(dir, values.aclfile),
+    values.archiveDir || dir,
     ...[...tls, values.tlsDhParamsFile].filter(path => path !== '').map(path => tlsPath(values, path)),
   ]
   return name => BY_EXTENSION.test(name) || paths.some(path => entryOf(dir, path) === name)

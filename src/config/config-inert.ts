@@ -4,8 +4,8 @@
 import { INT32_MAX, count, integer, memory, oneOf, text, yesNo } from './config-types.js'
 import { NEWER_INERT } from './config-newer.js'
 import { oomScores, savePoints, titleFault } from './config-special.js'
-import { option } from './config-options.js'
-import type { Option } from './config-options.js'
+import { option } from './option.js'
+import type { Option } from './option.js'
 
 const FIXED = { immutable: true } as const
 const MIB = 1024 * 1024

@@ -2,8 +2,8 @@
 
 import { basename } from 'node:path'
 import type { Directive } from './config-file.js'
-import { option } from './config-options.js'
-import type { Option } from './config-options.js'
+import { option } from './option.js'
+import type { Option } from './option.js'
 import { count, list, memory, text, yesNo } from './config-types.js'
 
 const ARRAYS = 'There are no arrays or vector sets.'

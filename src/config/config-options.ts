@@ -3,6 +3,8 @@
 //
 // Names of Config.values follow from the row: 'slowlog-max-len' is slowlogMaxLen.
 
+import { memoryLimit } from '../base/process-limits.js'
+import { REDIS_VERSION } from '../base/version.js'
 import {
   INT32_MAX,
   count,
@@ -13,78 +15,20 @@ import {
   octal,
   oneOf,
   path,
-  someOf,
   text,
   yesNo,
 } from './config-types.js'
-import { memoryLimit } from '../base/process-limits.js'
-import { REDIS_VERSION } from '../base/version.js'
-import type { OptionType } from './config-types.js'
-import { eventLetters, master, outputLimits, percentiles, releaseVersion } from './config-special.js'
+import { eventLetters, outputLimits, percentiles, releaseVersion } from './config-special.js'
+import { budgetedSize, FIXED, INERT, KIB, LONG_MAX, MIB, option, PORT_MAX } from './option.js'
+import type { Option } from './option.js'
+import { archive, cluster, durability, replication } from './storage-options.js'
 
-export interface Option<V = unknown> {
-  readonly type: OptionType<V>
-  readonly default: V
-  /** For the documentation, where the default depends on the machine. */
-  readonly defaultText?: string
-  /** What it does, one sentence; for a row without effect: why it has none. */
-  readonly text: string
-  /** Cannot be changed while the server runs. */
-  readonly immutable: boolean
-  /** CONFIG SET needs enable-protected-configs. */
-  readonly protected: boolean
-  /** CONFIG GET shows it only when it is asked for by its exact name. */
-  readonly hidden: boolean
-  /** Listed in the documentation although it is hidden. */
-  readonly documented?: boolean
-  readonly aliases: readonly string[]
-  /** Repeating the directive in a file adds to it (save). */
-  readonly accumulates: boolean
-  /** Why this value cannot work here, or undefined. */
-  refuse?(value: V): string | undefined
-  /** Whether this value has no effect. By default that is true of the directives in config-inert only. */
-  inert?(value: V): boolean
-  /** At startup, replaces a word of the value that CONFIG SET would refuse but that is safe to ignore. */
-  supportedPart?(word: string): string
-}
-
-type Traits<V> = Partial<Omit<Option<V>, 'type' | 'default' | 'text'>>
-
-/** A row. `traits` says what is unusual about it. */
-export function option<V>(type: OptionType<V>, initial: V, words: string, traits: Traits<V> = {}): Option<V> {
-  return {
-    type,
-    default: initial,
-    text: words,
-    immutable: false,
-    protected: false,
-    hidden: false,
-    aliases: [],
-    accumulates: false,
-    ...traits,
-  }
-}
-
-const FIXED = { immutable: true } as const
-const INERT = { inert: () => true } as const
-const KIB = 1024
-const MIB = 1024 * KIB
-const LONG_MAX = 2 ** 63
-const PORT_MAX = 65535
 export const MEMORY_BUDGET_MIN = 256 * MIB
 
 export function defaultMemoryBudget(limitBytes: number): number {
   return clamp(Math.floor(limitBytes / 2), MEMORY_BUDGET_MIN, 1024 * MIB)
 }
 
-/** A size of at least 1 MiB, or 0 to leave it to memory-budget. */
-function budgetedSize(): OptionType<number> {
-  const size = memory(MIB, LONG_MAX)
-  return { ...size, parse: (words, previous) => (words[0] === '0' ? 0 : size.parse(words, previous)) }
-}
-
-const signals = () => someOf('default', 'save', 'nosave', 'now', 'force')
-const VALKEY_SIGNALS = { supportedPart: (word: string) => word.replace(/^(safe|failover)$/i, 'default') }
 const permission = () => oneOf('no', 'yes', 'local')
 
 const network = {
@@ -259,120 +203,6 @@ const memoryOptions = {
   'huge-pages': option(yesNo(), true, 'Accepted for compatibility; has no effect.', INERT),
 }
 
-const durability = {
-  dir: option(path(), 'data', 'Data directory, relative to the working directory at startup.', {
-    ...FIXED,
-    protected: true,
-  }),
-  appendfsync: option(
-    oneOf('everysec', 'always', 'no'),
-    'everysec',
-    'When to sync the journal: once a second, before each reply, or when the kernel decides.',
-  ),
-  'checkpoint-interval': option(integer(1, INT32_MAX), 60, 'Seconds between periodic checkpoints.'),
-  'checkpoint-dirty-bytes': option(
-    budgetedSize(),
-    0,
-    'Amount of dirty data that triggers a checkpoint; 0 derives it from memory-budget.',
-  ),
-  'checkpoint-replay-records': option(
-    integer(0, LONG_MAX),
-    100_000,
-    'Write commands that trigger a checkpoint, if it is much cheaper than replaying them; 0 disables this.',
-  ),
-  'scan-share-percent': option(
-    integer(1, 100),
-    10,
-    'Share of the main thread for cold scans and large replies while other clients are active; 100 for no limit.',
-  ),
-  'reply-stall-timeout': option(
-    integer(0, INT32_MAX),
-    60,
-    'Close a client that stops reading a large reply for this many seconds; 0 disables the timeout.',
-  ),
-  'journal-max-bytes': option(memory(MIB, LONG_MAX), 1024 * MIB, 'Journal size that triggers a checkpoint.'),
-  'max-disk-bytes': option(
-    memory(0, LONG_MAX),
-    0,
-    'Disk quota: near it, writes that add data are refused. 0 for none.',
-  ),
-  'disk-reserve-bytes': option(
-    memory(0, LONG_MAX),
-    0,
-    'Disk space kept for consuming and deleting. 0 chooses it from the size of the disk or quota.',
-  ),
-  'scrub-interval': option(
-    integer(0, INT32_MAX),
-    3600,
-    'Seconds between two passes of the background check for corruption; 0 disables it.',
-  ),
-  'scrub-rate': option(
-    memory(0, LONG_MAX),
-    8 * 1024 * 1024,
-    'Bytes per second that the background check for corruption reads; 0 disables it.',
-  ),
-  'stop-writes-on-bgsave-error': option(
-    yesNo(),
-    true,
-    'No effect. After a failed checkpoint, writes continue until the backlog is twice the checkpoint threshold.',
-    INERT,
-  ),
-  'shutdown-on-sigint': option(signals(), [], 'SHUTDOWN options to apply on SIGINT.', VALKEY_SIGNALS),
-  'shutdown-on-sigterm': option(signals(), [], 'SHUTDOWN options to apply on SIGTERM.', VALKEY_SIGNALS),
-}
-
-const replication = {
-  replicaof: option(master, '', 'The primary to follow. REPLICAOF changes it.', { ...FIXED, aliases: ['slaveof'] }),
-  masterauth: option(text(), '', 'Password for the primary.', { aliases: ['primaryauth'] }),
-  masteruser: option(text(), '', 'ACL user on the primary; it needs PSYNC and REPLCONF.', { aliases: ['primaryuser'] }),
-  'min-replicas-to-write': option(integer(0, INT32_MAX), 0, 'Writes are refused with fewer good replicas.', {
-    aliases: ['min-slaves-to-write'],
-  }),
-  'min-replicas-max-lag': option(
-    integer(0, INT32_MAX),
-    10,
-    'Seconds for which a replica counts as good after an acknowledgement; 0 disables min-replicas-to-write.',
-    { aliases: ['min-slaves-max-lag'] },
-  ),
-  'repl-backlog-size': option(
-    memory(1, 2 ** 63),
-    1024 * MIB,
-    'Disk space for changes kept for replicas that reconnect.',
-  ),
-  'repl-backlog-ttl': option(
-    count(),
-    86_400,
-    'Seconds without replicas after which a primary deletes its backlog; 0 for never.',
-  ),
-  'repl-ping-replica-period': option(
-    integer(1, INT32_MAX),
-    10,
-    'Seconds between pings to Redis replicas. Millrace replicas get one every second.',
-    { aliases: ['repl-ping-slave-period'] },
-  ),
-  'repl-timeout': option(integer(1, INT32_MAX), 60, 'Seconds of silence after which either side drops the link.'),
-  'replica-announce-ip': option(text(), '', 'Address under which the primary lists this replica.', {
-    aliases: ['slave-announce-ip'],
-  }),
-  'replica-announce-port': option(integer(0, 65535), 0, 'Port under which the primary lists this replica.', {
-    aliases: ['slave-announce-port'],
-  }),
-  'replica-announced': option(yesNo(), true, 'Whether Sentinel lists this replica to clients.'),
-  'replica-ignore-maxmemory': option(yesNo(), true, 'A replica leaves eviction to its primary.', {
-    aliases: ['slave-ignore-maxmemory'],
-  }),
-  'replica-priority': option(integer(0, INT32_MAX), 100, 'Sentinel and a cluster promote the lowest first, never 0.', {
-    aliases: ['slave-priority'],
-  }),
-  'replica-read-only': option(yesNo(), true, 'A replica refuses writes from clients.', {
-    aliases: ['slave-read-only'],
-  }),
-  'replica-serve-stale-data': option(yesNo(), true, 'A replica serves reads while its link is down.', {
-    aliases: ['slave-serve-stale-data'],
-  }),
-  'shutdown-timeout': option(integer(0, INT32_MAX), 10, 'Seconds that a shutdown waits for replicas to catch up.'),
-}
-
 const dataTypes = {
   databases: option(integer(1, INT32_MAX), 16, 'Number of databases.', FIXED),
   'packed-max-bytes': option(
@@ -525,55 +355,6 @@ function clamp(value: number, min: number, max: number): number {
   return Math.min(Math.max(value, min), max)
 }
 
-const STARTUP_ONLY = { ...FIXED, hidden: true, documented: true } as const
-const announcedHost = text(host => (/^[\w.:%-]{0,255}$/.test(host) ? undefined : 'not a host name or address'))
-
-const cluster = {
-  'cluster-enabled': option(yesNo(), false, 'Runs as a node of a cluster; needs `cluster-etcd`.', FIXED),
-  'cluster-etcd': option(text(), '', "URLs of etcd's members, separated by commas.", STARTUP_ONLY),
-  'cluster-etcd-user': option(text(), '', 'User to log in to etcd as.', STARTUP_ONLY),
-  'cluster-etcd-password': option(text(), '', 'Password of `cluster-etcd-user`.', STARTUP_ONLY),
-  'cluster-etcd-ca-cert-file': option(path(), '', 'CA certificates that etcd is verified against.', STARTUP_ONLY),
-  'cluster-etcd-cert-file': option(path(), '', 'Client certificate for etcd.', STARTUP_ONLY),
-  'cluster-etcd-key-file': option(path(), '', 'Private key of `cluster-etcd-cert-file`.', STARTUP_ONLY),
-  'cluster-name': option(text(), 'default', 'The records in etcd are under `/millrace/<name>/`.', STARTUP_ONLY),
-  'cluster-node-timeout': option(count(), 3000, 'Milliseconds of silence after which a node has failed; at least 100.'),
-  'cluster-min-in-sync': option(
-    integer(0, INT32_MAX),
-    0,
-    'Copies that a write needs, counting the primary; 0 means 2 in shards of three or more nodes, otherwise 1.',
-  ),
-  'cluster-allow-reads-when-down': option(
-    yesNo(),
-    false,
-    'Whether a primary that reaches neither its replicas nor etcd serves reads, which may be stale.',
-  ),
-  'cluster-replica-no-failover': option(yesNo(), false, 'The same as `replica-priority 0`.', {
-    aliases: ['cluster-slave-no-failover'],
-  }),
-  'cluster-announce-ip': option(
-    announcedHost,
-    '',
-    'Address for clients and other nodes; empty derives it from `bind`.',
-  ),
-  'cluster-announce-hostname': option(announcedHost, '', 'Host name for clients.'),
-  'cluster-announce-port': option(integer(0, PORT_MAX), 0, 'Port for clients and other nodes; 0 uses `port`.'),
-  'cluster-announce-tls-port': option(integer(0, PORT_MAX), 0, 'The same for TLS; 0 uses `tls-port`.'),
-  'cluster-preferred-endpoint-type': option(
-    oneOf('ip', 'hostname', 'unknown-endpoint'),
-    'ip',
-    'How redirections and CLUSTER SLOTS name a node.',
-  ),
-  'cluster-link-sendbuf-limit': option(
-    memory(0, LONG_MAX),
-    0,
-    'Published messages that may wait for one other node; 0 means 32 MiB.',
-  ),
-  'cluster-test-link-map': option(text(), '', 'For tests: `announced=dialed` addresses.', { hidden: true }),
-  'cluster-test-evidence': option(yesNo(), true, 'For tests: `no` loses writes.', { ...FIXED, hidden: true }),
-  'cluster-test-fencing': option(yesNo(), true, 'For tests: `no` loses writes.', { ...FIXED, hidden: true }),
-}
-
 /** By part, for the documentation. */
 export const OPTION_PARTS = {
   Network: network,
@@ -581,6 +362,7 @@ export const OPTION_PARTS = {
   HTTP: http,
   Memory: memoryOptions,
   Durability: durability,
+  Archive: archive,
   Replication: replication,
   Cluster: cluster,
   'Data types': dataTypes,
@@ -595,6 +377,7 @@ export const OPTIONS = {
   ...http,
   ...memoryOptions,
   ...durability,
+  ...archive,
   ...replication,
   ...cluster,
   ...dataTypes,

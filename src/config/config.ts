@@ -23,7 +23,8 @@ import type { Directive } from './config-file.js'
 import { INERT_PARTS } from './config-inert.js'
 import { isSkipped } from './config-newer.js'
 import { OPTIONS, camelCase } from './config-options.js'
-import type { ConfigValues, Option } from './config-options.js'
+import type { ConfigValues } from './config-options.js'
+import type { Option } from './option.js'
 import { outputLimits, savePoints } from './config-special.js'
 import { OptionError } from './config-types.js'
 import { withoutOverridden } from './overrides.js'
@@ -319,6 +320,7 @@ export class Config {
       }
     }
     this.#put('dir', resolve(this.values.dir))
+    if (this.values.archiveDir !== '') this.#put('archive-dir', resolve(this.values.archiveDir))
   }
 
   /** Lines of a directive as they stand in a file. */

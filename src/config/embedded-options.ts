@@ -5,7 +5,7 @@ import { quoteWord, readDirectives, splitWords } from './config-file.js'
 import type { Directive } from './config-file.js'
 import { INERT_PARTS } from './config-inert.js'
 import { OPTIONS } from './config-options.js'
-import type { Option } from './config-options.js'
+import type { Option } from './option.js'
 import { INT32_MAX } from './config-types.js'
 
 /** Directives without a single value. They take the rest of one line, or an array of such lines. */

@@ -2,7 +2,7 @@
 // not start.
 
 import type { Directive } from './config-file.js'
-import type { Option } from './config-options.js'
+import type { Option } from './option.js'
 import { outputLimits } from './config-special.js'
 
 const WORDS_PER_LIMIT = 4

@@ -23,6 +23,12 @@ export class ChildFailure extends Error {
   }
 }
 
+/** What Node needs to run the program whose built file has this URL. */
+export function childArguments(program: URL): string[] {
+  const path = fileURLToPath(program)
+  return import.meta.url.endsWith('.ts') ? ['--import', import.meta.resolve('tsx'), path.replace(/js$/, 'ts')] : [path]
+}
+
 /**
  * Starts the child at the first read and yields its output. Ends, or throws, only once the child is gone.
  * @param program the URL of its built file
@@ -33,10 +39,7 @@ export async function* childOutput(
   { log, signal }: ChildOptions,
 ): AsyncGenerator<Buffer, void, undefined> {
   signal?.throwIfAborted()
-  const path = fileURLToPath(program)
-  const args = import.meta.url.endsWith('.ts')
-    ? ['--import', import.meta.resolve('tsx'), path.replace(/js$/, 'ts')]
-    : [path]
+  const args = childArguments(program)
   const child = spawn(process.execPath, [...args, JSON.stringify(job)], { env: { ...process.env, NODE_OPTIONS: '' } })
   if (child.pid === undefined) await new Promise((_, reject) => child.once('error', reject))
   const closed = new Promise(resolve => child.once('close', resolve))

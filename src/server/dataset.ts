@@ -1,6 +1,7 @@
 // The open data directory: store, keyspace and the sink for effects. Recovers them at startup, and replaces them on
 // DEBUG RELOAD and after a full sync.
 
+import type { Archiver } from '../archive/archiver.js'
 import type { Clock } from '../base/clock.js'
 import type { Config } from '../config/config.js'
 import { ReplyError } from '../base/errors.js'
@@ -50,6 +51,7 @@ export class Dataset {
   readonly integrity: Integrity
   readonly scrub: Scrub
   observer: DatasetObserver | undefined
+  archiver: Pick<Archiver, 'retiring' | 'reopening' | 'stop'> | undefined
   store: Store
   keyspace: Keyspace
   /** Progress of the recovery at startup, while it runs. */
@@ -145,6 +147,7 @@ export class Dataset {
     const executor = this.#parts.executor()
     executor.streams.endAll()
     this.feed.tap?.reopening()
+    this.archiver?.reopening(swap)
     this.#uncommitted ??= []
     await this.store.close({ checkpoint: false })
     this.store = this.#openStore(swap)
@@ -188,6 +191,7 @@ export class Dataset {
 
   async close(checkpoint: boolean): Promise<void> {
     await this.scrub.stop()
+    await this.archiver?.stop(checkpoint)
     await this.store.close({ checkpoint })
     this.stopped = true
   }
@@ -202,7 +206,7 @@ export class Dataset {
     const extraRows: StoreOptions['extraRows'] = () => this.applyState.rows()
     const onRelieved = (): void => this.#parts.executor().releasePostponed()
     const onCorruption = (what: string): void => this.integrity.report(what)
-    return openStore(
+    const store = openStore(
       config,
       {
         log,
@@ -219,6 +223,8 @@ export class Dataset {
       memory.dirtyBytesMax,
       memory.budget.plan,
     )
+    store.archive.onOffered = path => this.archiver?.retiring(path)
+    return store
   }
 
   #newKeyspace(): Keyspace {

@@ -4,6 +4,8 @@
 // journal (replay), background.
 
 import { randomBytes } from 'node:crypto'
+import { Archiver, checkArchiveDir } from '../archive/archiver.js'
+import { removeOutbox } from '../archive/outbox.js'
 import type { Clock } from '../base/clock.js'
 import { versionNumber } from '../base/version.js'
 import { systemClock } from '../base/clock.js'
@@ -78,6 +80,7 @@ export class MillraceServer implements Server {
   readonly clusterNode: ClusterAgent | undefined
   readonly cluster: ClusterFrontend | undefined
   readonly slotMoves: Resharding | undefined
+  readonly archiver: Archiver | undefined
   readonly startedAtMs: number
   activeExpire = true
 
@@ -107,6 +110,7 @@ export class MillraceServer implements Server {
         await options.onListening?.(server)
         await server.#http.start()
       })
+      if (server.archiver === undefined) removeOutbox(server.#dataset.store.replayStart.folder)
       server.clusterNode?.start()
     } catch (error) {
       await server.#shutdown.startupFailed()
@@ -120,6 +124,7 @@ export class MillraceServer implements Server {
     server.#dataset.integrity.start(server.#dataset.scrub)
     server.#dataset.scrub.start()
     server.replication.start()
+    server.archiver?.start()
     return server
   }
 
@@ -147,6 +152,7 @@ export class MillraceServer implements Server {
     if (config.ignored.size > 0) log.notice(`These directives have no effect: ${[...config.ignored].join(', ')}`)
     this.table.rename(config.renames)
     const clusterSetup = values.clusterEnabled ? agentSetup(values) : undefined
+    checkArchiveDir(values)
     this.tls = new TlsControl(values, log)
     this.users = new AclUsers(this.table, config)
     this.users.loadAtStart()
@@ -178,6 +184,7 @@ export class MillraceServer implements Server {
     this.clusterNode = clusterSetup && new ClusterAgent({ ...parts, replication: this.replication }, clusterSetup)
     this.cluster = this.clusterNode && new ClusterFrontend({ ...parts, node: this.clusterNode })
     this.slotMoves = this.cluster && new Resharding({ ...parts, node: this.clusterNode!, router: this.cluster.router })
+    this.archiver = this.#dataset.archiver = this.#newArchiver()
     this.scripts = new ScriptHost({
       executor: this.#executor,
       table: this.table,
@@ -234,6 +241,7 @@ export class MillraceServer implements Server {
       ...this.#damages.infoFields(),
       ...this.#dataset.integrity.infoFields(),
       ...this.#dataset.scrub.infoFields(),
+      ...this.archiver?.infoFields(),
       ...this.replication.stats,
     }
   }
@@ -328,6 +336,13 @@ export class MillraceServer implements Server {
       sessions: this.#sessions,
       budget: this.#memory.budget,
     }
+  }
+
+  #newArchiver(): Archiver | undefined {
+    if (this.config.values.archiveDir === '') return undefined
+    const { config, log, clock, replication, clusterNode } = this
+    const address = (): string => this.place
+    return new Archiver({ config, log, clock, dataset: this.#dataset, replication, clusterNode, address })
   }
 
   #newExecutor(): Executor {

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { INERT_PARTS } from '../../src/config/config-inert.js'
 import { OPTIONS, camelCase } from '../../src/config/config-options.js'
-import type { Option } from '../../src/config/config-options.js'
+import type { Option } from '../../src/config/option.js'
 
 const inert: Record<string, Option> = Object.assign({}, ...Object.values(INERT_PARTS))
 const rows: [string, Option][] = [...Object.entries(OPTIONS), ...Object.entries(inert)]

@@ -4,9 +4,12 @@
 import { systemClock } from '../../base/clock.js'
 import { UsageError } from '../../base/errors.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { addPointOptions, findPoint, isArchiveRestore } from './archive-point.js'
+import type { PointFlags } from './archive-point.js'
+import { restorePoint } from './archive-restore.js'
 import { isUsable, isWhole, STATUS_DAMAGED } from './check.js'
 import { checkFolder } from './folder-check.js'
-import { copyFolder } from './folder-copy.js'
+import { copyFolder, makeFolder } from './folder-copy.js'
 import type { CopyReport } from './folder-copy.js'
 import { parsed, toolCommand } from './tool-arguments.js'
 
@@ -36,13 +39,20 @@ export const backupTool: ToolRun = async (argv, output) => {
 }
 
 export const restoreTool: ToolRun = async (argv, output) => {
-  const command = toolCommand('restore', 'Makes a data folder out of a backup, which is verified first.', output)
-    .argument('<backup>', 'what backup made')
+  const command = toolCommand('restore', 'Makes a data folder out of a backup or an archive.', output)
+    .argument('<backup>', 'what backup made, or an archive-dir')
     .argument('<folder>', 'the new data folder')
     .option('--no-check', 'does not verify the backup first')
-  if (!parsed(command, argv)) return 0
+  if (!parsed(addPointOptions(command), argv)) return 0
   const [backup, folder] = command.args
-  if (command.opts<Options>().check === true) await refuseDamaged(backup, output)
+  const flags = command.opts<Options & PointFlags>()
+  if (isArchiveRestore(backup, flags)) {
+    const plans = await findPoint(backup, flags, output)
+    const restored = await makeFolder(folder, draft => restorePoint(plans, draft, flags, output))
+    output.out(`${folder}: ${restored}\n`)
+    return 0
+  }
+  if (flags.check === true) await refuseDamaged(backup, output)
   const report = await copyFolder(backup, folder, output, systemClock)
   const { storeBytes, records } = report
   output.out(`${folder}: ${storeBytes} bytes of the store, ${records} journal records behind it${slotsText(report)}\n`)

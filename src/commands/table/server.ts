@@ -377,6 +377,8 @@ export interface Server {
   readonly tls?: { reload(): () => void }
   /** DEBUG SET-ACTIVE-EXPIRE. */
   activeExpire: boolean
+  /** `alert` is a sentence that anyone may see. */
+  readonly archiver?: { readonly alert: string | undefined } | undefined
   /** Fields of INFO by Redis' name that other parts know better than commands/info: they replace its own figures. */
   infoFields?(): Readonly<Record<string, string | number>>
   /** Fields of INFO persistence that are there while data are being loaded. */

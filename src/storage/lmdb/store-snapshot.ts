@@ -18,20 +18,21 @@ export class StoreSnapshot {
   /** The first journal record that it does not contain. */
   readonly sequence: number
   readonly fileBytes: number
-  readonly #path: string
-  readonly #metaPages: Buffer
+  readonly path: string
+  /** The start of the file, as it was. */
+  readonly metaPages: Buffer
   #closed = false
 
   /** No checkpoint may commit during this call. @throws CorruptionError, or the system's error */
   constructor(environment: Environment, folder: string) {
     this.environment = environment
-    this.#path = join(folder, DATA_FILE)
+    this.path = join(folder, DATA_FILE)
     environment.refresh()
     this.transaction = environment.beginRead()
     try {
       this.sequence = decodePosition(environment.read(Table.Meta, POSITION_KEY, this.transaction)!).sequence
-      const { bytes, fileBytes } = withFile(this.#path, 'r', readMetaPages)
-      this.#metaPages = bytes
+      const { bytes, fileBytes } = withFile(this.path, 'r', readMetaPages)
+      this.metaPages = bytes
       this.fileBytes = fileBytes
     } catch (error) {
       this.close()
@@ -41,10 +42,10 @@ export class StoreSnapshot {
 
   /** Reads the file into `buffer`, a part at a time, and yields the length of each. */
   async *readInto(buffer: Buffer): AsyncGenerator<number, void, undefined> {
-    yield this.#metaPages.copy(buffer)
-    const file = await open(this.#path, 'r')
+    yield this.metaPages.copy(buffer)
+    const file = await open(this.path, 'r')
     try {
-      for (let at = this.#metaPages.length; at < this.fileBytes;) {
+      for (let at = this.metaPages.length; at < this.fileBytes;) {
         const wanted = Math.min(buffer.length, this.fileBytes - at)
         const { bytesRead } = await file.read(buffer, 0, wanted, at)
         if (this.#closed) throw new Error('the snapshot is closed')

@@ -16,6 +16,8 @@ export class SegmentArchive {
   /** Lowest first. */
   readonly segments: FoundSegment[] = []
   bytes = 0
+  /** Is shown each segment that is offered, whether or not it is taken. */
+  onOffered: ((path: string) => void) | undefined
   readonly #folder: string
   readonly #log: Log
 
@@ -38,6 +40,7 @@ export class SegmentArchive {
 
   /** Moves a segment here. False when the caller should delete it instead. */
   take(path: string): boolean {
+    this.onOffered?.(path)
     if (!this.enabled) return false
     const target = join(this.#folder, basename(path))
     return this.#attempt(() => {

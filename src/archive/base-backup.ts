@@ -1,0 +1,54 @@
+// One base backup. The server holds a checkpoint's pages in place while the writer process copies the file, and can let
+// go of them at any moment, whatever state that process is in.
+
+import type { Clock } from '../base/clock.js'
+import type { Store } from '../storage/store.js'
+import type { Place } from './jobs.js'
+import type { WriterProcess } from './writer-process.js'
+
+export class BaseBackup {
+  /** Resolves to the time of the state in the base. */
+  readonly done: Promise<number>
+  fraction = 0
+  /** The size of the store's file when the copy began. It grows while pages are held. */
+  bytes = 0
+  readonly #abort = new AbortController()
+  readonly #clock: Clock
+  #progressUs = Infinity
+  #release: (() => void) | undefined
+
+  constructor(store: Store, writer: WriterProcess, place: Place, clock: Clock) {
+    this.#clock = clock
+    this.done = this.#run(store, writer, place)
+  }
+
+  /** How long the copy has not advanced. */
+  get stalledMs(): number {
+    return Math.max(this.#clock.monotonicUs() - this.#progressUs, 0) / 1000
+  }
+
+  /** The store is not used after this. */
+  abort(why: string): void {
+    this.#abort.abort(new Error(why))
+    this.#release?.()
+  }
+
+  async #run(store: Store, writer: WriterProcess, place: Place): Promise<number> {
+    const { signal } = this.#abort
+    const [askedMs, askedSequence] = [this.#clock.nowMs(), store.sink.journal.nextSequence]
+    const snapshot = await store.snapshot()
+    const { sequence, fileBytes: bytes } = snapshot
+    const base = { ...place, sequence, atMs: sequence === askedSequence ? askedMs : this.#clock.nowMs() }
+    const onProgress = (done: number): void => {
+      this.fraction = Math.min(done / bytes, 1)
+      this.#progressUs = this.#clock.monotonicUs()
+    }
+    this.#release = () => snapshot.close()
+    this.bytes = bytes
+    onProgress(0)
+    const job = { ...base, bytes, store: snapshot.path, metaPages: snapshot.metaPages.toString('base64') }
+    const { draft } = await writer.run('copy', job, { onProgress, signal }).finally(this.#release)
+    await writer.run('publish', { ...base, draft })
+    return base.atMs
+  }
+}

@@ -1,0 +1,114 @@
+// When base backups are taken and given up, and when the archive is pruned.
+
+import { BaseBackup } from './base-backup.js'
+import type { Place } from './jobs.js'
+import type { ArchiveParts } from './parts.js'
+import type { WriterProcess } from './writer-process.js'
+
+const RETRY_MS_MIN = 2000
+const RETRY_MS_MAX = 600_000
+/** While a copy hangs, the store cannot reuse pages. */
+const STALL_MS_MAX = 60_000
+const PRUNE_MS = 600_000
+const REPORT_MS = 10_000
+
+export class Bases {
+  running: BaseBackup | undefined
+  /** Of the current timeline: undefined until the archive has been read, and 0 if it has no base. */
+  lastMs: number | undefined
+  baseError: string | undefined
+  pruneError: string | undefined
+  /** Goes up whenever the archive gains a base. */
+  taken = 0
+  readonly #parts: ArchiveParts
+  readonly #writer: WriterProcess
+  #retryMs = RETRY_MS_MIN
+  /** Readings of the monotonic clock. */
+  #notBeforeMs = 0
+  #prunedMs = -Infinity
+  #reportedMs = 0
+  #isPruning = false
+
+  constructor(parts: ArchiveParts, writer: WriterProcess) {
+    this.#parts = parts
+    this.#writer = writer
+  }
+
+  /** A timeline has begun, or the store is about to be closed. */
+  reset(lastMs: number | undefined): void {
+    this.running?.abort('it is no longer needed')
+    this.running = this.baseError = undefined
+    this.lastMs = lastMs
+    this.#notBeforeMs = 0
+  }
+
+  /** @param isWorking the archive takes segments; if not, a base would only hold the store's pages in vain */
+  tick(place: Place, isWorking: boolean): void {
+    if (this.running !== undefined) this.#watch(this.running)
+    else if (isWorking && this.#isDue && this.#monotonicMs >= this.#notBeforeMs) this.#begin(place)
+    const retentionMs = this.#parts.config.values.archiveRetention * 1000
+    const isDue = this.#monotonicMs - this.#prunedMs >= Math.min(PRUNE_MS, retentionMs / 4 || Infinity)
+    if (isDue && !this.#isPruning) void this.#prune(place, retentionMs)
+  }
+
+  get #monotonicMs(): number {
+    return this.#parts.clock.monotonicUs() / 1000
+  }
+
+  get #isDue(): boolean {
+    if (this.lastMs === undefined) return false
+    const { archiveBaseInterval, archiveRetention } = this.#parts.config.values
+    const intervalMs = 1000 * Math.min(archiveBaseInterval, archiveRetention || Infinity)
+    return this.lastMs === 0 || Math.abs(this.#parts.clock.nowMs() - this.lastMs) >= intervalMs
+  }
+
+  #begin(place: Place): void {
+    const { dataset, clock, log } = this.#parts
+    // A corrupt base would in time displace the last good one.
+    if (dataset.integrity.corruption !== undefined) return this.#failed('the store is corrupt')
+    const backup = (this.running = new BaseBackup(dataset.store, this.#writer, place, clock))
+    this.#reportedMs = this.#monotonicMs
+    backup.done.then(
+      atMs => {
+        if (this.running !== backup) return
+        this.running = this.baseError = undefined
+        this.lastMs = atMs
+        this.taken++
+        this.#retryMs = RETRY_MS_MIN
+        this.#prunedMs = -Infinity
+        log.notice(`Archived a base backup of ${backup.bytes} bytes in timeline ${place.timeline}`)
+      },
+      (error: Error) => this.running === backup && this.#failed(error.message),
+    )
+  }
+
+  #failed(why: string): void {
+    this.running = undefined
+    this.baseError = `the base backup failed: ${why}`
+    this.#notBeforeMs = this.#monotonicMs + this.#retryMs
+    this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS_MAX)
+  }
+
+  #watch(backup: BaseBackup): void {
+    if (backup.stalledMs > STALL_MS_MAX) return backup.abort('it made no progress')
+    const { fileBytes, diskAvailableBytes } = this.#parts.dataset.store.figures()
+    const grownBytes = backup.bytes > 0 ? fileBytes - backup.bytes : 0
+    if (grownBytes > diskAvailableBytes) return backup.abort('the data disk has no room for the pages that it holds')
+    if (this.#monotonicMs - this.#reportedMs < REPORT_MS) return
+    this.#reportedMs = this.#monotonicMs
+    this.#parts.log.notice(`Archiving a base backup: ${Math.floor(100 * backup.fraction)} % of ${backup.bytes} bytes`)
+  }
+
+  async #prune(place: Place, retentionMs: number): Promise<void> {
+    this.#isPruning = true
+    this.#prunedMs = this.#monotonicMs
+    try {
+      await this.#writer.run('prune', { ...place, nowMs: this.#parts.clock.nowMs(), retentionMs })
+      this.pruneError = undefined
+    } catch (error) {
+      this.pruneError = `old files cannot be deleted: ${(error as Error).message}`
+      this.#prunedMs = -Infinity
+    }
+    this.#isPruning = false
+  }
+}

@@ -1,0 +1,75 @@
+// What an archive holds, as the names of its files tell it.
+
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { hasCode } from '../base/durable-file.js'
+import { CorruptionError } from '../base/errors.js'
+import { readSegmentHeader } from './file-format.js'
+import type { SegmentHeader } from './file-format.js'
+import { parseBaseName, parseSegmentName, parseTimelineName } from './names.js'
+import type { BaseName, SegmentName, TimelineName } from './names.js'
+
+export type Base = BaseName & { readonly path: string }
+export type Segment = SegmentName & { readonly path: string }
+
+export interface Timeline extends TimelineName {
+  readonly name: string
+  readonly path: string
+  /** Both in the order in which they were written, whatever the clock did. */
+  readonly bases: readonly Base[]
+  readonly segments: readonly Segment[]
+}
+
+/** Each node's timelines are in their order. @throws the system's error */
+export function readCatalog(archive: string): Timeline[] {
+  return namesIn(archive)
+    .filter(name => parseTimelineName(name) !== undefined)
+    .map(name => readTimeline(archive, name))
+    .sort((a, b) => a.number - b.number)
+}
+
+/** One that does not exist is empty. */
+export function readTimeline(archive: string, name: string): Timeline {
+  const path = join(archive, name)
+  const bases: Base[] = []
+  const segments: Segment[] = []
+  for (const file of namesIn(path)) {
+    const [base, segment] = [parseBaseName(file), parseSegmentName(file)]
+    if (base !== undefined) bases.push({ ...base, path: join(path, file) })
+    if (segment !== undefined) segments.push({ ...segment, path: join(path, file) })
+  }
+  bases.sort((a, b) => a.sequence - b.sequence || a.atMs - b.atMs)
+  segments.sort((a, b) => a.serial - b.serial || a.end - b.end)
+  return { ...parseTimelineName(name)!, name, path, bases, segments }
+}
+
+export function namesIn(folder: string): string[] {
+  try {
+    return readdirSync(folder)
+  } catch (error) {
+    if (hasCode(error, 'ENOENT')) return []
+    throw error
+  }
+}
+
+/** The latest time that any of its files mentions. */
+export function lastMsOf({ bases, segments }: Timeline): number {
+  const ofBases = bases.reduce((max, { atMs }) => Math.max(max, atMs), 0)
+  return segments.reduce((max, { maxMs, throughMs }) => Math.max(max, maxMs, throughMs), ofBases)
+}
+
+/** Of the last segment that has a readable one. */
+export function lastHeaderOf({ segments }: Timeline): SegmentHeader | undefined {
+  for (let i = segments.length - 1; i >= 0; i--) {
+    try {
+      return readSegmentHeader(segments[i].path)
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error
+    }
+  }
+  return undefined
+}
+
+export function shardOf(timeline: Timeline): string | undefined {
+  return lastHeaderOf(timeline)?.shards.at(-1)?.evidence.shard.id
+}

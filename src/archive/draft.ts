@@ -1,0 +1,94 @@
+// Writes a file of the archive under a hidden name, and gives it its own once it is complete and synced.
+
+import { randomBytes } from 'node:crypto'
+import { mkdir, open, rename, rm, stat, statfs } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import { DIRECTORY_MODE, FILE_MODE, hasCode } from '../base/durable-file.js'
+import { namesIn } from './catalog.js'
+import type { OnProgress, Place } from './jobs.js'
+import { INCOMING_NAME, parseTimelineName } from './names.js'
+
+/** Keeps a large file from piling up in the kernel's cache, and from going silent in its last sync. */
+const SYNC_BYTES = 32 << 20
+
+/** Returns the hidden path. @param bytes about how many `chunks` has */
+export async function writeDraft(
+  place: Place,
+  bytes: number,
+  chunks: Iterable<Buffer> | AsyncIterable<Buffer>,
+  onProgress: OnProgress,
+): Promise<string> {
+  const folder = join(place.archive, INCOMING_NAME)
+  await makeFolder(folder)
+  await requireRoom(place, bytes)
+  const path = join(folder, `${prefixOf(place)}${randomBytes(8).toString('hex')}.partial`)
+  const file = await open(path, 'wx', FILE_MODE)
+  try {
+    let [written, synced] = [0, 0]
+    for await (const chunk of chunks) {
+      await file.writeFile(chunk)
+      onProgress((written += chunk.length))
+      if (written - synced < SYNC_BYTES) continue
+      await file.datasync()
+      await requireRoom(place, bytes - (synced = written))
+    }
+    await file.sync()
+    await file.close()
+    return path
+  } catch (error) {
+    await file.close().catch(() => undefined)
+    await rm(path, { force: true })
+    throw error
+  }
+}
+
+export async function publishDraft(place: Place, draft: string, name: string): Promise<string> {
+  const path = join(place.archive, place.timeline, name)
+  try {
+    await makeFolder(dirname(path))
+    // A name says all about the contents, so an existing file is as good as this one.
+    if ((await stat(path).catch(() => undefined)) === undefined) await rename(draft, path)
+    await syncFolder(dirname(path))
+    return path
+  } finally {
+    await rm(draft, { force: true })
+  }
+}
+
+/** Those that an earlier process of this node left. */
+export async function removeDrafts(place: Place): Promise<void> {
+  const folder = join(place.archive, INCOMING_NAME)
+  const own = namesIn(folder).filter(name => name.startsWith(prefixOf(place)))
+  for (const name of own) await rm(join(folder, basename(name)), { force: true })
+}
+
+function prefixOf({ timeline }: Place): string {
+  return `${parseTimelineName(timeline)!.node}-`
+}
+
+async function requireRoom({ archive, journal, keepFreeBytes }: Place, bytes: number): Promise<void> {
+  const { bavail, blocks, bsize } = await statfs(archive)
+  const isShared = (await stat(archive)).dev === (await stat(journal)).dev
+  // A mounted bucket may report no size at all.
+  if (blocks === 0 || bavail * bsize >= bytes + (isShared ? keepFreeBytes : 0)) return
+  const why = isShared ? `; ${keepFreeBytes} bytes stay free for the data directory on the same disk` : ''
+  throw new Error(`no space left for ${bytes} bytes${why}`)
+}
+
+async function makeFolder(path: string): Promise<void> {
+  const first = await mkdir(path, { recursive: true, mode: DIRECTORY_MODE })
+  if (first === undefined) return
+  for (let made = path; made.length >= first.length; made = dirname(made)) await syncFolder(dirname(made))
+}
+
+async function syncFolder(path: string): Promise<void> {
+  const folder = await open(path, 'r')
+  try {
+    await folder.sync()
+  } catch (error) {
+    // Some network file systems cannot sync a directory.
+    if (!hasCode(error, 'EINVAL', 'ENOTSUP', 'ENOSYS')) throw error
+  } finally {
+    await folder.close()
+  }
+}

@@ -1,0 +1,172 @@
+// Turns a base and the segments after it into the store and journal of a data directory.
+
+import { closeSync, fsyncSync, mkdirSync, openSync } from 'node:fs'
+import { join } from 'node:path'
+import { DIRECTORY_MODE, FILE_MODE, syncPath, withFile, writeAll } from '../base/durable-file.js'
+import { CorruptionError } from '../base/errors.js'
+import type { ShardEvidence } from '../cluster/evidence/shard-evidence.js'
+import { DATA_FILE } from '../storage/lmdb/store-files.js'
+import type { Epoch } from '../storage/wal/history.js'
+import { nowMsAt, sequenceAt } from '../storage/wal/journal-record.js'
+import { encodeSegmentHeader, segmentName } from '../storage/wal/journal-segment.js'
+import type { Base, Segment } from './catalog.js'
+import { ArchiveFile, readSegmentHeader } from './file-format.js'
+import type { BaseHeader, SegmentHeader } from './file-format.js'
+import type { Point } from './routes.js'
+
+const SEGMENT_BYTES = 64 << 20
+const WRITE_BYTES = 1 << 20
+
+/** A file of the archive is corrupt or missing. */
+export class ArchiveFault extends CorruptionError {
+  /** @param path absent for a missing file @param goodMs up to when its records can be used */
+  constructor(
+    message: string,
+    readonly path?: string,
+    readonly goodMs = 0,
+  ) {
+    super(message)
+  }
+}
+
+export interface Extracted {
+  /** The first record that was left out. It is below the base's position if the base is already past the point. */
+  readonly end: number
+  /** The latest time among the records that were taken, or that of the base. */
+  readonly lastMs: number
+}
+
+export function missingRecords(first: number, { first: end, path }: Segment): string {
+  return `The archive lacks the records ${first} to ${end - 1}: a file is missing before ${path}.`
+}
+
+/** Each is valid for good. @throws ArchiveFault */
+export function* recordsOf(segment: Segment): Generator<{ record: Buffer; epoch: Epoch }, void, undefined> {
+  let maxMs = 1
+  let file: ArchiveFile<SegmentHeader> | undefined
+  try {
+    file = new ArchiveFile(segment.path)
+    for (const record of file.records(segment.first, segment.end)) {
+      maxMs = Math.max(maxMs, nowMsAt(record, 0))
+      yield { record, epoch: file.header.epoch! }
+    }
+  } catch (error) {
+    throw error instanceof CorruptionError ? new ArchiveFault(error.message, segment.path, maxMs - 1) : error
+  } finally {
+    file?.close()
+  }
+}
+
+/** Writes the records from the base up to the point. @throws ArchiveFault */
+export function extractJournal(
+  folder: string,
+  base: Base,
+  segments: readonly Segment[],
+  { untilMs, before }: Point,
+  onRecord: () => void,
+): Extracted {
+  mkdirSync(folder, DIRECTORY_MODE)
+  const writer = new SegmentWriter(folder)
+  let { sequence: end, atMs: lastMs } = base
+  try {
+    for (const segment of segments) {
+      if (segment.first > end) throw new ArchiveFault(missingRecords(end, segment))
+      if (segment.first === segment.end || (segment.end <= end && segment.maxMs <= untilMs)) continue
+      for (const { record, epoch } of recordsOf(segment)) {
+        const sequence = sequenceAt(record, 0)
+        if (nowMsAt(record, 0) > untilMs || sequence >= before) return { end: sequence, lastMs }
+        if (sequence < end) continue
+        writer.add(record, sequence, epoch)
+        lastMs = Math.max(lastMs, nowMsAt(record, 0))
+        onRecord()
+        if (++end === before) return { end, lastMs }
+      }
+    }
+    return { end, lastMs }
+  } finally {
+    writer.close()
+    syncPath(folder)
+  }
+}
+
+/** @throws ArchiveFault */
+export function extractStore(folder: string, { path }: Base, onProgress: (bytes: number, of: number) => void): void {
+  mkdirSync(folder, DIRECTORY_MODE)
+  let file: ArchiveFile<BaseHeader> | undefined
+  try {
+    file = new ArchiveFile(path)
+    const { bytes } = file.header
+    const blocks = file.blocks(bytes)
+    if (bytes === 0) return
+    withFile(join(folder, DATA_FILE), 'wx', fd => {
+      let done = 0
+      for (const block of blocks) {
+        writeAll(fd, block)
+        onProgress((done += block.length), bytes)
+      }
+      fsyncSync(fd)
+    })
+    syncPath(folder)
+  } catch (error) {
+    throw error instanceof CorruptionError ? new ArchiveFault(error.message, path) : error
+  } finally {
+    file?.close()
+  }
+}
+
+/** What a cluster node knew of its shard at a time that the last of `segments` covers. @throws ArchiveFault */
+export function evidenceAt(segments: readonly Segment[], ms: number): ShardEvidence | undefined {
+  for (const { path, kind } of segments.toReversed()) {
+    try {
+      const { shards } = readSegmentHeader(path)
+      return (shards.findLast(({ atMs }) => atMs <= ms) ?? shards.at(0))?.evidence
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error
+      if (kind !== 'idle') throw new ArchiveFault(error.message, path)
+    }
+  }
+  return undefined
+}
+
+class SegmentWriter {
+  readonly #folder: string
+  #open: { readonly fd: number; readonly epochId: string; bytes: number } | undefined
+  #waiting: Buffer[] = []
+  #waitingBytes = 0
+
+  constructor(folder: string) {
+    this.#folder = folder
+  }
+
+  add(record: Buffer, sequence: number, epoch: Epoch): void {
+    if (this.#open?.epochId !== epoch.id || this.#open.bytes + record.length > SEGMENT_BYTES) {
+      this.close()
+      const fd = openSync(join(this.#folder, segmentName(sequence)), 'wx', FILE_MODE)
+      this.#open = { fd, epochId: epoch.id, bytes: 0 }
+      writeAll(fd, encodeSegmentHeader(sequence, epoch))
+    }
+    if (this.#waitingBytes + record.length > WRITE_BYTES) this.#flush(this.#open.fd)
+    this.#open.bytes += record.length
+    this.#waiting.push(record)
+    this.#waitingBytes += record.length
+  }
+
+  close(): void {
+    if (this.#open === undefined) return
+    const { fd } = this.#open
+    this.#open = undefined
+    try {
+      this.#flush(fd)
+      fsyncSync(fd)
+    } finally {
+      closeSync(fd)
+    }
+  }
+
+  #flush(fd: number): void {
+    const waiting = this.#waiting
+    this.#waiting = []
+    this.#waitingBytes = 0
+    writeAll(fd, waiting.length === 1 ? waiting[0] : Buffer.concat(waiting))
+  }
+}

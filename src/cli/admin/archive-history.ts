@@ -1,0 +1,157 @@
+// `millrace history`: what deleted or overwrote a key, and when; without a key, the times that an archive can restore.
+
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { lastHeaderOf } from '../../archive/catalog.js'
+import type { Segment, Timeline } from '../../archive/catalog.js'
+import { ArchiveFault, missingRecords, recordsOf } from '../../archive/extract.js'
+import { spansOf } from '../../archive/reach.js'
+import { systemClock } from '../../base/clock.js'
+import { CorruptionError } from '../../base/errors.js'
+import { parseTime, timeText } from '../../base/time-text.js'
+import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { formatSpans } from '../../cluster/reshard/plan.js'
+import { quoted } from '../../integrity/finding-text.js'
+import { wholeNumber } from '../../sdk/client/tool-connection.js'
+import { sequenceAt } from '../../storage/wal/journal-record.js'
+import { RecordReader } from '../../storage/wal/record-reader.js'
+import { openArchive, reachText } from './archive-point.js'
+import { DestructiveEffects } from './destructive-effects.js'
+import { Progress } from './progress.js'
+import { parsed, toolCommand } from './tool-arguments.js'
+
+interface Options {
+  readonly key?: string
+  readonly db: string
+  readonly since?: string
+  readonly until?: string
+  readonly all?: boolean
+  readonly json?: boolean
+}
+
+export const historyTool: ToolRun = async (argv, output) => {
+  const command = toolCommand('history', 'Lists the commands that deleted or overwrote something of a key.', output)
+    .argument('<archive>', "a server's archive-dir")
+    .option('--key <name>', 'the key; without it, lists the times that can be restored')
+    .option('--db <n>', 'database of the key', '0')
+    .option('--since <time>', 'leaves out earlier commands: ISO 8601 with a zone, or Unix milliseconds')
+    .option('--until <time>', 'leaves out later commands')
+    .option('--all', 'lists every write to the key')
+    .option('--json', 'one JSON object a line')
+  if (!parsed(command, argv)) return 0
+  const options = command.opts<Options>()
+  const startOf = ({ segments, bases }: Timeline): number => bases[0]?.atMs ?? segments[0]?.throughMs ?? 0
+  const timelines = openArchive(command.args[0]).sort((a, b) => startOf(a) - startOf(b))
+  if (options.key === undefined) for (const timeline of timelines) printTimeline(timeline, options, output)
+  else await new KeyHistory(timelines, Buffer.from(options.key).latin1Slice(), options, output).print()
+  return 0
+}
+
+function printTimeline(timeline: Timeline, { json }: Options, output: ToolOutput): void {
+  const { address, shards } = lastHeaderOf(timeline) ?? {}
+  const evidence = shards?.at(-1)?.evidence
+  const [shard, slots] = [evidence?.shard.id, evidence?.held && formatSpans(evidence.held.slots)]
+  const role = timeline.segments.at(-1)?.primaryMs ? 'primary' : 'replica'
+  const [spans, bases] = [spansOf(timeline), timeline.bases.length]
+  if (json === true) {
+    return output.out(`${JSON.stringify({ timeline: timeline.name, address, role, shard, slots, bases, spans })}\n`)
+  }
+  const ofShard = shard === undefined ? '' : ` of shard ${shard} (slots ${slots || 'none'})`
+  output.out(`timeline ${timeline.name}: ${address ?? 'a node'}, last a ${role}${ofShard}; base backups: ${bases}\n`)
+  for (const { fromMs, toMs } of spans) output.out(`  restores ${timeText(fromMs)} to ${timeText(toMs)}\n`)
+}
+
+class KeyHistory {
+  readonly #timelines: readonly Timeline[]
+  readonly #key: string
+  readonly #database: number
+  readonly #options: Options
+  readonly #output: ToolOutput
+  readonly #sinceMs: number
+  readonly #untilMs: number
+  /** The runs of records that were read, by epoch: several nodes archive the same ones. */
+  readonly #seen = new Map<string, { first: number; end: number }[]>()
+  readonly #faults: { readonly fault: ArchiveFault; readonly timeline: Timeline; readonly segment: Segment }[] = []
+  #listed = 0
+
+  constructor(timelines: readonly Timeline[], key: string, options: Options, output: ToolOutput) {
+    const { db, since, until } = options
+    this.#timelines = timelines
+    this.#key = key
+    this.#database = wholeNumber('--db', db, 2 ** 31 - 1)
+    this.#options = options
+    this.#output = output
+    this.#sinceMs = since === undefined ? 0 : parseTime('--since', since)
+    this.#untilMs = until === undefined || until === 'latest' ? Infinity : parseTime('--until', until)
+  }
+
+  /** Prints all that can be read. @throws CorruptionError after that, if anything could not */
+  async print(): Promise<void> {
+    const wanted = this.#timelines.flatMap(timeline => this.#segmentsOf(timeline)).sort((a, b) => a.orderMs - b.orderMs)
+    const total = wanted.reduce((sum, { segment }) => sum + segment.end - segment.first, 0)
+    const progress = new Progress(this.#output, systemClock, 'read % journal records', total)
+    const effects = new DestructiveEffects(this.#key, this.#database, this.#options.all === true)
+    for (const { timeline, segment } of wanted) {
+      try {
+        this.#printSegment(timeline, segment, effects, progress)
+      } catch (fault) {
+        if (!(fault instanceof ArchiveFault)) throw fault
+        this.#faults.push({ fault, timeline, segment })
+      }
+      // Lets the output drain.
+      await nextTurn()
+    }
+    if (this.#listed === 0) {
+      this.#output.err(`The archive has no such command for key ${quoted(this.#key)} of database ${this.#database}.\n`)
+    }
+    const [first] = this.#faults
+    if (first === undefined) return
+    const faults = new Map(this.#faults.map(({ fault }) => [fault.path ?? '', fault.goodMs]))
+    const reach = reachText([first.timeline], Math.max(first.segment.maxMs, first.segment.throughMs), faults)
+    const messages = this.#faults.slice(0, 10).map(({ fault }) => fault.message)
+    throw new CorruptionError(`The list may be incomplete. ${messages.join(' ')} ${reach}`)
+  }
+
+  /** Those in the period, each with a time that keeps them in their order whatever the clock did. Notes gaps. */
+  #segmentsOf(timeline: Timeline): { timeline: Timeline; segment: Segment; orderMs: number }[] {
+    let end = timeline.bases[0]?.sequence ?? Infinity
+    let [orderMs, lastMs] = [0, 0]
+    return timeline.segments.flatMap(segment => {
+      const { first, minMs, maxMs, throughMs, kind } = segment
+      if (first > end && Math.max(maxMs, throughMs) >= this.#sinceMs && lastMs < this.#untilMs) {
+        this.#faults.push({ fault: new ArchiveFault(missingRecords(end, segment)), timeline, segment })
+      }
+      end = end === Infinity ? segment.end : Math.max(end, segment.end)
+      lastMs = throughMs
+      orderMs = Math.max(orderMs, minMs)
+      return kind === 'data' && maxMs >= this.#sinceMs && minMs <= this.#untilMs ? { timeline, segment, orderMs } : []
+    })
+  }
+
+  #printSegment(timeline: Timeline, segment: Segment, effects: DestructiveEffects, progress: Progress): void {
+    for (const { record, epoch } of recordsOf(segment)) {
+      progress.step()
+      if (!this.#isNew(epoch.id, sequenceAt(record, 0))) continue
+      const reader = new RecordReader(record)
+      if (!reader.nextRecord()) continue
+      const { nowMs: timeMs, sequence } = reader
+      for (const { command, isExpiry } of effects.in(reader)) {
+        if (timeMs < this.#sinceMs || timeMs > this.#untilMs) continue
+        const time = timeText(timeMs)
+        const where = `record ${sequence}${this.#timelines.length > 1 ? ` of ${timeline.name}` : ''}`
+        const entry = { time, timeMs, record: sequence, timeline: timeline.name, command, expired: isExpiry }
+        const line = `${time}  ${where}  ${command}${isExpiry ? '  (expired)' : ''}`
+        this.#output.out(`${this.#options.json === true ? JSON.stringify(entry) : line}\n`)
+        this.#listed++
+      }
+    }
+  }
+
+  #isNew(epochId: string, sequence: number): boolean {
+    const runs = this.#seen.get(epochId) ?? []
+    if (runs.some(({ first, end }) => first <= sequence && sequence < end)) return false
+    const run = runs.find(({ end }) => end === sequence)
+    if (run === undefined) this.#seen.set(epochId, [...runs, { first: sequence, end: sequence + 1 }])
+    else run.end++
+    return true
+  }
+}

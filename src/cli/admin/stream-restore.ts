@@ -1,0 +1,106 @@
+// `millrace restore-stream`: restores a point of an archive into a temporary directory, and loads one of its streams
+// into a running server.
+
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { CorruptionError, UsageError } from '../../base/errors.js'
+import { hashSlot } from '../../base/hash-slot.js'
+import { timeText } from '../../base/time-text.js'
+import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { quoted } from '../../integrity/finding-text.js'
+import { addConnectionOptions, serverTarget, wholeNumber } from '../../sdk/client/tool-connection.js'
+import type { ConnectionFlags, ServerTarget } from '../../sdk/client/tool-connection.js'
+import { Environment } from '../../storage/lmdb/environment.js'
+import { addPointOptions, findPoint } from './archive-point.js'
+import type { PointFlags } from './archive-point.js'
+import { restorePoint } from './archive-restore.js'
+import { Endpoint } from './endpoint.js'
+import { dumpStream } from './stream-dump.js'
+import { StreamLoad, verified } from './stream-load.js'
+import { parsed, toolCommand } from './tool-arguments.js'
+
+const LOAD_REPORT_MS = 2000
+
+interface Options extends ConnectionFlags, PointFlags {
+  readonly as?: string
+  readonly fromDb?: string
+  readonly replace?: boolean
+  readonly policies: boolean
+  readonly tempDir?: string
+}
+
+export const restoreStreamTool: ToolRun = async (argv, output) => {
+  const command = toolCommand('restore-stream', 'Brings one stream from an archive into a running server.', output)
+    .argument('<archive>', "a server's archive-dir")
+    .argument('<key>', 'the name that the stream had')
+    .option('--as <name>', 'the name that it gets')
+    .option('--from-db <n>', 'the database that it was in (default: the one that it goes to)')
+    .option('--replace', 'takes the place of the key if there is one')
+    .option('--no-policies', 'leaves out policies and scheduled entries')
+    .option('--temp-dir <folder>', 'where the whole data set is restored meanwhile')
+    .option('--no-check', 'does not verify the store of the base backup')
+  if (!parsed(addConnectionOptions(addPointOptions(command)), argv)) return 0
+  const options = command.opts<Options>()
+  const [archive, given] = command.args
+  const [key, name] = [given, options.as ?? given].map(text => Buffer.from(text).latin1Slice())
+  const target = serverTarget(options)
+  const database = options.fromDb === undefined ? (target.db ?? 0) : wholeNumber('--from-db', options.fromDb, 2 ** 31)
+  const point = await findPoint(archive, options, output, hashSlot(key))
+  // Before the long part.
+  await withOwner(target, name, async client => {
+    if (options.replace === true || (await client.exists(Buffer.from(name, 'latin1'))) === 0) return
+    throw new UsageError(`The server has the key ${quoted(name)} already. Choose a name with --as, or add --replace.`)
+  })
+  const temporary = mkdtempSync(join(options.tempDir ?? tmpdir(), 'millrace-restore-'))
+  try {
+    const [dir, file] = [join(temporary, 'data'), join(temporary, 'stream')]
+    mkdirSync(dir)
+    output.err(`restored ${await restorePoint(point, dir, options, output)}\n`)
+    const environment = new Environment(join(dir, 'store'), 'read')
+    try {
+      dumpStream(environment, database, key, file, output)
+    } catch (error) {
+      throw error instanceof UsageError ? new UsageError(`At that time: ${error.message}`) : error
+    } finally {
+      await environment.close()
+    }
+    output.out(`${quoted(name)}: ${await load(file, target, name, options, output)}\n`)
+  } finally {
+    rmSync(temporary, { recursive: true, force: true })
+  }
+  return 0
+}
+
+async function load(
+  file: string,
+  to: ServerTarget,
+  name: string,
+  options: Options,
+  output: ToolOutput,
+): Promise<string> {
+  const heading = verified(file)
+  // An expiry may be the very thing that is being undone.
+  if (heading.expireAtMs > 0) output.err(`note: Its expiry at ${timeText(heading.expireAtMs)} is not restored.\n`)
+  const timer = setInterval(() => output.err(`loading ${heading.length} entries into the server\n`), LOAD_REPORT_MS)
+  return withOwner(to, name, client => {
+    const loading = new StreamLoad(client, file, { ...heading, expireAtMs: 0 }, Buffer.from(name, 'latin1'))
+    return loading.run(options.replace === true, options.policies)
+  }).finally(() => clearInterval(timer))
+}
+
+async function withOwner<T>(
+  target: ServerTarget,
+  key: string,
+  use: (client: ReturnType<Endpoint['nodeOf']>) => Promise<T>,
+): Promise<T> {
+  const endpoint = await Endpoint.connect(target, true)
+  try {
+    return await use(endpoint.nodeOf(key))
+  } catch (error) {
+    if (error instanceof UsageError || error instanceof CorruptionError) throw error
+    throw new UsageError(`The stream was not loaded: ${(error as Error).message}.`)
+  } finally {
+    endpoint.close()
+  }
+}
