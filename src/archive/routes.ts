@@ -61,7 +61,7 @@ function routesToTime(timelines: readonly Timeline[], ms: number): Route[] {
   )
 }
 
-/** After a clean shutdown the data stayed as it was, unless something shows that a server went on without an archive. */
+/** After a clean shutdown nothing changed, unless a server is known to have gone on without an archive. */
 function routeAfterStop(timelines: readonly Timeline[], begun: readonly Timeline[], ms: number): Route[] {
   const timeline = leaderAt(timelines, ms)
   const stop = timeline?.segments.at(-1)

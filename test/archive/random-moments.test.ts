@@ -39,7 +39,11 @@ function commands(): Command[] {
     [['HPEXPIRE', 'h', random.pick([50, 3_600_000]), 'FIELDS', 1, random.below(9)]],
     [['MULTI'], ['ZINCRBY', 'z', 1, random.below(9)], ['APPEND', key, 'x'], ['EXEC']],
     [['EVAL', "redis.call('XADD', KEYS[1], '*', 'n', redis.call('ZCARD', KEYS[2]))", 2, stream, 'z']],
-    [['SELECT', 3], ['RPUSH', 'list', value], ['SELECT', 0]],
+    [
+      ['SELECT', 3],
+      ['RPUSH', 'list', value],
+      ['SELECT', 0],
+    ],
   ]
   const seldom: Command[][] = [
     [['DEL', random.pick(KEYS)]],

@@ -40,7 +40,7 @@ t.test('a mistake is found and undone', async t => {
   const node = await startNode(t, { archiveDir: archive, archiveInterval: 1 })
   await shows(node.client, 'archive_status', 'ok')
   await node.say('XADD jobs 1 n 1', 'XADD jobs 2 n 2', 'XADD jobs 3 n 3', 'XGROUP CREATE jobs g 0')
-  await node.say('XCFGSET jobs GROUP g MAX-DELIVERIES 7', 'XREADGROUP GROUP g ann COUNT 2 STREAMS jobs >')
+  await node.say('XCFGSET jobs GROUP g MAXDELIVER 7', 'XREADGROUP GROUP g ann COUNT 2 STREAMS jobs >')
   await node.say('XSCHEDULE jobs IN 3600000 n 4', 'SET plain 1', 'PEXPIRE jobs 3600000')
   const good = await moment()
   await node.say('XADD jobs MAXLEN 3 4 n 4', 'XADD jobs 5 MAXLEN 1', 'XDEL jobs 2', 'XTRIM jobs MAXLEN 1')
@@ -93,10 +93,21 @@ t.test('a mistake is found and undone', async t => {
   await t.test('one stream comes back under another name', async t => {
     const scratch = tempDir(t)
     const bring = (key: string, ...flags: string[]) =>
-      runTool(restoreStreamTool, archive, key, '--until', `${good}`, '-p', `${node.port}`, '--temp-dir', scratch, ...flags)
+      runTool(
+        restoreStreamTool,
+        archive,
+        key,
+        '--until',
+        `${good}`,
+        '-p',
+        `${node.port}`,
+        '--temp-dir',
+        scratch,
+        ...flags,
+      )
     t.match(await bring('jobs', '--as', 'back'), { out: '"back": 3 entries, 1 groups, 2 pending\n', err: /expiry at/ })
     t.equal(await node.say('XPENDING back g', 'PTTL back', 'EXISTS jobs'), '2 1-0 2-0 ann 2 -1 0')
-    t.match(await node.say('XCFGGET back GROUP g'), /max-deliveries 7/)
+    t.match(await node.say('XCFGGET back GROUP g'), /maxdeliver 7/)
     t.match(await node.say('XSCHEDULED back'), /n 4/)
     await t.rejects(bring('jobs', '--as', 'back'), /has the key "back" already/)
     await t.rejects(bring('plain'), /At that time: The key "plain" is not a stream/)
@@ -141,7 +152,10 @@ t.test('files that are corrupt or missing', async t => {
     times.push(await moment())
   }
   await node.say('CONFIG SET archive-base-interval 1')
-  await until('a second base is taken', () => existsSync(original) && readdirSync(original).length > 1 && onlyTimeline(original).bases.length > 1)
+  await until(
+    'a second base is taken',
+    () => existsSync(original) && readdirSync(original).length > 1 && onlyTimeline(original).bases.length > 1,
+  )
   await node.say('CONFIG SET archive-base-interval 9999', 'INCR n')
   times.push(await moment())
   await node.server.close()
@@ -157,7 +171,14 @@ t.test('files that are corrupt or missing', async t => {
     empty: path => truncateSync(path),
     'corrupt in a record': path => flipByte(path, -4),
     'corrupt in its header': path => flipByte(path, HEADER.JSON + 3),
-    "another's": path => cpSync(join(dirname(path), readdirSync(dirname(path)).find(n => n.endsWith('.stop'))!), path),
+    "another's": path =>
+      cpSync(
+        join(
+          dirname(path),
+          readdirSync(dirname(path)).find(n => n.endsWith('.stop'))!,
+        ),
+        path,
+      ),
   }
   for (const [how, damage] of Object.entries(damages)) {
     await t.test(`a segment is ${how}`, async t => {
