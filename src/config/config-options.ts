@@ -102,7 +102,7 @@ const http = {
 }
 
 const tls = {
-  'tls-port': option(integer(0, PORT_MAX), 0, 'Port for [TLS](../operations/tls.md) connections; 0 for none.'),
+  'tls-port': option(integer(0, PORT_MAX), 0, 'Port for [TLS](../operations/security.md#tls) connections; 0 for none.'),
   'tls-cert-file': option(path(), '', 'Server certificate, followed by any intermediate certificates (PEM).'),
   'tls-key-file': option(path(), '', 'Private key of the server certificate (PEM).'),
   'tls-key-file-pass': option(text(), '', 'Passphrase of `tls-key-file`.'),
@@ -323,7 +323,7 @@ const observability = {
   daemonize: option(
     yesNo(),
     false,
-    'Whether to [run in the background](../operations/redis-conf.md#running-as-a-service).',
+    'Whether to [run in the background](../operations/operating.md#using-a-redisconf).',
     FIXED,
   ),
   supervised: option(

@@ -11,7 +11,7 @@ const pages = [
   'README.md',
   'CONTRIBUTING.md',
   'CHANGELOG.md',
-  ...['docs', 'bench', 'examples'].flatMap(directory => filesIn(directory, ['.md'])),
+  ...['docs', 'bench', 'examples', 'test'].flatMap(directory => filesIn(directory, ['.md'])),
 ]
 
 const exists = (path: string): boolean => existsSync(join(ROOT, path))

@@ -6,13 +6,20 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { ROOT, textOf } from './sources.js'
 
+/** The fenced blocks of `language`, without the indentation of a list item. */
+export function blocksOf(path: string, language: string): string[] {
+  return Array.from(textOf(path).matchAll(/^( *)```(\w*)\n([\s\S]*?)^\1```$/gm))
+    .filter(block => block[2] === language)
+    .map(([, indent, , text]) => text.replace(new RegExp(`^${indent}`, 'gm'), ''))
+}
+
 /** Block `index` of JavaScript in `path`, run by node with `args`; it imports this package by its name. */
 export async function runProgramOf(
   path: string,
   args: readonly string[],
   index = 0,
 ): Promise<{ stdout: string; lines: number }> {
-  const program = Array.from(textOf(path).matchAll(/^```js\n([\s\S]*?)^```$/gm)).at(index)?.[1]
+  const program = blocksOf(path, 'js').at(index)
   if (program === undefined) throw new Error(`${path} holds no program`)
   // A package knows itself by its name only from inside its own folder.
   const folder = mkdtempSync(join(ROOT, 'dist/program-'))

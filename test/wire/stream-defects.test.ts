@@ -1,6 +1,6 @@
 // What Redis' later releases mended in streams, and what is open there: each defect as a test of its own, on a server
 // that is killed, or told to write everything down anew, where theirs lost something. See
-// docs/reference/redis8-streams.md.
+// test/wire/README.md.
 
 import { rmSync } from 'node:fs'
 import { Redis } from 'ioredis'

@@ -1,4 +1,4 @@
-// The keys of a storage, drawn in docs/guides/queue.md. The hash tag keeps one storage in one slot of a cluster, so
+// The keys of a storage, drawn in docs/format/queue.md. The hash tag keeps one storage in one slot of a cluster, so
 // that each script is atomic. Used by: redis-backend.
 
 import { UsageError } from '../../base/errors.js'
