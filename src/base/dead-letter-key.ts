@@ -6,19 +6,26 @@ import { hashSlot, hashTag, SLOT_COUNT } from './hash-slot.js'
 /** By slot: the lowest number that hashes to it. */
 let slotTags: Uint32Array | undefined
 
-/** A `target` with a brace has chosen its slot itself. All names are latin1, one character per byte. */
+/** What the names in the family of `target` begin with. One with a brace has chosen its slot itself, and has none. */
+export function familyOf(target: string): string | undefined {
+  return target.includes('{') ? undefined : `${target}:{`
+}
+
+/** All names are latin1, one character per byte. */
 export function deadLetterKey(target: string, stream: string): string {
-  return target.includes('{') ? target : `${target}:{${tagFor(stream)}}`
+  const family = familyOf(target)
+  return family === undefined ? target : `${family}${tagFor(stream)}}`
 }
 
 /** Whether deadLetterKey() may give `key` for some stream. */
 export function isDeadLetterKey(target: string, key: string): boolean {
-  return key === target || (key.startsWith(target) && key.startsWith(':{', target.length) && key.endsWith('}'))
+  const family = familyOf(target)
+  return family === undefined ? key === target : key.startsWith(family) && key.endsWith('}')
 }
 
 /** Whether deadLetterKey() is in the stream's slot for every stream under `prefix`. */
 export function isReachableFrom(prefix: string, target: string): boolean {
-  return !target.includes('{') || (hashTag(prefix) !== undefined && hashSlot(prefix) === hashSlot(target))
+  return familyOf(target) !== undefined || (hashTag(prefix) !== undefined && hashSlot(prefix) === hashSlot(target))
 }
 
 function tagFor(stream: string): string {

@@ -6,6 +6,7 @@ export const DEFAULT_CLUSTER_NAME = 'default'
 
 export const SLOTS_KEY = 'slots'
 export const GENERATION_KEY = 'generation'
+export const PREFIXES_KEY = 'prefixes'
 export const nodeKey = (id: string): string => `nodes/${id}`
 export const presenceKey = (id: string): string => `presence/${id}`
 export const shardKey = (id: string): string => `shards/${id}`
@@ -24,6 +25,8 @@ export interface NodeRecord {
   readonly incarnation: string
   /** Counts registrations, to expose a data directory that was put back to an earlier state. */
   readonly starts: number
+  /** What the node's release understands that earlier ones do not. */
+  readonly features?: readonly string[]
 }
 
 /** A node of an earlier release publishes none of this. */
@@ -112,11 +115,15 @@ const isObject = (value: unknown): value is Fields => typeof value === 'object' 
 const VALIDATORS = new Map<string, (record: Fields, id: string) => boolean>([
   [
     'nodes',
-    ({ id, host, hostname, incarnation, port, tlsPort, starts }, name) =>
-      id === name && [host, hostname, incarnation].every(isText) && [port, tlsPort, starts].every(isCount),
+    ({ id, host, hostname, incarnation, port, tlsPort, starts, features = [] }, name) =>
+      id === name &&
+      [host, hostname, incarnation].every(isText) &&
+      [port, tlsPort, starts].every(isCount) &&
+      Array.isArray(features),
   ],
   ['presence', (record, name) => record.id === name && isPresence(record)],
   [GENERATION_KEY, ({ number }) => isCount(number)],
+  [PREFIXES_KEY, ({ stamp, definitions }) => isCount(stamp) && Array.isArray(definitions)],
   ['shards', (record, name) => record.id === name && isShard(record)],
   [SLOTS_KEY, ({ ranges }) => Array.isArray(ranges) && ranges.every((one, i) => isRange(one, ranges[i - 1]?.to ?? -1))],
 ])

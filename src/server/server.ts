@@ -183,7 +183,14 @@ export class MillraceServer implements Server {
     this.replication = new ReplicationManager(parts)
     this.clusterNode = clusterSetup && new ClusterAgent({ ...parts, replication: this.replication }, clusterSetup)
     this.cluster = this.clusterNode && new ClusterFrontend({ ...parts, node: this.clusterNode })
-    this.slotMoves = this.cluster && new Resharding({ ...parts, node: this.clusterNode!, router: this.cluster.router })
+    this.slotMoves =
+      this.cluster &&
+      new Resharding({
+        ...parts,
+        node: this.clusterNode!,
+        router: this.cluster.router,
+        prefixes: this.cluster.prefixes,
+      })
     this.archiver = this.#dataset.archiver = this.#newArchiver()
     this.scripts = new ScriptHost({
       executor: this.#executor,

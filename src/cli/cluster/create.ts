@@ -1,6 +1,7 @@
 // `millrace cluster create`: forms shards from empty nodes and assigns all slots, in one etcd transaction.
 
 import { UsageError } from '../../base/errors.js'
+import { knowsPrefixes } from '../../cluster/prefixes/record.js'
 import { shardKey, SLOT_COUNT, SLOTS_KEY } from '../../cluster/records.js'
 import { newShard } from '../../cluster/shard-changes.js'
 import type { Topology } from '../../cluster/topology.js'
@@ -72,7 +73,14 @@ export async function createCluster(
     throw new UsageError(`a cluster named '${admin.flags.name}' already exists. See: millrace cluster add --help`)
   }
   refuseExisting(await admin.store.refresh())
-  const groups = placeNodes(await admin.emptySpares(addresses, keepData ? addresses[0] : undefined), count)
+  const nodes = await admin.emptySpares(addresses, keepData ? addresses[0] : undefined)
+  for (const [i, address] of addresses.entries()) {
+    // A primary that has slots would give its definitions to the whole cluster.
+    if (keepData || !knowsPrefixes(nodes[i]) || (await admin.call<unknown[]>(address, ['XPREFIXLIST'])).length === 0)
+      continue
+    throw new UsageError(`${address} has prefix definitions; start it with a new data directory, or use --keep-data`)
+  }
+  const groups = placeNodes(nodes, count)
   const shards = groups.map(([primary, ...others]) => newShard(primary, others))
   const firstSlot = (index: number): number => Math.round((index * SLOT_COUNT) / count)
   const ranges = shards.map(({ id }, i) => ({ from: firstSlot(i), to: firstSlot(i + 1) - 1, shard: id }))

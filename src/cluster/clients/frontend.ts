@@ -2,8 +2,10 @@
 
 import { ReplyError } from '../../base/errors.js'
 import type { Cluster, NodeView, ShardView } from '../../commands/table/cluster.js'
+import { SharedCatalog } from '../prefixes/shared-catalog.js'
 import { nodeKey, shardKey } from '../records.js'
 import type { ShardRecord } from '../records.js'
+import type { PeerParts } from '../reshard/parts.js'
 import { withSuccessor, withTakeover } from '../shard-changes.js'
 import type { Topology } from '../topology.js'
 import type { FrontendParts } from './parts.js'
@@ -13,12 +15,14 @@ import { Router } from './router.js'
 export class ClusterFrontend implements Cluster {
   readonly router: Router
   readonly relay: Relay
+  readonly prefixes: SharedCatalog
   readonly #parts: FrontendParts
 
-  constructor(parts: FrontendParts) {
+  constructor(parts: FrontendParts & PeerParts) {
     this.#parts = parts
     this.router = new Router(parts)
     this.relay = new Relay(parts)
+    this.prefixes = new SharedCatalog(parts)
   }
 
   get myId(): string {
@@ -70,7 +74,9 @@ export class ClusterFrontend implements Cluster {
   }
 
   stop(): void {
+    this.router.stop()
     this.relay.stop()
+    this.prefixes.stop()
   }
 
   /** @throws ReplyError unless this node is an in-sync replica */

@@ -4,6 +4,7 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { hashSlot, SLOT_COUNT } from '../../base/hash-slot.js'
 import { endpointOf, portFor } from '../../commands/cluster/endpoints.js'
+import { scopeChanged } from '../../commands/stream/prefix/adoption.js'
 import type { RoutedSession, Routing } from '../../commands/table/cluster.js'
 import { ScriptFlag } from '../../commands/table/scripts.js'
 import type { Session } from '../../commands/table/server.js'
@@ -11,6 +12,7 @@ import { Flag } from '../../commands/table/spec.js'
 import type { TableRow } from '../../commands/table/table.js'
 import { LOADING } from '../../exec/admission.js'
 import type { Request } from '../../resp/request.js'
+import { isQueueKey } from '../../types/stream/prefix/ready-queue.js'
 import type { FrontendParts } from './parts.js'
 import { commonSlot, NO_KEYS, RequestSlots, SEVERAL_SLOTS, slotOfArgument } from './request-slots.js'
 
@@ -21,6 +23,8 @@ const SCRIPT_CROSS_SLOT = 'ERR Script attempted to access keys that do not hash 
 const SCRIPT_NOT_LOCAL = 'ERR Script attempted to access a non local key in a cluster node'
 const SCRIPT_UNASSIGNED = 'ERR Script attempted to access a slot not served'
 const SCRIPT_HELD = 'TRYAGAIN Script attempted to access an undeclared slot during its handover'
+const DEMOTED = 'UNBLOCKED This node is no longer a primary'
+const RESCOPE_RETRY_MS = 100
 /** The position of the first key in EVAL and FCALL. */
 const SCRIPT_KEYS_AT = 3
 
@@ -39,6 +43,7 @@ export class Router implements Routing {
   /** By slot: how many holds cover it. */
   readonly #holds = new Uint16Array(SLOT_COUNT)
   #holdCount = 0
+  #isStopped = false
   #releaseHandover: (() => void) | undefined
   readonly #deferredKeys = new Set<string>()
   readonly #script = { slot: NO_KEYS, mayCrossSlots: false, readsFromReplica: false }
@@ -56,6 +61,10 @@ export class Router implements Routing {
 
   get isHandingOver(): boolean {
     return this.#releaseHandover !== undefined
+  }
+
+  stop(): void {
+    this.#isStopped = true
   }
 
   owns(slot: number): boolean {
@@ -81,10 +90,24 @@ export class Router implements Routing {
       for (const slot of held) this.#holds[slot]--
       this.#holdCount--
       this.#redirectWaiting()
+      this.rescope()
       this.#parts.executor.releasePostponed()
       // The node may be changing its role, during which no reply may show data.
       if (this.#deferredKeys.size > 0) setImmediate(() => this.#wakeDeferred())
     }
+  }
+
+  /** Has prefix groups look again at the streams that they passed over because of their slots. */
+  rescope(): void {
+    const { executor } = this.#parts
+    if (executor.keyspace.prefixes.spaces.size === 0 && !executor.held) return
+    // Not at once: the node may be changing its role, during which no reply may show data.
+    setImmediate(() => {
+      const { runner } = executor
+      if (this.#isStopped) return
+      if (executor.held) setTimeout(() => this.rescope(), RESCOPE_RETRY_MS).unref()
+      else runner.background(() => scopeChanged(runner.context))
+    })
   }
 
   holds(session: RoutedSession, row: TableRow, request: Request): boolean {
@@ -103,7 +126,7 @@ export class Router implements Routing {
   }
 
   defersWakeup(key: string): boolean {
-    if (this.#holdCount === 0 || !this.isHeld(hashSlot(key))) return false
+    if (this.#holdCount === 0 || !(isQueueKey(key) ? this.isHandingOver : this.isHeld(hashSlot(key)))) return false
     this.#deferredKeys.add(key)
     return true
   }
@@ -136,6 +159,7 @@ export class Router implements Routing {
   }
 
   #isHeldFor(row: TableRow, slot: number): boolean {
+    if (row.spec.servesOwnSlots === true) return this.isHandingOver
     return slot === NO_KEYS ? mayReachAnySlot(row) : slot >= 0 && this.isHeld(slot)
   }
 
@@ -169,6 +193,7 @@ export class Router implements Routing {
     this.#owned = new Uint8Array(SLOT_COUNT)
     this.#isPrimary = shard?.primary === node.id
     if (shard !== undefined) for (const { from, to } of topology.rangesOf(shard.id)) this.#owned.fill(1, from, to + 1)
+    if (ownedBefore.some((owned, slot) => owned < this.#owned[slot])) this.rescope()
     const demoted = wasPrimary && !this.#isPrimary
     if (!demoted && ownedBefore.every((owned, slot) => owned <= this.#owned[slot])) return
     // This node may miss further changes to the keys that its clients cache or watch.
@@ -194,7 +219,9 @@ export class Router implements Routing {
     for (const session of sessions) {
       if (session.waiter === undefined) continue
       const { row, request } = session.waiter.command
-      const refusal = this.holds(session, row, request) ? undefined : this.refusal(session, row, request)
+      if (this.holds(session, row, request)) continue
+      const isIdle = row.spec.servesOwnSlots === true && !this.#isPrimary
+      const refusal = isIdle ? DEMOTED : this.refusal(session, row, request)
       if (refusal !== undefined) executor.runner.waits.unblock(session, 'error', refusal)
     }
     for (const channel of executor.pubsub.names('shard')) {

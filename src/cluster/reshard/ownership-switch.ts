@@ -1,7 +1,7 @@
 // The etcd transaction that gives a move's slots to the target, and how its outcome is learned.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { nodeKey, shardKey, SLOTS_KEY } from '../records.js'
+import { nodeKey, PREFIXES_KEY, shardKey, SLOTS_KEY } from '../records.js'
 import type { LocalNode } from '../local-node.js'
 import type { Topology } from '../topology.js'
 import { PLAN_KEY, planOf, slotsAfter } from './plan.js'
@@ -11,7 +11,8 @@ const RETRY_MS = 100
 /**
  * Resolves only when the transaction can no longer commit and `node.topology` shows its outcome, however long that
  * takes. Until then the caller must not serve the slots.
- * @param start the view in which the copy began. It is void after a change of the plan, an election or a restart.
+ * @param start the view in which the copy began. It is void after a change of the plan or of the prefix
+ * definitions, an election or a restart.
  * @param closing the process is ending; rejects with the outcome unknown
  */
 export async function switchOwner(
@@ -23,7 +24,7 @@ export async function switchOwner(
   const [move] = plan.moves
   const shards = [move.source, move.target].map(id => start.shards.get(id)!)
   // A node rewrites its record at each startup, before it serves.
-  const fixed = [PLAN_KEY, SLOTS_KEY, ...shards.map(({ primary }) => nodeKey(primary))]
+  const fixed = [PLAN_KEY, SLOTS_KEY, PREFIXES_KEY, ...shards.map(({ primary }) => nodeKey(primary))]
   const isCurrent = (view: Topology): boolean =>
     fixed.every(key => view.revisionOf(key) === start.revisionOf(key)) &&
     shards.every(({ id, epoch }) => view.shards.get(id)?.epoch === epoch)

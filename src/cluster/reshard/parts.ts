@@ -3,14 +3,20 @@
 import type { ReplicationParts } from '../../replication/parts.js'
 import type { LocalNode } from '../local-node.js'
 
-export interface ReshardParts extends ReplicationParts {
+export interface PeerParts extends ReplicationParts {
   readonly node: LocalNode
+}
+
+export interface ReshardParts extends PeerParts {
   readonly router: {
     /** Postpones all client commands on the slots until the result is called. */
     hold(slots: Iterable<number>): () => void
     owns(slot: number): boolean
     isHeld(slot: number): boolean
+    rescope(): void
   }
+  /** See SharedCatalog. */
+  readonly prefixes: { settled(): Promise<void>; adopted(signal: AbortSignal): Promise<void> }
 }
 
 export interface MoveProgress {

@@ -4,18 +4,18 @@ import { authenticate, openSocket } from '../../replication/handshake.js'
 import type { LinkSocket } from '../../replication/link-socket.js'
 import { INITIAL_STATS } from '../../replication/parts.js'
 import { requestOf } from '../../resp/request.js'
-import type { ReshardParts } from './parts.js'
+import type { PeerParts } from './parts.js'
 
 const REFRESH_MS_MAX = 1000
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
 
 export class PeerLink {
-  readonly #parts: ReshardParts
+  readonly #parts: PeerParts
   readonly #link: LinkSocket
   readonly #name: string
   #authenticated = false
 
-  constructor(parts: ReshardParts, nodeId: string) {
+  constructor(parts: PeerParts, nodeId: string) {
     const peer = parts.node.topology.nodes.get(nodeId)
     if (peer === undefined) throw new Error(`node ${nodeId} is not registered`)
     const address = parts.node.linkAddress(peer)

@@ -6,6 +6,7 @@ import { CorruptionError } from '../../base/errors.js'
 import { hashSlot } from '../../base/hash-slot.js'
 import type { SlotMoves } from '../../commands/table/slot-moves.js'
 import type { KeyScope } from '../../keyspace/key-scope.js'
+import { knowsPrefixes, stampIn } from '../prefixes/record.js'
 import { shardKey } from '../records.js'
 import { newProgress } from './parts.js'
 import type { ReshardParts } from './parts.js'
@@ -72,8 +73,9 @@ export class Resharding implements SlotMoves, KeyScope {
     }
   }
 
-  refresh(): Promise<unknown> {
-    return this.#parts.node.refresh()
+  async refresh(): Promise<void> {
+    await this.#parts.node.refresh()
+    await this.#parts.prefixes.settled()
   }
 
   async begin(client: number, revision: number): Promise<void> {
@@ -147,8 +149,9 @@ export class Resharding implements SlotMoves, KeyScope {
 
   /** Changes whenever the work has to start over. */
   #taskName({ id, phase, movedSlots, moves: [move] }: Plan): string {
-    const { shards } = this.#parts.node.topology
-    return [id, phase, movedSlots, shards.get(move.source)?.epoch, shards.get(move.target)?.epoch].join()
+    const { topology } = this.#parts.node
+    const epochs = [move.source, move.target].map(shard => topology.shards.get(shard)?.epoch)
+    return [id, phase, movedSlots, ...epochs, phase === 'copy' && stampIn(topology)].join()
   }
 
   /** Success changes the plan, which aborts `signal`. */
@@ -172,10 +175,16 @@ export class Resharding implements SlotMoves, KeyScope {
 
   async #send(signal: AbortSignal): Promise<void> {
     const progress = (this.#progress = newProgress('copying'))
+    // A copy means the same on both sides only under the same definitions. A change of them aborts `signal`.
+    await this.#parts.prefixes.settled()
+    await this.#parts.prefixes.adopted(signal)
     // The plan's new revision names this attempt, and voids the switch of any earlier one.
     await this.#changePlan(signal, plan => plan)
     signal.throwIfAborted()
     const start = this.#parts.node.topology
+    const members = start.shards.get(planOf(start)!.moves[0].target)?.nodes ?? []
+    const old = stampIn(start) > 0 ? members.find(id => !knowsPrefixes(start.nodes.get(id))) : undefined
+    if (old !== undefined) throw new Error(`node ${old} runs an earlier release, which has no prefix groups`)
     await new SlotSender(this.#parts, { start, progress, signal, closing: this.#closing.signal }).run()
   }
 
@@ -188,6 +197,7 @@ export class Resharding implements SlotMoves, KeyScope {
     signal.throwIfAborted()
     const writer = new SlotWriter(this.#parts, slotsIn(move.slots), signal)
     await writer.deleteAll()
+    this.#parts.router.rescope()
     await writer.sync()
     await this.#changePlan(signal, withoutFirstMove)
   }

@@ -5,6 +5,7 @@ import { hashSlot } from '../../base/hash-slot.js'
 import { formatDouble } from '../../base/numbers.js'
 import { wholeMs } from '../../commands/shared/expire-time.js'
 import { journaledLimits, NODE_LIMITS_COMMAND } from '../../commands/stream/node-limits.js'
+import { APPLY_COMMAND } from '../../commands/stream/prefix/adoption.js'
 import type { WriteSettings } from '../../commands/table/settings.js'
 import { PACKED } from '../../keyspace/key-entry.js'
 import { StoredKeys } from '../../keyspace/stored-keys.js'
@@ -17,6 +18,7 @@ import type { Content } from '../../types/hashed/fields.js'
 import type { KeyValue } from '../../types/key-value.js'
 import { ListValue } from '../../types/list/list-value.js'
 import { SetValue } from '../../types/set/set-value.js'
+import { PrefixBook } from '../../types/stream/prefix/prefix-book.js'
 import { PackedStream } from '../../types/stream/stream-api.js'
 import { PiecedString } from '../../types/string/pieced-string.js'
 import type { StringValue } from '../../types/string/string-value.js'
@@ -57,18 +59,25 @@ export function* exportSlots(
 
 function* exportKey(rows: Rows, key: StoredKey, settings: WriteSettings): Generator<Effect | undefined> {
   if (key.quarantined) throw new CorruptionError('it is quarantined')
-  if (key.type === 'stream' && key.objectId !== PACKED) yield* exportStream(rows, key.name, key.objectId)
-  else {
+  const { name } = key
+  const space = key.type === 'stream' ? PrefixBook.of(rows).spaces.get(0) : undefined
+  // One that is not adopted yet is adopted by a later effect, or by the target once it owns the slot.
+  const isAdopted = space !== undefined && !space.awaitsPass(name) && !space.strays.has(name)
+  if (key.type === 'stream' && key.objectId !== PACKED) {
+    yield* exportStream(rows, name, key.objectId)
+    if (isAdopted && space.covers(name)) yield [APPLY_COMMAND, name]
+  } else {
     const value = key.load()
-    yield* exportValue(key.name, value, settings)
+    yield* value instanceof PackedStream
+      ? exportPackedStream(name, value, isAdopted)
+      : exportValue(name, value, settings)
     value.unload()
   }
   if (key.expireAtMs !== 0) yield ['PEXPIREAT', key.name, wholeMs(key.expireAtMs)]
 }
 
-/** Not for a stream that is stored in pages. */
+/** Not for a stream. */
 export function exportValue(key: string, value: KeyValue, settings: WriteSettings): Iterable<Effect | undefined> {
-  if (value instanceof PackedStream) return exportPackedStream(key, value)
   if (value instanceof HashValue) return exportHash(key, value)
   if (value instanceof SetValue) return batched(['SADD', key], members(value))
   if (value instanceof ListValue) return batched(['RPUSH', key], elements(value))

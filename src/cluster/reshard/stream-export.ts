@@ -21,6 +21,7 @@ import { pelCodec } from '../../types/stream/pel/pel-record.js'
 import { ItemTree } from '../../types/stream/policy/item-tree.js'
 import type { TreeOwner } from '../../types/stream/policy/item-tree.js'
 import { decodePolicy, encodePolicy } from '../../types/stream/policy/policy-codec.js'
+import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
 import { Producer } from '../../types/stream/producer.js'
 import type { GroupConsumer, PackedStream, StreamValue } from '../../types/stream/stream-api.js'
 import { decodeHead } from '../../types/stream/stream-head.js'
@@ -32,7 +33,10 @@ export function* exportStream(rows: Rows, key: string, objectId: number): Genera
   for (const part of streamParts(ownerOf(rows, objectId))) yield [IMPORT_COMMAND, key, ...part]
 }
 
-export function* exportPackedStream(key: string, stream: PackedStream): Generator<Effect> {
+/** @param isAdopted it has the settings that the present definitions give its key */
+export function* exportPackedStream(key: string, stream: PackedStream, isAdopted: boolean): Generator<Effect> {
+  const { record } = stream
+  if (isAdopted && stream.isMember) return yield [IMPORT_COMMAND, key, 'RECORD', record.slice(0, record.length)]
   for (const part of packedParts(stream)) yield [IMPORT_COMMAND, key, ...part]
 }
 
@@ -40,10 +44,22 @@ function* packedParts(stream: PackedStream): Generator<Effect> {
   yield ['CREATE']
   for (const { bytes, from, to } of stream.range(ID_MIN, ID_MAX, Infinity)) yield ['ENTRIES', bytes.subarray(from, to)]
   yield countersPart(stream)
+  if (stream.policy !== undefined) yield* packedPolicyParts([], stream.policy)
   for (const group of stream.groups()) {
     yield groupPart(group)
     for (const consumer of group.consumers()) yield consumerPart(group.name, consumer)
     if (group.pendingCount > 0) yield ['PENDING', group.name, group.pendingRecords()]
+    if (group.policy !== undefined) yield* packedPolicyParts(['GROUP', group.name], group.policy)
+  }
+}
+
+function* packedPolicyParts(selector: Effect, { settings, state, trees }: PolicyRecord): Generator<Effect> {
+  yield ['POLICY', ...selector, encodePolicy({ settings, state, roots: [], dueMs: 0 })]
+  for (const [number, tree] of trees.entries()) {
+    yield* batched(
+      ['ITEMS', ...selector, number],
+      Array.from(tree.from(), ({ key, value }) => [key, value]),
+    )
   }
 }
 
@@ -97,7 +113,7 @@ function* groupParts(group: TreeOwner, row: GroupRow): Generator<Effect> {
 
 function* policyParts(owner: TreeOwner, selector: Effect, section: Buffer): Generator<Effect> {
   const policy = decodePolicy(section, `object ${owner.object.id}`)
-  yield ['POLICY', ...selector, encodePolicy({ ...policy, roots: [] })]
+  yield ['POLICY', ...selector, encodePolicy({ ...policy, roots: [], membership: undefined })]
   for (const [number, root] of policy.roots.entries()) {
     yield* batched(['ITEMS', ...selector, number], treeItems(new ItemTree(owner, root)))
   }

@@ -1,5 +1,6 @@
 // What cluster mode forbids beyond routing. Replay is exempt: the journal may be older than the mode.
 
+import { isReachableFrom } from '../../base/dead-letter-key.js'
 import { ReplyError } from '../../base/errors.js'
 import { hashSlot, hashTag } from '../../base/hash-slot.js'
 import type { CommandContext } from '../table/context.js'
@@ -17,6 +18,14 @@ export function forbidInCluster(ctx: CommandContext, what: string): void {
 export function checkDeadLetterSlot(ctx: CommandContext, stream: string, target: string): void {
   if (!applies(ctx) || hashSlot(stream) === hashSlot(target)) return
   throw new ReplyError("CROSSSLOT The DEADLETTER stream is not in this stream's slot")
+}
+
+/** @throws ReplyError */
+export function checkPrefixDeadLetter(ctx: CommandContext, prefix: string, target: string): void {
+  if (!applies(ctx) || isReachableFrom(prefix, target)) return
+  throw new ReplyError(
+    "CROSSSLOT The DEADLETTER stream needs the prefix's hash tag, or a name without '{' to get each stream's tag added",
+  )
 }
 
 /** A pattern needs the sorted key's hash tag before its first wildcard. @throws ReplyError */

@@ -3,6 +3,7 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
+import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
 import type { Args } from '../table/args.js'
 import { notifyOverwrite } from '../shared/overwrite-events.js'
@@ -116,10 +117,10 @@ const move = defineCommand({
 })
 
 /** The owner of a copy can write through its groups to their dead-letter streams. @throws ReplyError */
-function requireDeadLetterAccess(ctx: CommandContext, stream: StreamValue): void {
+function requireDeadLetterAccess(ctx: CommandContext, name: string, stream: StreamValue): void {
   if (stream.policy === undefined) return
   for (const group of stream.groups()) {
-    const key = group.delivery?.policy.deadLetter
+    const key = letterTargetOf(ctx.db, name, group.delivery?.policy)
     if (key !== undefined) requireKeyAccess(ctx, 'COPY', key, 'W')
   }
 }
@@ -156,7 +157,7 @@ const copy = defineCommand({
     if (source === undefined) return ctx.reply.integer(0)
     const before = target.findToWrite(to)?.type
     if (before !== undefined && !replace) return ctx.reply.integer(0)
-    if (source.type === 'stream') requireDeadLetterAccess(ctx, source.value as StreamValue)
+    if (source.type === 'stream') requireDeadLetterAccess(ctx, to, source.value as StreamValue)
     const entry = target.put(to, source.value.copy())
     if (source.expireAtMs !== 0) target.setExpiry(entry, source.expireAtMs)
     ctx.changed()

@@ -7,7 +7,7 @@ import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.j
 import { LOOK_AHEAD_DEFAULT, needsIndex, optionsOf, policyOf } from '../../types/stream/delivery/group-policy.js'
 import type { GroupPolicy } from '../../types/stream/delivery/group-policy.js'
 import { weightChanges, weightsOf } from '../../types/stream/prefix/binding.js'
-import { inherit, ownSettings } from '../../types/stream/prefix/resolve.js'
+import { inherit, letterTargetOf, ownSettings } from '../../types/stream/prefix/resolve.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { Limit } from '../../types/stream/scheduler/tenant.js'
 import { requireKeyAccess } from '../acl/implied-access.js'
@@ -80,7 +80,10 @@ export function replyGroupConfig(ctx: CommandContext, key: string, name: string)
   const { group } = groupAt(ctx, key, name)
   const { delivery } = group
   const { scheduler, record } = delivery ?? {}
-  const shown = shownOptions(delivery, ctx.nowMs)
+  const shown = {
+    ...shownOptions(delivery, ctx.nowMs),
+    deadLetter: letterTargetOf(ctx.db, key, delivery?.policy) ?? null,
+  }
   const options = optionsIn(GROUP_OPTIONS).map(([option, spec]) => fieldsOfOption(spec, shown[option]))
   const refused = scheduler?.length(Queue.Dead) ?? 0
   const unindexed = delivery === undefined ? 0 : unindexedCount(delivery)

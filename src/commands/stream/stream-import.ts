@@ -9,11 +9,13 @@ import type { Count } from '../../types/stream/count.js'
 import { PEL_RECORD_BYTES, RELEASED } from '../../types/stream/pel/pel-record.js'
 import { decodePolicy, TREES_MAX } from '../../types/stream/policy/policy-codec.js'
 import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
+import { NO_PROFILE, uncounted } from '../../types/stream/prefix/membership.js'
 import { DIGEST_BYTES } from '../../types/stream/producer.js'
-import { Stream } from '../../types/stream/stream.js'
+import { packedStreamOf, Stream } from '../../types/stream/stream.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { applyProfile } from './prefix/adoption.js'
 import { pagedGroup, nodeLimits, takeId } from './stream-arguments.js'
 import { streamNeeded } from './stream-idempotence.js'
 import { ensureGroupPolicy, ensureStreamPolicy, takeInRange } from './stream-policy.js'
@@ -46,6 +48,15 @@ const PARTS: Readonly<Record<string, Part>> = {
   CREATE(ctx, key) {
     ctx.db.put(key, Stream.create(ctx.keyspace.rows))
     ctx.db.packLater(key)
+  },
+
+  /** A whole packed stream that has the settings of its prefixes, which are the same here. */
+  RECORD(ctx, key, a) {
+    const stream = packedStreamOf(ctx.keyspace.rows, a.bytes())
+    check(stream.isMember)
+    // Profile numbers and tickets are the source's own.
+    stream.setMembership(uncounted(ctx.db.prefixes?.profileOf(key)?.number ?? NO_PROFILE))
+    applyProfile(ctx, ctx.db, ctx.db.put(key, stream.copy()), [])
   },
 
   ENTRIES(ctx, key, a) {

@@ -9,6 +9,7 @@ import type { Reply } from '../../resp/reply.js'
 import { oneMore } from '../../types/stream/count.js'
 import type { GroupConsumer, StreamGroup, Pending, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import { mayBeCold, preloadAcks } from '../../types/stream/preload.js'
+import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext, Wait } from '../table/context.js'
 import { ReadReply } from '../shared/long-reply.js'
@@ -81,7 +82,7 @@ function targetsOf(ctx: CommandContext, options: ReadOptions): Target[] {
 
 /** A dead letter promotes its stream, which must not happen while the read holds that. */
 function withLettersInPages(ctx: CommandContext, targets: readonly Target[]): Target[] {
-  const keys = new Set(targets.map(({ group }) => group.delivery?.policy.deadLetter))
+  const keys = new Set(targets.map(({ key, group }) => letterTargetOf(ctx.db, key, group.delivery?.policy)))
   return targets.map(target =>
     keys.has(target.key) ? { ...target, ...pagedGroup(ctx, target.key, target.group.name) } : target,
   )

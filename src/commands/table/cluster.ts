@@ -1,6 +1,7 @@
 // Cluster mode as commands, the executor and scripts see it. Implemented in src/cluster; absent on a single node.
 
 import type { Request } from '../../resp/request.js'
+import type { Catalog } from '../../types/stream/prefix/catalog.js'
 import type { Session } from './server.js'
 import type { TableRow } from './table.js'
 
@@ -69,6 +70,15 @@ export interface MessageRelay {
   send(scope: 'cluster' | 'shard', channel: string, message: Buffer): void
 }
 
+/** The prefix definitions that all shards have. */
+export interface SharedPrefixes {
+  /**
+   * Resolves with whether anything has changed. Rejects with ReplyError.
+   * @param change is given the latest definitions, possibly more than once
+   */
+  change(change: (catalog: Catalog) => Catalog): Promise<boolean>
+}
+
 export interface Cluster {
   readonly myId: string
   /** No shard lists this node. */
@@ -77,6 +87,7 @@ export interface Cluster {
   readonly hasJoined: boolean
   readonly router: Routing
   readonly relay: MessageRelay
+  readonly prefixes: SharedPrefixes
   /** Always includes this node: a spare is shown as the primary of a shard without slots. */
   shards(): ShardView[]
   /** This node's state, for CLUSTER INFO. */

@@ -7,6 +7,7 @@ import { firstIdText } from '../../types/stream/entries/entry-run.js'
 import type { WireSlice } from '../../types/stream/entries/entry-run.js'
 import { dueMsOf, keyOfToken, tokenOf } from '../../types/stream/policy/schedule.js'
 import type { StreamValue } from '../../types/stream/stream-api.js'
+import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
 import type { DeadLetter, Name, Page, Paging } from '../api.js'
 import { openGroup } from '../health/observation.js'
 import { stepwise } from '../health/stream-reader.js'
@@ -183,7 +184,8 @@ export const entryHandlers = {
       const { delivery } = (yield* openGroup(stream, name)) ?? notFound('group')
       // As for XREDRIVE, a former name that is in use belongs to another stream.
       const isFree = (former: string): boolean => reader.keyspace.database(db).info(former) === undefined
-      return { target: delivery?.policy.deadLetter, formerKeys: delivery ? originsOf(delivery).filter(isFree) : [] }
+      const target = letterTargetOf(reader.keyspace.database(db), key, delivery?.policy)
+      return { target, formerKeys: delivery ? originsOf(delivery).filter(isFree) : [] }
     })
     const empty = { items: [], next: null }
     if (target === undefined) return empty

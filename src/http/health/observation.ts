@@ -7,6 +7,7 @@ import { PACKED } from '../../keyspace/key-entry.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { ConsumerGroup } from '../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
+import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
 import { stepwise } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
 
@@ -103,7 +104,10 @@ export function observe(
     limitedBy: limitOf(group, atMs),
     redelivered: record?.counter('redelivered') ?? 0,
     deadLettered,
-    deadLetters: letters > 0 ? Math.min(letters, lengthOf(reader, db, policy.deadLetter)) : 0,
+    deadLetters:
+      letters > 0
+        ? Math.min(letters, lengthOf(reader, db, letterTargetOf(reader.keyspace.database(db), key, policy)))
+        : 0,
     refusedLetters: scheduler?.length(Queue.Dead) ?? 0,
   }
 }

@@ -7,6 +7,7 @@
 import { Command } from 'ioredis'
 import type { Cluster, Redis } from 'ioredis'
 import { UsageError } from '../../base/errors.js'
+import { hashSlotOfBytes } from '../../base/hash-slot.js'
 import { AnsweringNodes } from './answering-nodes.js'
 import { ClusterOrder } from './cluster-order.js'
 import { closeClient, CLOSED, openClient } from './open-client.js'
@@ -99,6 +100,13 @@ export class Connection {
   async textWithKey<Reply = unknown>(name: CommandName, key: string, ...args: Arguments): Promise<Reply> {
     const command = new Command(name, [this.keyPrefix + key, ...args] as Argument[])
     command.getSlot = () => this.#command('EXISTS', [key]).getSlot()
+    return asText(await this.#dispatch(command)) as Reply
+  }
+
+  /** As `textWithKey`, for a key as the server named it, in bytes and with the `keyPrefix` already in front. */
+  async textWithStoredKey<Reply = unknown>(name: CommandName, key: Buffer, ...args: Arguments): Promise<Reply> {
+    const command = new Command(name, [key, ...args] as Argument[])
+    command.getSlot = () => hashSlotOfBytes(key, 0, key.length)
     return asText(await this.#dispatch(command)) as Reply
   }
 

@@ -6,10 +6,21 @@ import type { GroupOptions } from '../../base/policy-options.js'
 import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
+import { idempotenceArguments, nackArguments } from './arguments.js'
+import type { Failure, Fields, Idempotence, NackOptions } from './arguments.js'
 import { inCamelCase, statusOf, STREAM_AND_WINDOW_OPTIONS } from './policies.js'
 import type { GroupPolicy, GroupStatus, IdempotenceWindow, StreamPolicy, StreamStatus, Tenant } from './policies.js'
 
 export type { GroupPolicy, GroupStatus, IdempotenceWindow, RedisClient, StreamPolicy, StreamStatus, Tenant }
+export type { Failure, Fields, Idempotence, NackOptions }
+export { PartitionedProducer, partitionOf } from './partitions.js'
+export type { ProducerOptions } from './partitions.js'
+export type { PrefixEntry } from './prefix-entry.js'
+export { PrefixReader } from './prefix-reader.js'
+export type { ReaderEvents, ReaderOptions } from './prefix-reader.js'
+export { PrefixWorker } from './prefix-worker.js'
+export type { PrefixWorkerEvents, PrefixWorkerOptions } from './prefix-worker.js'
+export * from './prefixes.js'
 
 /** A delay, or a time as a Date or in Unix ms. */
 export type DueTime = { inMs: number; at?: never } | { at: Date | number; inMs?: never }
@@ -18,17 +29,6 @@ export interface ScheduledEntry {
   token: string
   dueMs: number
   fields: Record<string, string>
-}
-
-/** Identifies a request, so that it can be sent again. */
-export interface Idempotence {
-  producer: string
-  id: string
-}
-
-export type NackOptions = ({ mode?: 'fail' | 'silent'; delayMs?: number } | { mode: 'fatal'; delayMs?: never }) & {
-  /** Skips the entries that this consumer does not own. */
-  owner?: string
 }
 
 /** Options that are left out stay as they are; `null` clears one, except those of the window. */
@@ -85,14 +85,12 @@ export async function schedule(
   redis: RedisClient,
   key: string,
   { inMs, at }: DueTime,
-  fields: Readonly<Record<string, string | Buffer | number>>,
+  fields: Fields,
   idempotence?: Idempotence,
 ): Promise<string> {
   if ((inMs === undefined) === (at === undefined)) throw new UsageError('expected either inMs or at')
   const due = inMs === undefined ? ['AT', Math.ceil(Number(at))] : ['IN', Math.ceil(inMs)]
-  const once = idempotence === undefined ? [] : ['IDMP', idempotence.producer, idempotence.id]
-  // ioredis sends undefined as an empty string, which would make different requests look like resends.
-  if (once.some(word => word === undefined || word === null)) throw new UsageError('expected a producer and an id')
+  const once = idempotenceArguments(idempotence)
   return Connection.borrow(redis).textWithKey('XSCHEDULE', key, once, due, Object.entries(fields).flat())
 }
 
@@ -118,13 +116,11 @@ export async function nack(
   key: string,
   group: string,
   ids: string | readonly string[],
-  { mode = 'fail', delayMs, owner }: NackOptions = {},
+  options: NackOptions = {},
 ): Promise<number> {
   const list = typeof ids === 'string' ? [ids] : ids
   if (list.length === 0) return 0
-  const delay = delayMs === undefined ? [] : ['DELAY', Math.ceil(delayMs)]
-  const owned = owner === undefined ? [] : ['OWNER', owner]
-  return Connection.borrow(redis).textWithKey('XNACK', key, group, mode, 'IDS', list.length, list, delay, owned)
+  return Connection.borrow(redis).textWithKey('XNACK', key, group, nackArguments(list, options))
 }
 
 /** Restarts ACKWAIT. Resolves with a flag for each ID: false if the consumer does not own that entry. */

@@ -8,6 +8,7 @@ import { compareIds, equalIds, ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
 import { idKey, StoreObject, Table } from '../../storage/row.js'
+import { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
 import { packedBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
@@ -24,6 +25,7 @@ import type { GroupStream } from './groups/group-stream.js'
 import { Groups } from './groups/groups.js'
 import { copyToPages, copyToRecord, isSmall } from './packed/conversion.js'
 import { HEADER } from './packed/layout.js'
+import { checkPackedStream } from './packed/packed-check.js'
 import { PackedStream } from './packed/packed-stream.js'
 import type { StreamValue } from './stream-value.js'
 import { partialOf } from './trim/node-rules.js'
@@ -450,6 +452,13 @@ function newPacked(rows: Rows): PackedStream {
 /** A new, empty stream in the form that has room for an entry or a group of about `bytes`. */
 export function createStream(rows: Rows, bytes = 0): StreamValue {
   return HEADER.BYTES + bytes <= packedBytesMax(rows) ? newPacked(rows) : Stream.create(rows)
+}
+
+/** From the bytes of a record that comes from elsewhere. @throws CorruptionError */
+export function packedStreamOf(rows: Rows, bytes: Buffer): PackedStream {
+  const record = PackedRecord.copyOf(bytes)
+  checkPackedStream(record)
+  return new PackedStream(rows, record, promote)
 }
 
 export const streamType: TypeSpec = {

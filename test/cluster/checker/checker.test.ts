@@ -11,7 +11,13 @@ t.comment(`SEED=${seed}`)
 
 t.test('nothing acknowledged or delivered is lost', needsEtcd, async t => {
   const timeouts = { nodeTimeoutMs: 2000, recoveryTimeoutMs: 20_000 }
-  const checker = await Checker.start(t, { seed, shards: 2, ...timeouts, log: line => t.comment(line) })
+  const checker = await Checker.start(t, {
+    seed,
+    shards: 2,
+    prefixGroup: true,
+    ...timeouts,
+    log: line => t.comment(line),
+  })
   await checker.startLoad()
   await checker.run({ faults: ['kill', 'isolate'], move: true })
   await checker.run({ faults: ['block-inbound', 'pause'], etcd: 'cut-leader' })
@@ -25,5 +31,6 @@ t.test('nothing acknowledged or delivered is lost', needsEtcd, async t => {
   })
   await until('every stream has been consumed', () => checker.streams.every(({ history }) => history.acks.size > 0))
   t.same(await checker.check(), [])
+  t.ok(checker.totals.byPrefix > 0, 'the prefix group has delivered')
   t.comment(JSON.stringify({ failovers: checker.failovers, ...checker.totals, ...Object.fromEntries(checker.counts) }))
 })

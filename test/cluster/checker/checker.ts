@@ -17,6 +17,7 @@ import { OTHER_FAULTS, PRIMARY_FAULTS } from './faults.js'
 import type { Target } from './faults.js'
 import type { Violation } from './history.js'
 import { RECORD_SYNCS } from './node-files.js'
+import { PrefixWorkload } from './prefix-workload.js'
 import { StreamWorkload, timeOfDay } from './workload.js'
 
 export interface CheckerOptions {
@@ -29,6 +30,8 @@ export interface CheckerOptions {
   readonly args?: readonly string[]
   /** One for each node. SMALL_DISK_FAULTS need them. */
   readonly disks?: readonly SmallDisk[]
+  /** Adds a prefix group to the load, and a new definition to every round. */
+  readonly prefixGroup?: boolean
   readonly log: (line: string) => void
 }
 
@@ -80,6 +83,8 @@ export class Checker {
   /** One for each shard, then those of the moving slot. */
   streams: StreamWorkload[] = []
   readonly allStreams: StreamWorkload[] = []
+  /** The last one is running. */
+  readonly prefixLoads: PrefixWorkload[] = []
   readonly #crashes: Violation[] = []
   readonly #random: Seeded
   readonly #excuses = new Set<string>()
@@ -107,12 +112,13 @@ export class Checker {
     const { ranges } = await cluster.topology()
     const tags = ranges.map(({ from, to }) => candidates.find(tag => hashSlot(tag) >= from && hashSlot(tag) <= to)!)
     const checker = new Checker(cluster, options, tags, tempDir(t, 'millrace-snapshots'))
-    t.teardown(() => checker.streams.forEach(stream => stream.stop()))
+    t.teardown(() => [...checker.streams, ...checker.prefixLoads].forEach(load => load.stop()))
     return checker
   }
 
-  get totals(): Record<'added' | 'delivered' | 'acked', number> {
-    const totals = { added: 0, delivered: 0, acked: 0 }
+  get totals(): Record<'added' | 'delivered' | 'acked' | 'byPrefix', number> {
+    const byPrefix = this.prefixLoads.reduce((sum, load) => sum + load.delivered, 0)
+    const totals = { added: 0, delivered: 0, acked: 0, byPrefix }
     for (const { history } of this.allStreams) {
       totals.added += history.added.length
       totals.delivered += history.deliveries.size
@@ -131,6 +137,11 @@ export class Checker {
     })
     this.allStreams.push(...this.streams)
     await Promise.all(this.streams.map(stream => stream.start()))
+    if (this.options.prefixGroup) {
+      const prefix = `p${this.prefixLoads.length}:`
+      this.prefixLoads.push(new PrefixWorkload(this.cluster, prefix, [...this.tags, MOVING], this.#fork(), excused))
+      await this.prefixLoads.at(-1)!.start()
+    }
     await this.settle()
   }
 
@@ -139,6 +150,7 @@ export class Checker {
     for (const stream of this.streams) stream.stop()
     const violations = [this.#crashes]
     for (const stream of streams) violations.push(await stream.check())
+    violations.push((await this.prefixLoads.at(-1)?.check()) ?? [])
     return violations.flat()
   }
 
@@ -157,6 +169,7 @@ export class Checker {
     await sleep(this.#random.below(BURST_MS_MAX))
     if (moving !== undefined && (await moving.isHitBy(faults))) this.interruptedMoves++
     for (const stream of this.streams) stream.burst = false
+    this.prefixLoads.at(-1)?.define(this.#random.pick(before))
     const revive = async (shard: number): Promise<void> => {
       injections[shard].heal()
       await Promise.all(members[shard].flatMap(node => [node.resume(), node.start()]))

@@ -100,7 +100,7 @@ async function runRounds(checker: Checker): Promise<Violation[]> {
     console.log(
       `== ${Math.round(process.uptime())} s: ${failovers} failovers in ${rounds} rounds, ` +
         `${moves} moves (${interruptedMoves} hit by a fault); ${totals.added} added, ${totals.delivered} delivered, ` +
-        `${totals.acked} acked; ${violations.length} violations; ` +
+        `${totals.acked} acked, ${totals.byPrefix} delivered by prefix; ${violations.length} violations; ` +
         `resume ${describeTimes([...resumeMs.values()].flat())}`,
     )
     console.log(
@@ -125,7 +125,15 @@ const { seed, shards, nodeTimeout: nodeTimeoutMs } = options
 console.log(`seed ${seed}, ${shards} shards, node timeout ${nodeTimeoutMs} ms`)
 const passed = await withTeardown(async t => {
   const disks = await mountDisks(t)
-  const checker = await Checker.start(t, { seed, shards, nodeTimeoutMs, disks, args: command.args, log: console.log })
+  const checker = await Checker.start(t, {
+    seed,
+    shards,
+    nodeTimeoutMs,
+    disks,
+    prefixGroup: true,
+    args: command.args,
+    log: console.log,
+  })
   const interrupted = new Promise<never>((_, reject) => {
     for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => reject(new Error(signal)))
   })

@@ -25,7 +25,7 @@ const PADDING_BYTES = 400
 const SCRIPT = "return redis.call('XADD', KEYS[1], ARGV[1], 'v', ARGV[2])"
 
 export const timeOfDay = (): string => new Date().toISOString().slice(11, 23)
-const sourceOf = (node: ClusterNode): string => `${node.name} at ${timeOfDay()}`
+export const sourceOf = (node: ClusterNode): string => `${node.name} at ${timeOfDay()}`
 
 export class StreamWorkload {
   readonly history: StreamHistory
@@ -206,7 +206,7 @@ export class StreamWorkload {
   }
 }
 
-async function readState(node: ClusterNode, key: string): Promise<StreamState> {
+export async function readState(node: ClusterNode, key: string): Promise<StreamState> {
   const client = new NodeClient(node.port)
   const field = <T>(list: unknown[], name: string): T => list[list.indexOf(name) + 1] as T
   try {

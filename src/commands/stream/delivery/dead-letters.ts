@@ -9,6 +9,7 @@ import { buffersFit, UNCHECKED_BYTES } from '../../../base/working-memory.js'
 import { KEY_BYTES_MAX } from '../../../keyspace/key-directory.js'
 import { encodeWords, fieldOf, wordsOf } from '../../../types/stream/delivery/entry-fields.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
+import { letterTargetOf } from '../../../types/stream/prefix/resolve.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
 import { keepLettersFrom } from '../prefix/letter-targets.js'
@@ -38,7 +39,8 @@ export interface Failure {
  */
 export function deadLetter(outcome: PolicyOutcome, failure: Failure, entry: WireSlice): boolean {
   const { delivery, target } = outcome
-  const { deadLetter: key, maxDeliver } = delivery.policy
+  const { maxDeliver } = delivery.policy
+  const key = letterTargetOf(outcome.ctx.db, target.key, delivery.policy)
   if (key === undefined && maxDeliver !== undefined) {
     outcome.ack(failure.id, 'discarded')
     return true

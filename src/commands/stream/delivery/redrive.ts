@@ -8,6 +8,7 @@ import { HOLD_NEW } from '../../../types/stream/scheduler/hold.js'
 import { sliceOfEntry } from '../../../types/stream/delivery/entry-fields.js'
 import type { EntryRun } from '../../../types/stream/entries/entry-run.js'
 import type { Stream, WireSlice } from '../../../types/stream/stream-api.js'
+import { letterTargetOf } from '../../../types/stream/prefix/resolve.js'
 import { requireKeyAccess } from '../../acl/implied-access.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
@@ -111,7 +112,7 @@ function findLetters(ctx: CommandContext, { key, group }: KeyedGroup, source: St
 
 function runRedrive(ctx: CommandContext, { key, group, count }: RedriveOptions): void {
   const target = { key, ...pagedGroup(ctx, key, group) }
-  const sourceKey = target.group.delivery?.policy.deadLetter
+  const sourceKey = letterTargetOf(ctx.db, key, target.group.delivery?.policy)
   if (sourceKey === undefined) throw new ReplyError('ERR the group has no DEADLETTER stream')
   checkDeadLetterSlot(ctx, key, sourceKey)
   requireKeyAccess(ctx, 'XREDRIVE', sourceKey, 'RW')

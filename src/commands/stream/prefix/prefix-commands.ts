@@ -1,15 +1,18 @@
 // XPREFIXSET, XPREFIXGET, XPREFIXDEL and XPREFIXLIST.
 
+import { familyOf } from '../../../base/dead-letter-key.js'
 import { quoting, ReplyError, replyErrors } from '../../../base/errors.js'
 import { fieldsOfOption, GROUP_OPTIONS, optionsIn, STREAM_OPTIONS } from '../../../base/policy-options.js'
 import type { GroupOptions } from '../../../base/policy-options.js'
+import type { Reply } from '../../../resp/reply.js'
 import { optionsOf } from '../../../types/stream/delivery/group-policy.js'
 import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
 import { weightsOf } from '../../../types/stream/prefix/binding.js'
 import { EMPTY_CATALOG, encodeCatalog } from '../../../types/stream/prefix/catalog.js'
 import type { Catalog } from '../../../types/stream/prefix/catalog.js'
 import type { ReadyQueue } from '../../../types/stream/prefix/ready-queue.js'
-import { mayAccessPrefix, requireKeyAccess } from '../../acl/implied-access.js'
+import { mayAccessPrefix, requireKeyAccess, requirePrefixAccess } from '../../acl/implied-access.js'
+import { checkPrefixDeadLetter } from '../../cluster/restrictions.js'
 import type { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
 import { defineCommand, Flag } from '../../table/spec.js'
@@ -23,7 +26,7 @@ import { deleteDefinition, PREFIX_LIMITS, setGroupOptions, setStreamOptions } fr
 import { loadCatalog } from './prefix-effects.js'
 
 /** A database of up to so many keys is adopted before the command replies. */
-const ADOPTED_AT_ONCE = 1000
+export const ADOPTED_AT_ONCE = 1000
 
 const COMMON = { categories: ['stream'], keys: [], group: 'stream', since: '8.8.0' } as const
 
@@ -72,19 +75,33 @@ function parseSet(a: Args): { prefix: string; config: GroupConfig | StreamConfig
 function changeCatalog(
   ctx: CommandContext,
   change: (catalog: Catalog) => Catalog,
-  reply: (changed: boolean) => void,
+  write: (reply: Reply, changed: boolean) => void,
 ): void {
-  const { db } = ctx
+  const { db, server } = ctx
+  if (server.cluster !== undefined && !ctx.replaying) {
+    if (!ctx.mayBlock) throw new ReplyError('ERR in cluster mode, prefixes cannot be changed inside MULTI or a script')
+    let changed = false
+    const changing = server.cluster.prefixes.change(change).then(result => (changed = result))
+    return server.later(ctx.session, changing, reply => write(reply, changed))
+  }
   const before = db.prefixes?.catalog ?? EMPTY_CATALOG
   const after = change(before)
   const changed = encodeCatalog(after) !== encodeCatalog(before)
-  reply(changed)
+  write(ctx.reply, changed)
   if (!changed) return
   loadCatalog(ctx, after)
   ctx.changed()
   if (ctx.replaying || db.size > ADOPTED_AT_ONCE) return
   ctx.journalRequest?.()
   if (db.prefixes !== undefined && mayAdopt(ctx.server, db.prefixes)) adoptSome(ctx, Infinity)
+}
+
+/** @throws ReplyError */
+function checkDeadLetter(ctx: CommandContext, prefix: string, target: string): void {
+  checkPrefixDeadLetter(ctx, prefix, target)
+  const family = ctx.server.cluster !== undefined || ctx.db.prefixes?.catalog.stamp ? familyOf(target) : undefined
+  if (family === undefined) requireKeyAccess(ctx, 'XPREFIXSET', target, 'W')
+  else requirePrefixAccess(ctx, 'XPREFIXSET', family, 'W')
 }
 
 export const xprefixset = defineCommand({
@@ -101,7 +118,7 @@ export const xprefixset = defineCommand({
   parse: parseSet,
   run(ctx, { prefix, config }) {
     const deadLetter = config instanceof Map ? undefined : config.changes.deadLetter
-    if (typeof deadLetter === 'string') requireKeyAccess(ctx, 'XPREFIXSET', deadLetter, 'W')
+    if (typeof deadLetter === 'string') checkDeadLetter(ctx, prefix, deadLetter)
     const { nowMs } = ctx
     changeCatalog(
       ctx,
@@ -109,7 +126,7 @@ export const xprefixset = defineCommand({
         config instanceof Map
           ? setStreamOptions(catalog, prefix, config)
           : setGroupOptions(catalog, prefix, config, nowMs),
-      () => ctx.reply.ok(),
+      reply => reply.ok(),
     )
   },
 })
@@ -128,7 +145,7 @@ export const xprefixdel = defineCommand({
     changeCatalog(
       ctx,
       catalog => deleteDefinition(catalog, prefix, group),
-      changed => ctx.reply.integer(Number(changed)),
+      (reply, changed) => reply.integer(Number(changed)),
     )
   },
 })

@@ -100,6 +100,7 @@ export const xreadprefix = defineCommand<PrefixRead>({
   categories: ['stream'],
   keys: [],
   prefix: 'R',
+  servesOwnSlots: true,
   group: 'stream',
   since: '8.8.0',
   summary: 'New entries and retries of all streams under a prefix, for a consumer of its group; can wait for some.',

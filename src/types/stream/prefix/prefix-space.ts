@@ -139,7 +139,9 @@ export class PrefixSpace {
     const longest = this.#longest(key)
     if (longest === undefined) return undefined
     const branch = this.#branches.get(longest) ?? this.#addBranch(longest)
-    const excluded = branch.senders.filter(({ settings }) => isLetterTarget(settings, key)).map(({ name }) => name)
+    const excluded = branch.senders
+      .filter(({ settings }) => isLetterTarget(this.#catalog, settings, key))
+      .map(({ name }) => name)
     const variant = excluded.length === 0 ? '' : JSON.stringify(excluded)
     let profile = branch.profiles.get(variant)
     if (profile === undefined) branch.profiles.set(variant, (profile = this.#resolve(branch.chain, excluded)))

@@ -1,8 +1,10 @@
 // Which settings a stream gets: for each option its own, or else that of the longest prefix.
 
+import { deadLetterKey, isDeadLetterKey } from '../../../base/dead-letter-key.js'
 import { needsIndex } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { Scalars } from '../policy/policy-codec.js'
+import type { Catalog } from './catalog.js'
 
 /**
  * The setting that lists the names of the inherited ones. Every policy under a prefix has it, so a prefix group without
@@ -34,7 +36,18 @@ export function inherit(own: Scalars, defaults: Scalars | undefined): Scalars {
   return { ...settings, [INHERITED]: names.sort().join(' ') }
 }
 
-/** Whether a group with these settings writes its dead letters to `key`. */
-export function isLetterTarget({ deadLetter }: GroupPolicy, key: string): boolean {
-  return deadLetter === key
+/** Whether a prefix group with these settings writes dead letters to `key`. */
+export function isLetterTarget({ stamp }: Catalog, { deadLetter }: GroupPolicy, key: string): boolean {
+  return deadLetter === key || (stamp > 0 && deadLetter !== undefined && isDeadLetterKey(deadLetter, key))
+}
+
+/** The dead-letter stream of a group of the stream `key`. Under a cluster's definitions, each slot has its own. */
+export function letterTargetOf(
+  db: { readonly prefixes: { readonly catalog: Catalog } | undefined },
+  key: string,
+  policy: GroupPolicy = {},
+): string | undefined {
+  const { deadLetter } = policy
+  if (deadLetter === undefined || !db.prefixes?.catalog.stamp) return deadLetter
+  return 'deadLetter' in ownSettings(policy) ? deadLetter : deadLetterKey(deadLetter, key)
 }

@@ -1,0 +1,32 @@
+// The record in etcd that holds all prefix definitions. See docs/format/cluster.md.
+
+import { decodeCatalog, encodeCatalog } from '../../types/stream/prefix/catalog.js'
+import type { Catalog } from '../../types/stream/prefix/catalog.js'
+import { PREFIXES_KEY } from '../records.js'
+import type { NodeRecord } from '../records.js'
+import type { Topology } from '../topology.js'
+
+/** In NodeRecord.features. */
+export const PREFIXES_FEATURE = 'prefixes'
+/** etcd takes requests of 1.5 MiB, and every change sends the whole record to every node. */
+export const RECORD_BYTES_MAX = 512 << 10
+
+/** @throws CorruptionError */
+export function catalogIn(topology: Topology): Catalog | undefined {
+  const record = topology.get<object>(PREFIXES_KEY)
+  return record && decodeCatalog(JSON.stringify(record))
+}
+
+/** 0 if there is no record. */
+export function stampIn(topology: Topology): number {
+  return topology.get<Catalog>(PREFIXES_KEY)?.stamp ?? 0
+}
+
+export function recordOf(catalog: Catalog): object {
+  return JSON.parse(encodeCatalog(catalog)) as object
+}
+
+/** A node of an earlier release cannot apply the journal of a primary that has definitions. */
+export function knowsPrefixes(node: NodeRecord | undefined): boolean {
+  return node?.features?.includes(PREFIXES_FEATURE) === true
+}

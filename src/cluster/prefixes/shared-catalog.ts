@@ -1,0 +1,185 @@
+// Keeps the prefix definitions the same on all shards. A change is a compare-and-swap of one record in etcd, which each
+// primary then journals. Of two catalogs the one with the higher stamp is the later, so shards also repair an etcd
+// that has lost theirs. See docs/internals/shared-prefixes.md.
+
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { ReplyError } from '../../base/errors.js'
+import { printable } from '../../base/printable.js'
+import { mayAdopt } from '../../commands/stream/prefix/adoption.js'
+import { ADOPTED_AT_ONCE } from '../../commands/stream/prefix/prefix-commands.js'
+import { LOAD_COMMAND } from '../../commands/stream/prefix/prefix-effects.js'
+import type { SharedPrefixes } from '../../commands/table/cluster.js'
+import { NO_TRANSPORT } from '../../exec/clients/no-transport.js'
+import { ClientSession } from '../../exec/clients/session.js'
+import { Applier } from '../../replication/applier.js'
+import { requestOf } from '../../resp/request.js'
+import { EMPTY_CATALOG, encodeCatalog } from '../../types/stream/prefix/catalog.js'
+import type { Catalog } from '../../types/stream/prefix/catalog.js'
+import { PREFIXES_KEY } from '../records.js'
+import type { PeerParts } from '../reshard/parts.js'
+import { PeerLink } from '../reshard/peer-link.js'
+import type { Change } from '../store.js'
+import type { Topology } from '../topology.js'
+import { catalogIn, knowsPrefixes, RECORD_BYTES_MAX, recordOf, stampIn } from './record.js'
+
+const RETRY_MS = 1000
+const POLL_MS = 10
+/** Of the wait for a small shard's streams, which a single node adopts before it replies. */
+const ADOPTION_MS_MAX = 500
+const UNCHANGED = 'The prefix definitions are unchanged'
+
+export class SharedCatalog implements SharedPrefixes {
+  readonly #parts: PeerParts
+  readonly #closing = new AbortController()
+  /** The last of this node's changes. They take turns, or all but one would fail each comparison. */
+  #changes: Promise<unknown> = Promise.resolve()
+  #settling: Promise<void> | undefined
+  #retry: NodeJS.Timeout | undefined
+  #failure: string | undefined
+
+  constructor(parts: PeerParts) {
+    this.#parts = parts
+    parts.node.onChange(() => void this.settled().catch(() => undefined))
+  }
+
+  stop(): void {
+    this.#closing.abort()
+    clearTimeout(this.#retry)
+  }
+
+  async change(change: (catalog: Catalog) => Catalog): Promise<boolean> {
+    const { node } = this.#parts
+    const committing = this.#changes.then(() => this.#commit(change))
+    this.#changes = committing.catch(() => undefined)
+    const changed = await committing
+    // Also without a change: the client that made it may not have its reply yet.
+    const others = [...node.topology.shards.values()].filter(({ primary }) => primary !== node.id)
+    const known = others.filter(({ primary }) => node.topology.nodes.has(primary))
+    const told = known.map(({ primary }) => new PeerLink(this.#parts, primary).refreshAndClose())
+    await Promise.all([this.settled().catch(() => undefined), ...told])
+    return changed
+  }
+
+  /** Resolves when this node, if it is a primary, has the definitions of its present view. Rejects if it cannot now. */
+  settled(): Promise<void> {
+    if (this.#settling === undefined && this.#isSettled) return Promise.resolve()
+    return (this.#settling ??= this.#settle())
+  }
+
+  /** Resolves when background adoption has done all that it can at present. */
+  async adopted(signal: AbortSignal): Promise<void> {
+    const { executor } = this.#parts
+    for (; ; await sleep(POLL_MS, undefined, { signal })) {
+      const space = executor.keyspace.prefixes.spaces.get(0)
+      if (space === undefined || !mayAdopt(executor.server, space)) return
+    }
+  }
+
+  get #local(): Catalog {
+    return this.#parts.executor.keyspace.prefixes.spaces.get(0)?.catalog ?? EMPTY_CATALOG
+  }
+
+  get #isSettled(): boolean {
+    const { node } = this.#parts
+    if (node.role !== 'primary' || this.#closing.signal.aborted) return true
+    const { stamp, definitions } = this.#local
+    return stamp === stampIn(node.topology) && (stamp > 0 || definitions.length === 0)
+  }
+
+  /** A shard without slots has nothing to keep, and its nodes may come from another cluster. */
+  #isAheadOf(topology: Topology): boolean {
+    const { shard } = this.#parts.node
+    const { stamp, definitions } = this.#local
+    if (shard === undefined || topology.rangesOf(shard.id).length === 0) return false
+    return stamp > stampIn(topology) || (stampIn(topology) === 0 && definitions.length > 0)
+  }
+
+  async #settle(): Promise<void> {
+    const { node, log } = this.#parts
+    clearTimeout(this.#retry)
+    try {
+      // Effects cannot run inside a command, or while the node changes its role.
+      for (await nextTurn(); !this.#isSettled;) {
+        if (this.#isAheadOf(node.topology)) await this.#commit(catalog => catalog)
+        else await this.#load()
+      }
+      this.#failure = undefined
+    } catch (error) {
+      const { message } = error as Error
+      if (this.#closing.signal.aborted) throw error
+      if (message !== this.#failure) log.warning(`The prefix definitions differ from etcd's: ${printable(message)}`)
+      this.#failure = message
+      this.#retry = setTimeout(() => void this.settled().catch(() => undefined), RETRY_MS).unref()
+      throw error
+    } finally {
+      this.#settling = undefined
+    }
+  }
+
+  async #load(): Promise<void> {
+    const { node, executor, clock } = this.#parts
+    const { topology } = node
+    const { keyspace } = executor
+    const effect = requestOf([LOAD_COMMAND, Buffer.from(encodeCatalog(catalogIn(topology) ?? EMPTY_CATALOG))])
+    const applier = new Applier(this.#parts, new ClientSession(0, NO_TRANSPORT, executor), this.#closing.signal)
+    applier.strict = true
+    let isLoaded = false
+    await applier.run(() => {
+      isLoaded = node.writable && node.topology === topology && executor.keyspace === keyspace
+      if (!isLoaded) return false
+      applier.begin(clock.nowMs())
+      applier.effect(0, effect)
+      applier.end()
+      return false
+    })
+    // Rejects if the shard is down, and not merely waiting for a replica or handing over.
+    await node.confirmed()
+    if (!isLoaded) await sleep(POLL_MS)
+    else if (keyspace.database(0).size <= ADOPTED_AT_ONCE) {
+      await this.adopted(AbortSignal.timeout(ADOPTION_MS_MAX)).catch(() => undefined)
+    }
+  }
+
+  /** @returns whether `change` has changed anything @throws ReplyError */
+  async #commit(change: (catalog: Catalog) => Catalog): Promise<boolean> {
+    const { store } = this.#parts.node
+    const unreachable = (reason: string): never => {
+      throw new ReplyError(`CLUSTERDOWN ${UNCHANGED}: ${printable(reason)}`)
+    }
+    // Without this, queued changes would each wait for their own timeout.
+    if (store.failure !== undefined) unreachable(store.failure)
+    for (;;) {
+      const topology = await store.refresh().catch((error: Error) => unreachable(error.message))
+      if (topology !== this.#parts.node.topology) unreachable('this node does not follow etcd; see CLUSTER INFO')
+      if (this.#parts.node.shard === undefined) unreachable('this node is in no shard')
+      const isAhead = this.#isAheadOf(topology)
+      const before = isAhead ? this.#local : (catalogIn(topology) ?? EMPTY_CATALOG)
+      const after = change(before)
+      const changed = encodeCatalog(after) !== encodeCatalog(before)
+      if (!changed && !isAhead) return false
+      if (store.writeFailure !== undefined) unreachable(store.writeFailure)
+      // The clock puts a change after those that a restored etcd has forgotten and this node has never seen.
+      const stamp = changed || before.stamp === 0 ? Math.max(before.stamp + 1, this.#parts.clock.nowMs()) : before.stamp
+      const committed = await store.commit(topology, writeOf(topology, before, { ...after, stamp })).catch(unconfirmed)
+      if (committed) return changed
+    }
+  }
+}
+
+/** @throws ReplyError */
+function writeOf(topology: Topology, before: Catalog, after: Catalog): Change {
+  const members = [...topology.shards.values()].flatMap(({ nodes }) => nodes)
+  const old = members.find(id => !knowsPrefixes(topology.nodes.get(id)))
+  if (old !== undefined && stampIn(topology) === 0) {
+    throw new ReplyError(`ERR node ${old} runs an earlier release; upgrade all nodes before defining prefixes`)
+  }
+  const [bytesBefore, bytes] = [before, after].map(catalog => Buffer.byteLength(encodeCatalog(catalog)))
+  if (bytes > RECORD_BYTES_MAX && after.definitions !== before.definitions && bytes > bytesBefore) {
+    throw new ReplyError(`ERR the prefix definitions of a cluster take at most ${RECORD_BYTES_MAX >> 10} KiB`)
+  }
+  return { write: { [PREFIXES_KEY]: recordOf(after) } }
+}
+
+function unconfirmed({ message }: Error): never {
+  throw new ReplyError(`UNCONFIRMED The change may still take effect, on all shards: ${printable(message)}`)
+}

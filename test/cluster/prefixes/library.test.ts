@@ -1,0 +1,69 @@
+// millrace/delivery's prefix worker and producer on a cluster that changes under them, and the programs of the docs.
+
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { Cluster } from 'ioredis'
+import t from 'tap'
+import { getPrefixGroup, PartitionedProducer, PrefixWorker, setPrefixGroup } from '../../../src/sdk/delivery/index.js'
+import type { PrefixEntry } from '../../../src/sdk/delivery/index.js'
+import { runProgramOf } from '../../support/document-program.js'
+import { ROOT } from '../../support/sources.js'
+import { needsEtcd, startCluster, until } from '../harness.js'
+import { LONG, must, PATIENT, setTimeouts } from '../recovery/support.js'
+
+const USERS = Array.from({ length: 40 }, (_, i) => `user${i}`)
+
+t.test('one queue over all shards', { ...needsEtcd, ...LONG }, async t => {
+  const cluster = await startCluster(t, { replicas: 1, spares: 1, args: PATIENT })
+  const [[first, second], [added]] = [cluster.nodes, cluster.spares]
+  const seeds = cluster.nodes.map(({ port }) => ({ host: '127.0.0.1', port }))
+  const redis = new Cluster(seeds, { keyPrefix: 'app:', maxRedirections: 1000 }).on('error', () => undefined)
+  t.teardown(() => redis.disconnect())
+  await setPrefixGroup(redis, 'q:', 'g', { maxPending: 1, ackWaitMs: 1000 })
+  const producer = new PartitionedProducer({ redis, prefix: 'q:', partitions: 16 })
+  const handled = new Map(USERS.map(user => [user, new Set<number>()]))
+  const handler = ({ fields }: PrefixEntry): unknown => handled.get(fields.user)!.add(Number(fields.round))
+  const worker = await PrefixWorker.start({ redis, prefix: 'q:', group: 'g', handler, refreshMs: 300 })
+  t.teardown(() => worker.stop())
+  const rounds: number[] = []
+  const produce = async (): Promise<void> => {
+    const round = rounds.push(rounds.length) - 1
+    await Promise.all(USERS.map(user => producer.add(user, { user, round }, { producer: user, id: String(round) })))
+  }
+  const through = (what: string, change: () => Promise<unknown>) =>
+    t.test(what, async t => {
+      await Promise.all([produce(), change()])
+      await produce()
+      await until('all is handled', () => USERS.every(user => handled.get(user)!.size === rounds.length))
+      t.same(
+        Array.from(handled.values(), seen => [...seen]),
+        USERS.map(() => rounds),
+        "each user's entries came in order",
+      )
+    })
+
+  await through('a planned failover', () => must(cluster, 'failover', second.address))
+  await through('a new shard', async () => {
+    await must(cluster, 'add', added.address)
+    await must(cluster, 'rebalance')
+  })
+  await t.test('figures are those of all shards', async t => {
+    t.ok((await added.call<number>('DBSIZE')) > 0 && (await second.call<number>('DBSIZE')) > 0)
+    const streams = new Set(USERS.map(user => producer.streamOf(user))).size
+    await until('all is acknowledged', async () => (await getPrefixGroup(redis, 'q:', 'g'))?.backlog === 0)
+    t.has(await getPrefixGroup(redis, 'q:', 'g'), { streams, maxPending: 1 })
+  })
+  await t.test('the example and the guide run', async t => {
+    const script = join(ROOT, 'examples/webhooks/run.mjs')
+    const { stdout } = await promisify(execFile)(process.execPath, [script, String(first.port), '10', '2'])
+    t.match(stdout, /2 dead letters in hooks-dead-\w+:\{hooks-\w+:shop-0\}\nshop-0 is back and got its 2 events/)
+    const guide = await runProgramOf('docs/guides/prefix-groups-cluster.md', [String(added.port)])
+    t.equal(guide.stdout, 'created\npaid\nshipped\n')
+  })
+  await through('a primary that dies', async () => {
+    await second.kill()
+    await setTimeouts([first], 300)
+  })
+  await through('a shard that is removed', () => must(cluster, 'remove', '--shard', added.address))
+})
