@@ -78,6 +78,11 @@ export class Slot implements LookupHost {
     return (this.ledger ??= new StreamLedger(this.#context.memory))
   }
 
+  /** Replay has yet to use it. */
+  isDeferred(ref: RecordRef): boolean {
+    return this.deferred?.chains.has(ref) === true
+  }
+
   isStream(ref: RecordRef): boolean {
     return typeByCode(this.directory.records.typeCode(ref))!.name === 'stream'
   }
@@ -85,7 +90,7 @@ export class Slot implements LookupHost {
   /** Of a stream. Unknown once it has been used: unloading its value clears the hint. */
   storedWork(ref: RecordRef): StoredWork {
     const entry = this.openEntry(ref)
-    if (entry?.loaded === true || this.deferred?.chains.has(ref) === true) return StoredWork.Unknown
+    if (entry?.openValue !== undefined || entry?.quarantined === true) return StoredWork.Unknown
     return entry?.reloadHint ?? this.directory.records.reloadHint(ref)
   }
 

@@ -102,9 +102,12 @@ export class GroupTracker {
   *readDue(): Task<void> {
     const slots = [...this.#slots]
     for (const db of this.keyspace.databases) yield* this.#census(db)
-    yield* this.#each(1 << State.Due, (db, ref) => this.#visit(db, ref, GROUPS_MAX))
-    if (this.complete) return
+    yield* this.#each(1 << State.Due, (db, ref) =>
+      db.slot.isDeferred(ref) || this.visitor.settle(db, ref) ? undefined : this.#visit(db, ref, GROUPS_MAX),
+    )
+    if (this.complete || this.keyspace.databases.some(db => db.slot.deferred !== undefined)) return
     let visits = 0
+    yield* this.readUsed()
     yield* this.readLarge()
     yield* this.#fill(1 << State.Idle, () => visits++ < HTTP_GROUPS_MAX)
     yield* this.takeSurvey()

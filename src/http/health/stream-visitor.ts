@@ -38,7 +38,7 @@ export class StreamVisitor {
   /** The common case on a large server, without opening the key: a packed stream whose workers have kept up. */
   settle({ index: db, slot }: Database, ref: RecordRef): boolean {
     const { records } = slot.directory
-    if (!records.has(ref, Mark.Resident) || slot.deferred !== undefined) return false
+    if (!records.has(ref, Mark.Resident) || slot.isDeferred(ref)) return false
     const record = slot.packed.peek(ref)
     if (!isSettled(record)) return false
     const key = records.name(ref)
