@@ -1,18 +1,18 @@
 // npm run bench -- trouble: how long a group in trouble takes to reach the ranking, among many streams under load.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Command } from 'commander'
 import type { GroupRanking } from '../src/http/api.js'
-import { freePort } from '../test/support/redis-server.js'
-import { Peer } from './peer.js'
+import { benchmarkCommand, positive, whole } from './options.js'
+import { freePort, Peer } from './peer.js'
 import { Client } from './suite/client.js'
 
-const { streams, rate, rounds } = new Command('npm run bench -- trouble')
-  .option('--streams <n>', 'streams, each with a group that has finished one entry', Number, 1_000_000)
-  .option('--rate <n>', 'messages a second, each added to a random stream, read and acknowledged', Number, 10_000)
-  .option('--rounds <n>', 'groups that get into trouble, in each way', Number, 5)
+const { streams, rate, rounds, prefix } = benchmarkCommand('trouble')
+  .option('--streams <n>', 'streams, each with a group that has finished one entry', whole, 1_000_000)
+  .option('--rate <n>', 'messages a second, each added to a random stream, read and acknowledged', positive, 10_000)
+  .option('--rounds <n>', 'groups that get into trouble, in each way', whole, 5)
+  .option('--prefix', 'the streams get their group from a prefix')
   .parse()
-  .opts<{ streams: number; rate: number; rounds: number }>()
+  .opts<{ streams: number; rate: number; rounds: number; prefix?: boolean }>()
 
 const STUCK_SECONDS = 5
 const POLL_MS = 250
@@ -30,11 +30,16 @@ function message(client: Client, key: string): Promise<unknown>[] {
   ]
 }
 
+function createGroup(client: Client, key: string): Promise<unknown> | undefined {
+  return prefix ? undefined : client.call('XGROUP', 'CREATE', key, 'g', 0, 'MKSTREAM')
+}
+
 async function fill(client: Client): Promise<void> {
+  if (prefix) await client.call('XPREFIXSET', 's:', 'GROUP', 'g')
   for (let i = 0; i < streams;) {
-    const calls: Promise<unknown>[] = []
+    const calls: unknown[] = []
     for (; i < streams && calls.length < 4000; i++) {
-      calls.push(client.call('XGROUP', 'CREATE', `s:${i}`, 'g', 0, 'MKSTREAM'), ...message(client, `s:${i}`))
+      calls.push(createGroup(client, `s:${i}`), ...message(client, `s:${i}`))
     }
     await Promise.all(calls)
   }
@@ -75,12 +80,12 @@ async function appearance(key: string, sinceMs: number): Promise<number> {
 const WAYS: Record<string, (client: Client, key: string) => Promise<number>> = {
   async 'by a command'(client, key) {
     await client.call('XADD', key, `${Date.now() - HOUR_MS}-0`, 'n', 0)
-    await client.call('XGROUP', 'CREATE', key, 'g', 0)
+    await createGroup(client, key)
     return Date.now()
   },
   async 'by time alone'(client, key) {
     await client.call('XADD', key, '*', 'n', 0)
-    await client.call('XGROUP', 'CREATE', key, 'g', 0)
+    await createGroup(client, key)
     await client.call('XREADGROUP', 'GROUP', 'g', 'dead', 'STREAMS', key, '>')
     return Date.now() + STUCK_SECONDS * 1000
   },
@@ -102,7 +107,7 @@ await new Peer('millrace', 'everysec', args, process.execPath).use(async peer =>
       for (let round = 0; round < rounds; round++) {
         // Rounds must not fall into step with the server's own periods.
         await sleep(Math.random() * 2000)
-        key = `trouble:${++lastId}`
+        key = `s:trouble:${++lastId}`
         seconds.push(await appearance(key, await cause(client, key)))
       }
       report(`stuck ${way}`, seconds)

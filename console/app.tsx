@@ -19,11 +19,18 @@ import { EntryView } from './views/entries.js'
 import { GroupView } from './views/group.js'
 import { LoginView } from './views/login.js'
 import { OverviewView } from './views/overview.js'
+import { PrefixView } from './views/prefix.js'
+import { PrefixesView } from './views/prefixes.js'
 import { StreamView } from './views/stream.js'
 import { StreamsView } from './views/streams.js'
 
 /** Each section links to the first of its views. */
-const SECTIONS = { Overview: [''], Streams: ['streams', 'stream', 'group', 'entry'], Cluster: ['cluster'] }
+const SECTIONS = {
+  Overview: [''],
+  Streams: ['streams', 'stream', 'group', 'entry'],
+  Prefixes: ['prefixes', 'prefix'],
+  Cluster: ['cluster'],
+}
 
 interface FrameProps {
   readonly session: SessionInfo
@@ -31,11 +38,14 @@ interface FrameProps {
 }
 
 function viewOf({ view, params }: Route, session: SessionInfo): ReactNode {
-  const { stream, group, id } = params
+  const { stream, prefix, group, id } = params
   const db = Number(params.db ?? 0)
   if (view === '') return <OverviewView />
   if (view === 'cluster') return <ClusterView />
   if (view === 'streams') return <StreamsView db={db} databases={session.clusterEnabled ? 1 : session.databases} />
+  if (view === 'prefixes') return <PrefixesView clustered={session.clusterEnabled} />
+  if (view === 'prefix' && prefix !== undefined)
+    return <PrefixView target={{ db, prefix, group }} clustered={session.clusterEnabled} />
   if (stream !== undefined) {
     if (view === 'stream') return <StreamView target={{ db, stream }} />
     if (view === 'group' && group !== undefined) return <GroupView target={{ db, stream, group }} />
@@ -101,8 +111,8 @@ function TopBar({ session, onLogin }: FrameProps): ReactNode {
 
 function Frame(props: FrameProps): ReactNode {
   const route = useRoute()
-  const { db, stream, group, id } = route.params
-  const page = href(route.view, stream === undefined ? {} : { db, stream, group, id })
+  const { db, stream, prefix, group, id } = route.params
+  const page = href(route.view, stream === undefined ? { prefix } : { db, stream, group, id })
   const main = useRef<HTMLElement>(null)
   useShortcuts()
   useLayoutEffect(() => {

@@ -20,6 +20,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Group {{ $labels.group }} of {{ $labels.stream }} has {{ $value }} dead letters.'
+      - alert: MillracePrefixStuck
+        expr: millrace_prefix_stuck == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: 'No worker reads group {{ $labels.group }} of prefix {{ $labels.prefix }}.'
+      - alert: MillracePrefixBehind
+        expr: millrace_prefix_ready_age_seconds > 600 unless on (job, instance) millrace_info{role="replica"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Streams of prefix {{ $labels.prefix }} wait {{ $value | humanizeDuration }} for group {{ $labels.group }}.'
       - alert: MillraceUnfinishedEntriesDropped
         expr: increase(millrace_dropped_unfinished_total[10m]) > 0
         labels: { severity: warning }

@@ -20,6 +20,16 @@ export function SeverityBadge({ severity }: { severity: Severity }): ReactNode {
   return <Badge tone={SEVERITIES[severity].tone}>{SEVERITIES[severity].label}</Badge>
 }
 
+export function Reasons({ reasons: [first, ...others] }: { reasons: readonly string[] }): ReactNode {
+  if (first === undefined) return <span className="muted">No problems found</span>
+  return (
+    <>
+      <bdi>{capitalize(first)}</bdi>
+      <small>{capitalize(others.join('; '))}</small>
+    </>
+  )
+}
+
 const oldestMs = ({ oldestPendingMs, oldestUnreadMs }: GroupHealth): number | null =>
   oldestPendingMs === null ? oldestUnreadMs : Math.max(oldestPendingMs, oldestUnreadMs ?? 0)
 
@@ -37,19 +47,7 @@ const COLUMNS: readonly Column<GroupHealth>[] = [
       </>
     ),
   },
-  {
-    label: 'Reason',
-    kind: 'wide',
-    cell: ({ reasons: [first, ...others] }) =>
-      first === undefined ? (
-        <span className="muted">No problems found</span>
-      ) : (
-        <>
-          <bdi>{capitalize(first)}</bdi>
-          <small>{capitalize(others.join('; '))}</small>
-        </>
-      ),
-  },
+  { label: 'Reason', kind: 'wide', cell: row => <Reasons reasons={row.reasons} /> },
   { label: 'Unread', kind: 'number', cell: row => count(row.lag) },
   { label: 'Pending', kind: 'number', cell: row => count(row.pending) },
   { label: 'Oldest', kind: 'number', cell: row => duration(oldestMs(row)) },

@@ -21,6 +21,7 @@ function search(): void {
 const SHORTCUTS: readonly (readonly [key: string, description: string, run: () => void])[] = [
   ['o', 'Overview', () => navigate(href(''))],
   ['s', 'Streams', () => navigate(href('streams'))],
+  ['p', 'Prefixes', () => navigate(href('prefixes'))],
   ['c', 'Cluster', () => navigate(href('cluster'))],
   ['/', 'Search streams', search],
   ['j', 'Next row', () => moveRow(1)],

@@ -1,6 +1,6 @@
 // The view and its filters live in the URL's fragment, as in `#/stream?db=0&stream=jobs`, so any view can be shared.
 
-import type { GroupRef, StreamRef } from '../../src/http/api.js'
+import type { GroupRef, PrefixRef, StreamRef } from '../../src/http/api.js'
 import { Store, useStore } from './store.js'
 
 export interface Route {
@@ -27,6 +27,8 @@ export const href = (view: string, params: object = {}): string => `#/${view}${q
 export const streamHref = ({ db, stream }: StreamRef, more?: object): string => href('stream', { db, stream, ...more })
 export const groupHref = ({ db, stream, group }: GroupRef, more?: object): string =>
   href('group', { db, stream, group, ...more })
+export const prefixHref = ({ db, prefix, group }: PrefixRef & { group?: string }): string =>
+  href('prefix', { db, prefix, group })
 
 type HistoryMethod = 'pushState' | 'replaceState'
 

@@ -6,12 +6,15 @@ import { Chart } from '../components/chart.js'
 import type { ChartSpec } from '../components/chart.js'
 import { GroupTable, SEVERITIES } from '../components/group-table.js'
 import { Card, Heading } from '../components/layout.js'
+import { QueueTable } from '../components/queue-table.js'
 import { Badge, Loaded, Notice, WriteRefusal } from '../components/status.js'
 import { ApiError, get } from '../lib/client.js'
 import { bytes, capitalize, compact, duration, latency, plural } from '../lib/format.js'
 import { useGet, useQuery } from '../lib/query.js'
+import { href } from '../lib/route.js'
 
 const SAMPLES_MAX = 600
+const QUEUES_MAX = 5
 
 const RATES: ChartSpec = {
   title: 'Commands',
@@ -74,6 +77,18 @@ function Charts({ samples, health, memoryBudgetBytes, diskQuotaBytes, diskAvaila
   )
 }
 
+/** Shows nothing to a user who has no prefix group, or may not see any. */
+function Queues(): ReactNode {
+  const { queues = [], truncated } = useGet('/api/prefixes', { count: QUEUES_MAX }).data ?? {}
+  return (
+    queues.length > 0 && (
+      <Card title="Prefix groups" tools={truncated && <a href={href('prefixes')}>Show all</a>}>
+        <QueueTable queues={queues} />
+      </Card>
+    )
+  )
+}
+
 function Ranking(): ReactNode {
   const query = useGet('/api/groups', { count: 100 })
   const totals = Object.entries(SEVERITIES).map(([severity, { tone, label }]) => {
@@ -129,6 +144,7 @@ export function OverviewView(): ReactNode {
       ) : (
         <Loaded query={query}>{overview => <Charts {...overview} />}</Loaded>
       )}
+      <Queues />
       <Ranking />
     </>
   )

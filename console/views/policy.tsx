@@ -43,6 +43,28 @@ function CounterCard({ counters }: { counters: Counters }): ReactNode {
   )
 }
 
+export function OptionList({ rows }: { rows: readonly PolicyRow[] }): ReactNode {
+  return (
+    <dl className="properties">
+      {rows.map(({ name, label, hint, choices, text }) => (
+        <div key={name}>
+          <dt>{label}</dt>
+          <dd>
+            {text === '' ? (
+              <span className="muted">Not set</span>
+            ) : (
+              <strong>
+                <bdi>{choices?.[text] ?? text}</bdi>
+              </strong>
+            )}
+            <small>{hint}</small>
+          </dd>
+        </div>
+      ))}
+    </dl>
+  )
+}
+
 function Policy({ title, target, rows, warning, save }: PolicyProps): ReactNode {
   if (rows === null)
     return (
@@ -69,23 +91,7 @@ function Policy({ title, target, rows, warning, save }: PolicyProps): ReactNode 
   return (
     <>
       <Card title={title} tools={<ActionButton action="policy" on={target} label="Edit policy" dialog={dialog} />}>
-        <dl className="properties">
-          {rows.map(({ name, label, hint, choices, text }) => (
-            <div key={name}>
-              <dt>{label}</dt>
-              <dd>
-                {text === '' ? (
-                  <span className="muted">Not set</span>
-                ) : (
-                  <strong>
-                    <bdi>{choices?.[text] ?? text}</bdi>
-                  </strong>
-                )}
-                <small>{hint}</small>
-              </dd>
-            </div>
-          ))}
-        </dl>
+        <OptionList rows={rows} />
       </Card>
       <CounterCard counters={target.counters} />
     </>

@@ -185,6 +185,64 @@ export interface GroupDetail extends GroupHealth {
   readonly allowed: readonly Action[]
 }
 
+export interface PrefixRef {
+  readonly db: number
+  readonly prefix: Name
+}
+
+/** A prefix group as one queue, on this node. What comes from single streams may be a few seconds old. */
+export interface PrefixQueue extends PrefixRef {
+  readonly group: Name
+  readonly severity: Severity
+  readonly reasons: readonly string[]
+  readonly streams: number
+  /** `lag` plus `pending`. */
+  readonly backlog: number
+  readonly lag: number
+  readonly pending: number
+  /** Those that a reader would get entries from, and those that wait for a backoff, a rate or the end of a pause. */
+  readonly readyStreams: number
+  readonly waitingStreams: number
+  readonly warningStreams: number
+  readonly stuckStreams: number
+  /** Of the oldest unread entry or open delivery in any stream. */
+  readonly oldestMs: number | null
+  /** How long the next stream has waited for a reader. */
+  readonly oldestReadyMs: number | null
+  /** Since the last XREADPREFIX; null if there was none since startup. */
+  readonly idleMs: number | null
+  readonly blockedReaders: number
+}
+
+export interface PrefixList {
+  readonly nowMs: number
+  /** Worst first. */
+  readonly queues: readonly PrefixQueue[]
+  /** Prefixes without a group. */
+  readonly plain: readonly PrefixRef[]
+  readonly truncated: boolean
+  /** As in GroupRanking. */
+  readonly scanning: boolean
+}
+
+export interface PrefixQueueDetail extends PrefixQueue {
+  readonly policy: GroupPolicy
+  /** Up to 50 streams with unfinished work. */
+  readonly worst: readonly GroupHealth[]
+}
+
+export interface PrefixDetail extends PrefixRef {
+  readonly nowMs: number
+  readonly groups: readonly Name[]
+  readonly streams: number
+  /** Some present streams of the database do not follow the latest definitions yet. */
+  readonly adopting: boolean
+  readonly scanning: boolean
+  readonly policy: StreamPolicy
+  /** Null for a prefix without a group. */
+  readonly queue: PrefixQueueDetail | null
+}
+
 export interface Tenant {
   /** Cut at 256 bytes. Null for the entries without the field. */
   readonly value: Name | null
@@ -299,6 +357,10 @@ export interface GetRoutes {
   '/api/cluster': Route<Empty, ClusterView>
   /** Covers all databases. */
   '/api/groups': Route<{ count?: number }, GroupRanking>
+  /** Covers all databases. Needs XPREFIXGET, and leaves out the prefixes of which the user may not read every key. */
+  '/api/prefixes': Route<{ count?: number }, PrefixList>
+  /** The default is its first group. */
+  '/api/prefix': Route<PrefixRef & { group?: Name }, PrefixDetail>
   /** `search` is a substring, or a glob if it has `*`, `?` or `[`. An exact match comes first. */
   '/api/streams': Route<{ db: number; search?: Name } & Paging, Page<StreamSummary>>
   '/api/stream': Route<StreamRef, StreamDetail>

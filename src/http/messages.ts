@@ -1,7 +1,18 @@
 // What the HTTP thread and the main thread send each other.
 
 import type { TlsOptions } from 'node:tls'
-import type { ApiFailure, ClusterView, GetRoutes, GroupHealth, Health, Name, PostRoutes, SessionInfo } from './api.js'
+import type {
+  ApiFailure,
+  ClusterView,
+  GetRoutes,
+  GroupHealth,
+  Health,
+  Name,
+  PostRoutes,
+  PrefixQueue,
+  PrefixRef,
+  SessionInfo,
+} from './api.js'
 
 /** A call that has not started by then never does. */
 export const CALL_TIMEOUT_MS = 10_000
@@ -58,11 +69,18 @@ export interface GroupSeries {
   readonly oldestObservationMs: number
 }
 
+export interface PrefixSeries {
+  readonly queues: readonly PrefixQueue[]
+  readonly worst: readonly (PrefixRef & { group: Name; stream: Name; entries: number; waitedMs: number })[]
+  readonly omitted: number
+}
+
 /** A part is missing while the data load, or if the user may not see it. */
 export interface MetricsSnapshot {
   readonly health: Health
   readonly server: ServerFigures | undefined
   readonly series: GroupSeries | undefined
+  readonly prefixes: PrefixSeries | undefined
 }
 
 export interface Calls extends GetRoutes, Omit<PostRoutes, '/api/login'> {

@@ -221,6 +221,12 @@ export class Database {
     for (const group of unlessDamaged(() => stream.groups(), [])) group.policy?.reindex()
   }
 
+  /** See StreamHome. */
+  noteSettled(key: string, isSettled: boolean): void {
+    const entry = this.held(key)
+    if (entry !== undefined) this.#slot.setSettled(entry, isSettled)
+  }
+
   /** For those who work on the directory without opening keys. */
   get slot(): Slot {
     return this.#slot

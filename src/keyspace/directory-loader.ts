@@ -7,7 +7,15 @@ import { StoredBlock } from '../storage/packed/stored-blocks.js'
 import { getU48, Table } from '../storage/row.js'
 import type { BorrowedRow, Rows } from '../storage/rows.js'
 import { typeByCode } from '../types/types.js'
-import { damaged, decodeBorrowed, DIRECTORY_KEY, DIRECTORY_VALUE, isPlain, plainExpiry } from './directory-row.js'
+import {
+  damaged,
+  decodeBorrowed,
+  DIRECTORY_KEY,
+  DIRECTORY_VALUE,
+  isPlain,
+  isSettledRow,
+  plainExpiry,
+} from './directory-row.js'
 import type { KeyDirectory } from './key-directory.js'
 import { PACKED } from './key-entry.js'
 import { hashBytes, hashName } from './key-hash.js'
@@ -84,6 +92,7 @@ export class DirectoryLoader {
     const ref = records.addBytes(hashBytes(key, from, keyTo - from), key, from, keyTo - from)
     records.setObject(ref, value[DIRECTORY_VALUE.TYPE], getU48(value, DIRECTORY_VALUE.OBJECT))
     records.set(ref, Field.Stamp, this.#stamp)
+    if (isSettledRow(value)) records.setReloadHint(ref, StoredWork.Settled)
     expiries.set(ref, plainExpiry(value))
     this.keys++
   }
@@ -101,6 +110,7 @@ export class DirectoryLoader {
     const ref = records.add(hashName(row.name), row.name)
     records.setObject(ref, row.typeCode, row.objectId)
     records.set(ref, Field.Stamp, this.#stamp)
+    if (isSettledRow(borrowed.value)) records.setReloadHint(ref, StoredWork.Settled)
     expiries.set(ref, row.expireAtMs)
     fieldExpiries.set(ref, row.fieldsExpireAtMs)
     this.keys++

@@ -22,7 +22,7 @@ export const DIRECTORY_VERSION = 1
 export const DIRECTORY_VERSION_WITH_FIELDS = 2
 /** Of rows with QUARANTINED: an older program would serve the value. */
 export const DIRECTORY_VERSION_QUARANTINED = 3
-export const DIRECTORY_FLAG = { EXPIRES: 1, NAMED: 2, FIELDS_EXPIRE: 4, QUARANTINED: 8 } as const
+export const DIRECTORY_FLAG = { EXPIRES: 1, NAMED: 2, FIELDS_EXPIRE: 4, QUARANTINED: 8, SETTLED: 16 } as const
 
 const INT64_MAX = 0x7fffffffffffffffn
 const INT64_MIN = -0x8000000000000000n
@@ -37,6 +37,8 @@ export interface DirectoryRow {
   readonly fieldsExpireAtMs: number
   /** See KeyEntry.quarantined. */
   readonly quarantined: boolean
+  /** See KeyEntry.isSettled. It is a hint, which decoding leaves out. */
+  readonly isSettled?: boolean
 }
 
 export function encodeDirectoryKey(slot: number, name: string): Buffer {
@@ -68,6 +70,7 @@ export function encodeDirectoryValue(row: DirectoryRow): Buffer {
     (expires ? DIRECTORY_FLAG.EXPIRES : 0) |
     (named ? DIRECTORY_FLAG.NAMED : 0) |
     (fieldsExpire ? DIRECTORY_FLAG.FIELDS_EXPIRE : 0) |
+    (row.isSettled === true ? DIRECTORY_FLAG.SETTLED : 0) |
     (row.quarantined ? DIRECTORY_FLAG.QUARANTINED : 0)
   bytes[DIRECTORY_VALUE.VERSION] = versionFor(bytes[DIRECTORY_VALUE.FLAGS])
   putU48(bytes, DIRECTORY_VALUE.OBJECT, row.objectId)
@@ -84,7 +87,7 @@ export function decodeDirectoryRow(key: Buffer, value: Buffer): DirectoryRow {
 
 /** Whether the row is whole and says nothing but a name, which is in its key, a type, an object and an expiry. */
 export function isPlain({ key, keyFrom, keyTo, value, valueTo }: BorrowedRow): boolean {
-  const flags = value[DIRECTORY_VALUE.FLAGS]
+  const flags = value[DIRECTORY_VALUE.FLAGS] & ~DIRECTORY_FLAG.SETTLED
   return (
     (flags & ~DIRECTORY_FLAG.EXPIRES) === 0 &&
     valueTo === DIRECTORY_VALUE.REST + (flags === 0 ? 0 : 8) &&
@@ -96,11 +99,15 @@ export function isPlain({ key, keyFrom, keyTo, value, valueTo }: BorrowedRow): b
 
 /** The expiry in the value of a row that isPlain(); 0 for none. */
 export function plainExpiry(value: Buffer): number {
-  if (value[DIRECTORY_VALUE.FLAGS] === 0) return 0
+  if ((value[DIRECTORY_VALUE.FLAGS] & DIRECTORY_FLAG.EXPIRES) === 0) return 0
   const at = DIRECTORY_VALUE.REST
   const high = (value[at] << 24) | (value[at + 1] << 16) | (value[at + 2] << 8) | value[at + 3]
   const low = (value[at + 4] << 24) | (value[at + 5] << 16) | (value[at + 6] << 8) | value[at + 7]
   return high * 2 ** 32 + (low >>> 0)
+}
+
+export function isSettledRow(value: Buffer): boolean {
+  return (value[DIRECTORY_VALUE.FLAGS] & DIRECTORY_FLAG.SETTLED) !== 0
 }
 
 /** As decodeDirectoryRow(). */

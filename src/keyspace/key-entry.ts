@@ -3,6 +3,7 @@
 
 import { assert } from '../base/assert.js'
 import { CorruptionError, unlessDamaged } from '../base/errors.js'
+import { StoredWork } from '../storage/packed/block-format.js'
 import type { RecordOwner } from '../storage/packed/packed-record.js'
 import { Row, StoreObject, Table } from '../storage/row.js'
 import type { KeyValue, TypeName, TypeSpec } from '../types/key-value.js'
@@ -42,7 +43,7 @@ export class KeyEntry implements RecordOwner {
   openIndex = 0
   isOpen = true
   removed = false
-  /** See KeyValue.reloadHint; meaningful while the value is not loaded. */
+  /** See KeyValue.reloadHint; meaningful while the value is not loaded. Of a stream it is a StoredWork. */
   reloadHint = 0
   /** Its row in the directory table, once that was changed. A packed key has one only in quarantine. */
   row: KeyRow | undefined = undefined
@@ -66,6 +67,11 @@ export class KeyEntry implements RecordOwner {
 
   get isPacked(): boolean {
     return this.objectId === PACKED
+  }
+
+  /** Its row says that it is a stream without unread or pending entries. */
+  get isSettled(): boolean {
+    return this.reloadHint === StoredWork.Settled && !this.isPacked && this.type === 'stream'
   }
 
   /** Unix ms, or 0 for none. */
@@ -107,7 +113,7 @@ export class KeyEntry implements RecordOwner {
     if (record !== undefined) record.close()
     else if (!value.unload()) return false
     this.#value = undefined
-    this.reloadHint = reloadHint
+    if (!this.isSettled) this.reloadHint = reloadHint
     return true
   }
 
@@ -139,6 +145,7 @@ export class KeyEntry implements RecordOwner {
   /** Another value behind the same key. Only its slot calls this. */
   replace(spec: TypeSpec, value: KeyValue): void {
     this.spec = spec
+    this.reloadHint = 0
     this.objectId = value.object?.id ?? PACKED
     this.#value = value
     this.#catchUp = undefined
@@ -224,9 +231,17 @@ export class KeyRow extends Row {
   }
 
   override encodeRow(): Buffer {
-    const { name, spec, objectId, expireAtMs, fieldDeadline = 0, quarantined } = this.#entry
+    const { name, spec, objectId, expireAtMs, fieldDeadline = 0, quarantined, isSettled } = this.#entry
     const fieldsExpireAtMs = fieldDeadline
-    return encodeDirectoryValue({ name, typeCode: spec.code, objectId, expireAtMs, fieldsExpireAtMs, quarantined })
+    return encodeDirectoryValue({
+      name,
+      typeCode: spec.code,
+      objectId,
+      expireAtMs,
+      fieldsExpireAtMs,
+      quarantined,
+      isSettled,
+    })
   }
 
   override rowBytes(): number {

@@ -87,11 +87,18 @@ export class Slot implements LookupHost {
     return typeByCode(this.directory.records.typeCode(ref))!.name === 'stream'
   }
 
-  /** Of a stream. Unknown once it has been used: unloading its value clears the hint. */
+  /** Of a stream. That of a packed one holds until it is used: unloading its value clears the hint. */
   storedWork(ref: RecordRef): StoredWork {
     const entry = this.openEntry(ref)
     if (entry?.openValue !== undefined || entry?.quarantined === true) return StoredWork.Unknown
     return entry?.reloadHint ?? this.directory.records.reloadHint(ref)
+  }
+
+  /** For the row of a stream in pages. The caller must follow all changes of the stream while it says yes. */
+  setSettled(entry: KeyEntry, isSettled: boolean): void {
+    if (entry.isPacked || entry.isSettled === isSettled) return
+    this.touch(entry)
+    entry.reloadHint = isSettled ? StoredWork.Settled : StoredWork.Unknown
   }
 
   /** The directory, for adding records. */

@@ -261,6 +261,30 @@ t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH
     await page.unrouteAll({ behavior: 'wait' })
   })
 
+  await t.test('a prefix is one queue, whose worst stream leads to its group', async t => {
+    const prefix = '<b>hooks</b>&#?/:'
+    await redis.call('XPREFIXSET', prefix, 'MAXLEN', 777)
+    await redis.call('XPREFIXSET', prefix, 'GROUP', 'audit')
+    await redis.call('XPREFIXSET', prefix, 'GROUP', 'senders', 'MAXPENDING', 1)
+    for (let n = 0; n < 3; n++) await redis.xadd(`${prefix}down`, idAt(n), 'job', n)
+    await redis.xadd(`${prefix}up`, idAt(9), 'job', 0)
+    await open('')
+    await sees(t, page.getByRole('region', { name: 'Prefix groups' }).getByText(prefix))
+    await link('Prefixes').click()
+    await link(`${prefix} / senders`).click()
+    await sees(t, '4 unread, 0 pending')
+    await sees(t, firstRow(/Stuck.*down/))
+    await sees(t, page.getByRole('region', { name: 'Stream defaults' }).getByText('777'))
+    t.equal(await page.locator('b').count(), 0)
+    await page.getByRole('navigation', { name: 'Groups' }).getByText('audit').click()
+    await link(`${prefix}down / audit`).click()
+    await sees(t, button('Rewind'))
+    await redis.call('XPREFIXDEL', prefix)
+    await redis.del(`${prefix}down`, `${prefix}up`)
+    await open('prefix', { prefix })
+    await sees(t, alert('Not found'))
+  })
+
   await t.test('markup in names and payloads stays text', async t => {
     const markup = (role: string) => `<img src=x onerror=alert(1)><b>${role}</b>"&amp;#?/%2F+`
     const [stream, group, consumer, field, value] = ['stream', 'group', 'consumer', 'field', 'value'].map(markup)

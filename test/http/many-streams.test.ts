@@ -36,3 +36,25 @@ t.test('a stuck group among many unloaded streams is found after a restart', asy
   await eventually(async () => metric(await http.text('/metrics'), 'groups_omitted') === 0)
   t.notMatch(server.output(), /HTTP:|failed/)
 })
+
+t.test('groups outside a full index get into it by time alone, and when the worst recover', async t => {
+  const { server, http, redis, run } = await startHttp(t, ['--http-stuck-seconds', '2'])
+  const script = `for i = 1, 21000 do redis.call('XGROUP', 'CREATE', 'idle' .. i, 'g', 0, 'MKSTREAM') end
+    for i = 1, 6500 do
+      redis.call('XGROUP', 'CREATE', 'old' .. i, 'g', 0, 'MKSTREAM')
+      redis.call('XADD', 'old' .. i, ARGV[1], 'a', 1)
+    end`
+  await redis.eval(script, 0, `${Date.now() - 86_400_000}-0`)
+  const stuck = async () =>
+    (await http.get('/api/groups')).groups.filter(each => each.severity === 'stuck').map(each => each.stream)
+  await eventually(async () => !(await http.get('/api/groups')).scanning && (await stuck()).length === 50)
+
+  await run('XADD idle1 * a 1', 'XREADGROUP GROUP g dead STREAMS idle1 >', 'XADD idle2 5-0 a 1')
+  await run('XADD idle3 * a 1', 'XREADGROUP GROUP g dead STREAMS idle3 >', 'XGROUP CREATE idle3 second $')
+  await run(`XCLAIM idle3 g dead 0 ${(await redis.xrange('idle3', '-', '+'))[0][0]} TIME 0`)
+  await eventually(async () => (await stuck())[0] === 'idle3')
+  await redis.eval(`for i = 1, 6500 do redis.call('XGROUP', 'SETID', 'old' .. i, 'g', '$') end`, 0)
+  await eventually(async () => (await stuck()).sort().join() === 'idle1,idle2,idle3')
+  t.ok(metric(await http.text('/metrics'), 'groups_omitted')! > 26_000)
+  t.notMatch(server.output(), /HTTP:|failed/)
+})

@@ -203,8 +203,8 @@ t.test('counters and plots follow the commands', async t => {
 
 t.test('every route needs a login, its command and its key', async t => {
   await run('CONFIG SET requirepass sé:cret', 'XGROUP CREATE own g 0 MKSTREAM', 'ACL SETUSER none on >p ~*')
-  await run('ACL SETUSER other on >p ~own +@all', 'ACL SETUSER reader on >p %R~* +@all')
-  const values = { ...group, id: '1-0', ids: ['1-0'], toMs: 1, fields: [{ name: 'a', value: 'b' }] }
+  await run('ACL SETUSER other on >p ~own +@all', 'ACL SETUSER reader on >p %R~* +@all', 'XPREFIXSET p: GROUP g')
+  const values = { ...group, prefix: 'p:', id: '1-0', ids: ['1-0'], toMs: 1, fields: [{ name: 'a', value: 'b' }] }
   const extras: Record<string, object> = {
     '/api/trim': { maxLen: 0 },
     '/api/stream-policy': { policy: { maxLen: 0 } },
@@ -218,7 +218,7 @@ t.test('every route needs a login, its command and its key', async t => {
       route in GET_SCHEMAS ? client.get(route as keyof GetRoutes, input) : client.post(route as keyof PostRoutes, input)
     await t.rejects(call(http), /^401/, route)
     await t.rejects(call(http.basic('none', 'p')), /^403/, route)
-    if ('stream' in input) await t.rejects(call(http.basic('other', 'p')), /^403/, route)
+    if ('stream' in input || 'prefix' in input) await t.rejects(call(http.basic('other', 'p')), /^403/, route)
     if (route in POST_SCHEMAS) await t.rejects(call(http.basic('reader', 'p')), /^403/, route)
     else await t.resolves(call(http.basic('reader', 'p')), route)
   }

@@ -15,11 +15,18 @@ import { entryHandlers } from './entry-routes.js'
 import { HttpClient } from './http-client.js'
 import type { ClientHost } from './http-client.js'
 import { Logins } from './logins.js'
+import { prefixHandlers } from './prefix-routes.js'
 import { Sampler } from './sampler.js'
 import { healthOf, serverHandlers } from './server-routes.js'
 import { streamHandlers } from './stream-routes.js'
 
-const HANDLERS: Handlers = { ...serverHandlers, ...streamHandlers, ...entryHandlers, ...actionHandlers }
+const HANDLERS: Handlers = {
+  ...serverHandlers,
+  ...streamHandlers,
+  ...prefixHandlers,
+  ...entryHandlers,
+  ...actionHandlers,
+}
 
 export class Backend {
   readonly #host: ClientHost

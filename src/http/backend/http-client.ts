@@ -26,7 +26,7 @@ export type Reply = string | number | null | Reply[]
 const REPLY_BYTES_MAX = 1 << 20
 const FAILURE_CODES: readonly (readonly [RegExp, ApiFailure['code']])[] = [
   [/^NOPERM /, 'forbidden'],
-  [/^(NOGROUP |ERR no such key)/, 'not-found'],
+  [/^(NOGROUP |ERR no such (key|prefix))/, 'not-found'],
   [/^(MOVED|ASK) /, 'moved'],
   [/^(LOADING|BUSY|MASTERDOWN|CLUSTERDOWN|TRYAGAIN|NOREPLICAS|UNCONFIRMED) /, 'unavailable'],
 ]

@@ -22,7 +22,16 @@ export async function readPolicy<Options>(
   group?: string,
 ): Promise<{ policy: Options | null; counters: Counters }> {
   const command: Command = group === undefined ? ['XCFGGET', key] : ['XCFGGET', key, 'GROUP', group]
-  if (!client.may(command)) return { policy: null, counters: {} }
+  return client.may(command) ? readOptions(client, table, db, command) : { policy: null, counters: {} }
+}
+
+/** @throws HttpError */
+export async function readOptions<Options>(
+  client: HttpClient,
+  table: OptionTable<Options>,
+  db: number,
+  command: Command,
+): Promise<{ policy: Options; counters: Counters }> {
   const fields = fieldsOf(await client.run(db, command))
   const policy = takeOptions(table, fields)
   return { policy, counters: Object.fromEntries(fields) as Counters }

@@ -5,6 +5,7 @@ import { requestOf } from '../../resp/request.js'
 import type { GroupHealth } from '../api.js'
 import { describeGroup, displayOrder } from '../health/diagnosis.js'
 import type { Diagnosis } from '../health/diagnosis.js'
+import type { GroupTracker } from '../health/group-tracker.js'
 import type { Task } from '../health/stream-reader.js'
 import type { GroupSeries } from '../messages.js'
 import { stuckMsOf } from './context.js'
@@ -13,12 +14,12 @@ import type { Command } from './http-client.js'
 
 export const LIST_GROUPS: Command = ['XINFO', 'GROUPS', '']
 /** Of all names in a list. Every series of a group repeats them. */
-const NAME_CHARACTERS_MAX = 256 * 1024
+export const NAME_CHARACTERS_MAX = 256 * 1024
 
-export function* describeWorst(ctx: RequestContext, found: Diagnosis[]): Task<GroupHealth[]> {
+export function* describeWorst(ctx: RequestContext, found: Diagnosis[], order = displayOrder): Task<GroupHealth[]> {
   const groups: GroupHealth[] = []
   let characters = 0
-  for (const { observation } of found.sort(displayOrder)) {
+  for (const { observation } of found.sort(order)) {
     const health = describeGroup(observation, stuckMsOf(ctx))
     if ((characters += health.stream.length + health.group.length) > NAME_CHARACTERS_MAX) break
     groups.push(health)
@@ -30,15 +31,15 @@ export function* describeWorst(ctx: RequestContext, found: Diagnosis[]): Task<Gr
 /** @param patterns latin1 globs, of which a stream must match one */
 export async function rankGroups(
   ctx: RequestContext,
+  tracker: GroupTracker,
   count: number,
   patterns?: readonly string[],
 ): Promise<GroupSeries> {
-  const { client, reader, monitor } = ctx
+  const { client, reader } = ctx
   const isVisible = (db: number, key: string): boolean =>
     (patterns?.some(pattern => globMatch(pattern, key)) ?? true) &&
     (db === 0 || client.may(['SELECT', db])) &&
     client.may(['XINFO', 'GROUPS', key])
-  const tracker = await monitor.refresh()
   const { first, others } = await reader.run(tracker.list(count, isVisible))
   const groups = await reader.run(describeWorst(ctx, first))
   const request = requestOf(LIST_GROUPS)

@@ -9,6 +9,7 @@ import type { ServerFigures } from '../messages.js'
 import { fromName } from '../names.js'
 import { PAGE_ITEMS } from './context.js'
 import type { Handlers } from './context.js'
+import { GET_PREFIX, prefixSeries } from './prefix-routes.js'
 import { LIST_GROUPS, rankGroups } from './rankings.js'
 import { commandFigures } from './sampler.js'
 import { clusterView, replicaFigures, writeRefusalOf } from './topology.js'
@@ -80,19 +81,24 @@ export const serverHandlers = {
 
   async '/api/groups'(ctx, { count = PAGE_ITEMS }) {
     if (!ctx.client.may(LIST_GROUPS, true)) ctx.client.require(0, LIST_GROUPS)
-    const { groups, omitted, scanning } = await rankGroups(ctx, count)
+    const { groups, omitted, scanning } = await rankGroups(ctx, await ctx.monitor.refresh(), count)
     return { nowMs: ctx.reader.nowMs(), groups, truncated: omitted > 0, scanning }
   },
 
   async '/metrics'(ctx, { stream }) {
     const { server, client, reader } = ctx
     const seesGroups = client.may(LIST_GROUPS, true)
-    if (!seesGroups) client.require(0, ['INFO'])
-    const groupsMax = server.config.values.httpMetricsMaxGroups
+    const seesPrefixes = client.may(GET_PREFIX, true)
+    if (!seesGroups && !seesPrefixes) client.require(0, ['INFO'])
+    const [count, patterns] = [server.config.values.httpMetricsMaxGroups, stream?.map(fromName)]
+    const health = healthOf(reader)
+    const figures = reader.available && client.may(['INFO']) ? serverFigures(server) : undefined
+    const tracker = reader.available && (seesGroups || seesPrefixes) ? await ctx.monitor.refresh() : undefined
     return {
-      health: healthOf(reader),
-      server: reader.available && client.may(['INFO']) ? serverFigures(server) : undefined,
-      series: reader.available && seesGroups ? await rankGroups(ctx, groupsMax, stream?.map(fromName)) : undefined,
+      health,
+      server: figures,
+      series: tracker && seesGroups ? await rankGroups(ctx, tracker, count, patterns) : undefined,
+      prefixes: tracker && seesPrefixes ? await reader.run(prefixSeries(ctx, tracker, count, patterns)) : undefined,
     }
   },
 } satisfies Partial<Handlers>

@@ -46,7 +46,7 @@ const LIMIT_REASONS: Readonly<Record<GroupLimit, string>> = {
 const RULES: readonly Rule[] = [
   {
     severity: 'stuck',
-    applies: (group, stuckMs) => needsReader(group, stuckMs) && group.consumers === 0,
+    applies: (group, stuckMs) => needsReader(group, stuckMs) && group.consumers === 0 && group.idleMs === null,
     reason: group =>
       `the group has no consumers for ${counted(group.lag + group.unowned, 'waiting entry', 'waiting entries')}`,
   },
@@ -119,15 +119,18 @@ export function scoreOf(entries: number, waitedMs: number, stuckMs: number): num
   return entries * Math.max(waitedMs, stuckMs)
 }
 
-/** For how long the level holds if nobody uses the stream. Every rule that reads an age has its term here. */
-export function steadyForMs({ level, observation: group }: Diagnosis, stuckMs: number): number {
+/**
+ * For how long the level holds if nobody uses the stream. Every rule that reads an age has its term here.
+ * @param hasPool workers of a prefix read it, and the caller will notice when they stop
+ */
+export function steadyForMs({ level, observation: group }: Diagnosis, stuckMs: number, hasPool = false): number {
   if (SEVERITIES[level] === 'stuck') return Infinity
   const until = (ageMs: number | null, limitMs: number): number =>
     ageMs === null || ageMs >= limitMs ? Infinity : limitMs - ageMs
   return Math.min(
     until(group.oldestUnreadMs, stuckMs),
     until(group.oldestPendingMs, stuckMs + group.ackWaitMs),
-    needsReader(group, stuckMs) ? until(group.idleMs, Math.max(stuckMs, busyMs(group))) : Infinity,
+    needsReader(group, stuckMs) && !hasPool ? until(group.idleMs, Math.max(stuckMs, busyMs(group))) : Infinity,
     waitsForClock(group) ? stuckMs : Infinity,
   )
 }
@@ -165,11 +168,11 @@ export function describeGroup(group: Observation, stuckMs: number): GroupHealth 
   }
 }
 
-function duration(ms: number): string {
+export function duration(ms: number): string {
   const [unit, unitMs] = UNITS.find(([, size]) => ms >= 2 * size) ?? ['second', 1000]
   return counted(Math.floor(ms / unitMs), unit)
 }
 
-function counted(count: number, one: string, many: string = `${one}s`): string {
+export function counted(count: number, one: string, many: string = `${one}s`): string {
   return `${String(count).replace(/\B(?=(\d{3})+$)/g, ',')} ${count === 1 ? one : many}`
 }

@@ -8,13 +8,17 @@ import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import type { Slot } from '../../keyspace/slot.js'
 import { State } from '../../keyspace/stream-ledger.js'
 import { StoredWork } from '../../storage/packed/block-format.js'
+import type { ReadyQueue } from '../../types/stream/prefix/ready-queue.js'
 import { displayOrder, worstFirst } from './diagnosis.js'
 import type { Diagnosis } from './diagnosis.js'
 import { HealthIndex } from './health-index.js'
+import { NO_QUEUE } from './lines.js'
+import { Pools } from './pools.js'
 import { isSameStream } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
 import { StreamVisitor } from './stream-visitor.js'
 import { Survey } from './survey.js'
+import type { QueueTrouble } from './survey.js'
 
 const KEYS_PER_STEP = 64
 /** A stream with more takes long to read, and must not hold up the others. */
@@ -29,7 +33,7 @@ export class GroupTracker {
   complete = false
   /** An estimate of the groups that the index lacks. */
   unindexed = 0
-  survey: Survey | undefined
+  readonly pools: Pools
   readonly keyspace: Keyspace
   readonly visitor: StreamVisitor
   readonly #index = new HealthIndex(HTTP_GROUPS_MAX)
@@ -37,6 +41,10 @@ export class GroupTracker {
   readonly #values: ConfigValues
   /** By database: the slot that was met there, and the cursor of its census until that ends. */
   readonly #slots: { slot: Slot; cursor: number | undefined }[] = []
+  #survey: Survey | undefined
+  /** A request's survey may overtake the one in the background. */
+  #surveysBegun = 0
+  #surveyed = 0
   #patterns: readonly string[]
   #stuckSeconds: number
 
@@ -46,7 +54,8 @@ export class GroupTracker {
     this.#patterns = values.httpHealthStreams
     this.#stuckSeconds = values.httpStuckSeconds
     this.keyspace = reader.keyspace
-    this.visitor = new StreamVisitor(reader, values, this.#index)
+    this.pools = new Pools(reader)
+    this.visitor = new StreamVisitor(reader, values, this.#index, this.pools)
   }
 
   /** Forgets what a flush, a swap or a new setting has made void. Returns whether there was any. */
@@ -71,6 +80,11 @@ export class GroupTracker {
 
   indexed(db: number, key: string): ReadonlyMap<string, Diagnosis> | undefined {
     return this.#index.groupsOf(db, key)
+  }
+
+  /** As of the last survey; undefined if none of its streams had unfinished work. */
+  troubleOf(queue: ReadyQueue): QueueTrouble | undefined {
+    return this.#survey?.queues.get(this.pools.numberOf(queue) ?? NO_QUEUE)
   }
 
   /** The first `count` visible groups in display order, and how many others the index has. */
@@ -123,22 +137,25 @@ export class GroupTracker {
 
   *takeSurvey(): Task<void> {
     const nowMs = (): number => this.#reader.nowMs()
-    const survey = new Survey(this.#index, this.#stuckSeconds * 1000, nowMs(), 1)
+    const number = ++this.#surveysBegun
+    const survey = new Survey(this.#index, this.pools, this.#stuckSeconds * 1000, nowMs())
     for (const db of this.keyspace.databases) yield* survey.of(db, nowMs)
-    this.survey = survey
+    if (number < this.#surveyed) return
+    this.#surveyed = number
+    this.#survey = survey
     this.unindexed = Math.max(survey.groups - this.#index.size, 0)
   }
 
   /** Gives the room in the index to the worst groups outside it, and what is left to idle ones. */
   *refill(): Task<void> {
-    for (const { db, key } of this.survey?.newcomers.worstFirst() ?? []) {
+    for (const { db, key } of this.#survey?.newcomers.worstFirst() ?? []) {
       if (this.indexed(db, key) === undefined) yield* this.visitor.visit(this.keyspace.database(db), key, GROUPS_MAX)
       yield
     }
     yield* this.#each(1 << State.Hidden, (db, ref) =>
       this.#reader.find(db.index, nameOf(db, ref)) === undefined ? undefined : this.#visit(db, ref, GROUPS_MAX),
     )
-    const isLacking = this.unindexed > (this.survey?.dormantGroups ?? 0)
+    const isLacking = this.unindexed > (this.#survey?.dormantGroups ?? 0)
     yield* this.#fill((1 << State.Idle) | (isLacking ? 1 << State.Current : 0))
   }
 
@@ -174,22 +191,25 @@ export class GroupTracker {
     const known = this.#slots[db.index]
     const { slot } = known
     while (known.cursor !== undefined && this.#slots[db.index] === known && db.slot === slot) {
-      const ledger = slot.ledger!
       const refs: RecordRef[] = []
       known.cursor = slot.directory.scan(known.cursor, KEYS_PER_STEP, refs) || undefined
-      for (const ref of refs) {
-        const state = ledger.stateOf(ref)
-        if (!slot.isStream(ref) || ((1 << state) & USED) !== 0 || state === State.Dormant) continue
-        const isRanked = this.visitor.isRanked(nameOf(db, ref))
-        const lines = ledger.linesOf(ref)
-        const wasRead = state === State.Current && ledger.groupsOf(ref) > 0
-        const stored = slot.storedWork(ref)
-        const isIdle = wasRead ? lines.length === 0 : stored !== StoredWork.Unknown
-        const groups = isRanked && stored !== StoredWork.NoGroups ? ledger.groupsOf(ref) || 1 : 0
-        ledger.write(ref, !isIdle ? State.Due : groups > 0 ? State.Idle : State.Current, groups, lines)
-      }
+      for (const ref of refs) if (slot.isStream(ref)) this.#classify(db, ref)
       yield
     }
+  }
+
+  #classify(db: Database, ref: RecordRef): void {
+    const ledger = db.slot.ledger!
+    const state = ledger.stateOf(ref)
+    if (((1 << state) & USED) !== 0) return
+    const [key, lines, stored] = [nameOf(db, ref), ledger.linesOf(ref), db.slot.storedWork(ref)]
+    const groups = this.visitor.isRanked(key) && stored !== StoredWork.NoGroups ? ledger.groupsOf(ref) || 1 : 0
+    const wasRead = state === State.Current && ledger.groupsOf(ref) > 0
+    const isIdle = wasRead ? lines.length === 0 : stored !== StoredWork.Unknown
+    // Elsewhere idle streams are opened for their metrics, but a prefix has its totals.
+    const staysClosed = state === State.Dormant || (isIdle && !wasRead && db.prefixes?.covers(key) === true)
+    const idle = groups > 0 ? State.Idle : State.Current
+    ledger.write(ref, staysClosed ? State.Dormant : isIdle ? idle : State.Due, groups, lines)
   }
 
   /** Applies `action` to each stream in one of the states. @param states a bit for each */

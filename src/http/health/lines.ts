@@ -26,7 +26,7 @@ export const queueOf = (tag: number): number => tag >>> QUEUE_SHIFT
 export const levelOf = (tag: number): number => (tag >>> LEVEL_SHIFT) & 3
 
 export function isDue(tag: number, nowS: number): boolean {
-  return (tag & HAS_DUE) !== 0 && ((tag - nowS - 1) & DUE_MASK) > HORIZON_MS / 1000
+  return (tag & HAS_DUE) !== 0 && ((tag - nowS - 1) & DUE_MASK) > DUE_MASK >>> 1
 }
 
 /** Appends a line, unless the group has nothing to do or to report. @param dueInMs Infinity for never */

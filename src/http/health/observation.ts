@@ -61,14 +61,17 @@ export function* openGroup(stream: StreamValue, name: string): Task<StreamGroup 
   })
 }
 
-/** @param waitingSinceMs of a stream that is unchanged since then, when its oldest unfinished entry began to wait */
-export function observe(
-  reader: StreamReader,
-  at: OpenStream,
-  group: StreamGroup,
-  previous?: Observation,
-  waitingSinceMs = Infinity,
-): Observation {
+/** What the group itself cannot tell. */
+export interface Background {
+  readonly previous: Observation | undefined
+  /** Of a stream that is unchanged since then, when its oldest unfinished entry began to wait; else Infinity. */
+  readonly waitingSinceMs: number
+  /** When the workers of its prefix last read; 0 for never. */
+  readonly poolReadMs: number
+}
+
+export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup, background: Background): Observation {
+  const { previous, waitingSinceMs, poolReadMs } = background
   const { db, key, stream } = at
   const atMs = reader.nowMs()
   const age = (sinceMs: number | undefined): number | null =>
@@ -80,6 +83,7 @@ export function observe(
   const [first] = group.pendingRange(ID_MIN, ID_MAX)
   const deliveredMs = oldestDeliveryMs(group)
   const firstSeenMs = waitingSinceMs < (deliveredMs ?? atMs) ? waitingSinceMs : atMs
+  const readMs = lastReadMs(reader, at, group, atMs)
   const deadLettered = record?.counter('dead-lettered') ?? 0
   const letters = deadLettered - (record?.counter('redriven') ?? 0)
   return {
@@ -98,7 +102,7 @@ export function observe(
     oldestUnreadMs:
       lag === 0 ? null : age(unreadSinceMs(group, firstSeenMs, previous?.position === position ? previous : undefined)),
     oldestPendingMs: age(deliveredMs),
-    idleMs: age(lastReadMs(reader, at, group, atMs)),
+    idleMs: age(poolReadMs > 0 ? Math.max(poolReadMs, readMs ?? 0) : readMs),
     firstPendingDeliveries: Number(first?.deliveries ?? 0),
     ackWaitMs: policy.ackWait ?? 0,
     limitedBy: limitOf(group, atMs),

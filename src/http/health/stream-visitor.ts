@@ -15,6 +15,7 @@ import type { HealthIndex } from './health-index.js'
 import { addLine, NO_QUEUE, Word } from './lines.js'
 import { observe, openGroup } from './observation.js'
 import type { OpenStream } from './observation.js'
+import type { Pools } from './pools.js'
 import { stepwise } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
 
@@ -24,8 +25,10 @@ export class StreamVisitor {
   readonly #reader: StreamReader
   readonly #values: ConfigValues
   readonly #index: HealthIndex
+  readonly #pools: Pools
 
-  constructor(reader: StreamReader, values: ConfigValues, index: HealthIndex) {
+  constructor(reader: StreamReader, values: ConfigValues, index: HealthIndex, pools: Pools) {
+    this.#pools = pools
     this.#reader = reader
     this.#values = values
     this.#index = index
@@ -57,15 +60,16 @@ export class StreamVisitor {
       const ref = find()
       if (ref !== NO_RECORD && ledger.stateOf(ref) !== State.None) ledger.write(ref, state, groups, lines)
     }
+    const isRanked = this.isRanked(key)
     const unseen = new Set(this.#index.groupsOf(db.index, key)?.keys())
     if (this.#reader.find(db.index, key) === undefined) end(State.Hidden, 0)
-    else if (!this.isRanked(key)) end(State.Current, 0)
+    else if (!isRanked && db.prefixes?.covers(key) !== true) end(State.Current, 0)
     else {
       const start = find()
       const wasUsed = ledger.stateOf(start) === State.Changed || ledger.stateOf(start) === State.Visited
       const before = ledger.linesOf(start)
       const read = function* (this: StreamVisitor, at: OpenStream): Task<void> {
-        const groups = at.stream.groupCount
+        const groups = isRanked ? at.stream.groupCount : 0
         if (groups > groupsMax) {
           unseen.clear()
           return ledger.write(start, State.Changed, groups, before)
@@ -77,7 +81,7 @@ export class StreamVisitor {
       try {
         yield* this.#reader.open(db.index, key, 'unload', stream => read.call(this, { db: db.index, key, stream }))
       } catch (error) {
-        end(State.Dormant, 1)
+        end(State.Dormant, Number(isRanked))
         if (!(error instanceof CorruptionError)) throw error
       }
     }
@@ -113,7 +117,8 @@ export class StreamVisitor {
     const group = yield* openGroup(at.stream, name)
     if (group === undefined) return void this.#index.delete(at.db, at.key, name)
     const previous = this.#index.groupsOf(at.db, at.key)?.get(name)?.observation
-    const seen = observe(this.#reader, at, group, previous, sinceS * 1000)
+    const poolReadMs = Math.max(0, ...this.#pools.queuesOf(at, name).map(one => this.#pools.lastReadMs(at.db, one)))
+    const seen = observe(this.#reader, at, group, { previous, waitingSinceMs: sinceS * 1000, poolReadMs })
     const diagnosis = diagnose(seen, this.#values.httpStuckSeconds * 1000)
     if (this.isRanked(at.key) && Math.max(at.key.length, name.length) <= NAME_BYTES_MAX) this.#index.put(diagnosis)
     return diagnosis
@@ -138,10 +143,16 @@ export class StreamVisitor {
       const diagnosis = yield* this.update(at, name, sinceS)
       if (diagnosis === undefined) continue
       unseen.delete(name)
+      const queues = this.#pools.queuesOf(at, name)
+      for (const queue of queues) {
+        const hasPool = this.#pools.isAlive(at.db, queue, stuckMs)
+        addLine(lines, this.#pools.enrol(at.db, queue, stuckMs), diagnosis, steadyForMs(diagnosis, stuckMs, hasPool))
+      }
+      if (queues.length > 0) continue
       steadyMs = Math.min(steadyMs, steadyForMs(diagnosis, stuckMs))
       if (worst === undefined || worstFirst(diagnosis, worst) < 0) worst = diagnosis
     }
-    if (worst !== undefined) addLine(lines, NO_QUEUE, worst, steadyMs)
+    if (worst !== undefined && this.isRanked(at.key)) addLine(lines, NO_QUEUE, worst, steadyMs)
     return lines
   }
 }

@@ -8,6 +8,7 @@ import { scoreOf, worstFirst } from './diagnosis.js'
 import type { Rank } from './diagnosis.js'
 import type { HealthIndex } from './health-index.js'
 import { isDue, levelOf, NO_QUEUE, queueOf, waitedMsOf, Word } from './lines.js'
+import type { Pools } from './pools.js'
 import type { Task } from './stream-reader.js'
 
 const NEWCOMERS_MAX = 1000
@@ -65,12 +66,14 @@ export class Survey {
   readonly #stuckMs: number
   readonly #nowMs: number
   readonly #worstMax: number
+  readonly #turned: ReadonlySet<number>
 
-  constructor(index: HealthIndex, stuckMs: number, nowMs: number, queueCount: number) {
+  constructor(index: HealthIndex, pools: Pools, stuckMs: number, nowMs: number) {
+    this.#turned = pools.takeTurned(stuckMs)
     this.#index = index
     this.#stuckMs = stuckMs
     this.#nowMs = nowMs
-    this.#worstMax = Math.min(Math.max(Math.floor(WORST_IN_ALL / queueCount), WORST_MIN), WORST_MAX)
+    this.#worstMax = Math.min(Math.max(Math.floor(WORST_IN_ALL / pools.size), WORST_MIN), WORST_MAX)
   }
 
   *of(db: Database, nowMs: () => number): Task<void> {
@@ -101,13 +104,17 @@ export class Survey {
   #readLane(db: Database, { first, marks }: LedgerPage, lane: Uint32Array, clockMs: number): boolean {
     const { ledger, directory } = db.slot
     const nowS = Math.floor(clockMs / 1000)
-    let lastQueue = 0
+    let [lastQueue, hasTurned] = [0, false]
     let trouble: QueueTrouble | undefined
     for (let i = 0, at = 0; i < marks.length; i++, at += LINE_WORDS) {
       const tag = lane[at + Word.Tag]
       if (tag === 0) continue
-      if (isDue(tag, nowS) && (marks[i] & STATE_MASK) === State.Current) ledger!.setState(first + i, State.Due)
-      if (queueOf(tag) !== lastQueue) trouble = this.#troubleOf((lastQueue = queueOf(tag)))
+      if (queueOf(tag) !== lastQueue) {
+        trouble = this.#troubleOf((lastQueue = queueOf(tag)))
+        hasTurned = this.#turned.has(lastQueue)
+      }
+      if ((hasTurned || isDue(tag, nowS)) && (marks[i] & STATE_MASK) === State.Current)
+        ledger!.setState(first + i, State.Due)
       const level = levelOf(tag)
       const entries = lane[at + Word.Entries]
       const waitedMs = waitedMsOf(lane[at + Word.SinceS], this.#nowMs)

@@ -1,6 +1,6 @@
-// The metrics that are one field of INFO or of a group. Names lack the prefix; those that end in _total are counters.
+// The metrics that are one field of INFO, a group or a queue. Names lack millrace_; those ending in _total count up.
 
-import type { GroupHealth } from '../api.js'
+import type { GroupHealth, PrefixQueue } from '../api.js'
 
 export const INFO_METRICS: readonly (readonly [name: string, field: string, help: string, divisor?: number])[] = [
   ['uptime_seconds', 'uptime_in_seconds', 'Time since startup.'],
@@ -70,4 +70,24 @@ export const GROUP_METRICS: readonly (readonly [
   ['group_dead_letters_total', 'Dead letters written.', group => group.deadLettered],
   ['group_dead_letters_waiting', 'Dead letters not redriven yet.', group => group.deadLetters],
   ['group_stuck', '1 if the group makes no progress.', group => Number(group.severity === 'stuck')],
+]
+
+export const PREFIX_METRICS: readonly (readonly [
+  name: string,
+  help: string,
+  value: (queue: PrefixQueue) => number | null,
+])[] = [
+  ['prefix_backlog', 'Unread and pending entries of all streams.', queue => queue.backlog],
+  ['prefix_lag', 'Entries not delivered yet.', queue => queue.lag],
+  ['prefix_pending', 'Entries delivered but not acknowledged.', queue => queue.pending],
+  ['prefix_streams', 'Streams that have the group.', queue => queue.streams],
+  ['prefix_ready_streams', 'Streams that have an entry for a reader.', queue => queue.readyStreams],
+  ['prefix_waiting_streams', 'Streams that wait for a backoff, a rate or a pause.', queue => queue.waitingStreams],
+  ['prefix_warning_streams', 'Streams whose group has a warning.', queue => queue.warningStreams],
+  ['prefix_stuck_streams', 'Streams whose group makes no progress.', queue => queue.stuckStreams],
+  ['prefix_oldest_age_seconds', 'Age of the oldest unread entry or delivery.', queue => (queue.oldestMs ?? 0) / 1000],
+  ['prefix_ready_age_seconds', 'Wait of the next stream for a reader.', queue => (queue.oldestReadyMs ?? 0) / 1000],
+  ['prefix_idle_seconds', 'Time since a worker last read.', queue => queue.idleMs && queue.idleMs / 1000],
+  ['prefix_blocked_readers', 'Workers that wait for an entry.', queue => queue.blockedReaders],
+  ['prefix_stuck', '1 if streams are ready and no worker reads.', queue => Number(queue.severity === 'stuck')],
 ]

@@ -4,8 +4,15 @@ import { Registry } from 'prom-client'
 import type { Metric } from 'prom-client'
 import type { ClusterView, ServerState } from '../api.js'
 import { LATENCY_BOUNDS_US } from '../messages.js'
-import type { CommandFigures, GroupSeries, MetricsSnapshot, ReplicaFigures, ServerFigures } from '../messages.js'
-import { GROUP_METRICS, INFO_METRICS } from './metric-definitions.js'
+import type {
+  CommandFigures,
+  GroupSeries,
+  MetricsSnapshot,
+  PrefixSeries,
+  ReplicaFigures,
+  ServerFigures,
+} from '../messages.js'
+import { GROUP_METRICS, INFO_METRICS, PREFIX_METRICS } from './metric-definitions.js'
 
 const STATES: readonly ServerState[] = ['ready', 'recovering', 'syncing', 'joining', 'disk-full', 'write-fault']
 
@@ -58,7 +65,7 @@ class Scrape {
   }
 }
 
-export function renderMetrics({ health, server, series }: MetricsSnapshot): Promise<string> {
+export function renderMetrics({ health, server, series, prefixes }: MetricsSnapshot): Promise<string> {
   const scrape = new Scrape()
   scrape.per(STATES, state => ({ state }))('state', '1 for the current state.', state => state === health.state)
   if (server !== undefined) {
@@ -67,6 +74,7 @@ export function renderMetrics({ health, server, series }: MetricsSnapshot): Prom
     if (server.cluster.enabled) addCluster(scrape, server.cluster)
   }
   if (series !== undefined) addGroups(scrape, series)
+  if (prefixes !== undefined) addPrefixes(scrape, prefixes)
   return scrape.registry.metrics()
 }
 
@@ -150,6 +158,15 @@ function addGroups(scrape: Scrape, { groups, omitted, scanning, oldestObservatio
   const perGroup = scrape.per(groups, ({ db, stream, group }) => ({ db, stream, group }))
   for (const [name, help, valueOf] of GROUP_METRICS) perGroup(name, help, valueOf)
   scrape.one('groups_omitted', 'Estimated groups whose series are left out; 0 if none is.', omitted)
-  scrape.one('groups_scan_complete', '1 once every stream has been visited since startup.', !scanning)
+  scrape.one('groups_scan_complete', '1 once the work that was unfinished at startup has been ranked.', !scanning)
   scrape.one('groups_observation_age_seconds', 'Age of the oldest group figures here.', oldestObservationMs / 1000)
+}
+
+function addPrefixes(scrape: Scrape, { queues, worst, omitted }: PrefixSeries): void {
+  const perQueue = scrape.per(queues, ({ db, prefix, group }) => ({ db, prefix, group }))
+  for (const [name, help, valueOf] of PREFIX_METRICS) perQueue(name, help, valueOf)
+  const perStream = scrape.per(worst, ({ db, prefix, group, stream }) => ({ db, prefix, group, stream }))
+  perStream('prefix_worst_entries', 'Unread, pending and dead entries of a stream in trouble.', one => one.entries)
+  perStream('prefix_worst_age_seconds', 'Age of its oldest unread entry or delivery.', one => one.waitedMs / 1000)
+  scrape.one('prefixes_omitted', 'Prefix groups whose series are left out.', omitted)
 }

@@ -2,7 +2,17 @@
 
 import { StoredWork } from '../../../storage/packed/block-format.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
-import { GROUP, groupsOffset, HEADER, headerField, INDEX, nodesOffset } from './layout.js'
+import {
+  GROUP,
+  groupsOffset,
+  hasSection,
+  HEADER,
+  headerField,
+  INDEX,
+  nodesOffset,
+  SECTION,
+  sectionOffset,
+} from './layout.js'
 
 const ID_BYTES = 16
 
@@ -19,6 +29,7 @@ export function workOf(record: PackedRecord): StoredWork {
 export function isSettled(record: PackedRecord): boolean {
   const { view, at: start, length } = record
   if (length < HEADER.BYTES) return false
+  if (sectionOffset(record) + (hasSection(record) ? SECTION.MEMBERSHIP : 0) > length) return false
   const hasEntries = headerField(record, HEADER.LENGTH) > 0
   const lastEntry = start + nodesOffset(record) - INDEX.BYTES + INDEX.ID
   let at = start + groupsOffset(record)

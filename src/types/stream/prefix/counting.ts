@@ -20,6 +20,8 @@ export interface StreamHome {
   readonly timers: TimerIndex
   readonly slotNumber: number
   mayChange(key: string): boolean
+  /** Of a stream in pages: whether none of its groups has an unread or a pending entry. */
+  noteSettled(key: string, isSettled: boolean): void
 }
 
 export interface Recount {
@@ -38,6 +40,7 @@ export interface Findings {
 }
 
 const NO_FINDINGS: Findings = {}
+const SETTLED_GROUPS_MAX = 8
 
 /** After its adoption; the stream is not counted. */
 export function enter(home: StreamHome, stream: StreamValue, number: number): void {
@@ -50,8 +53,9 @@ export function enter(home: StreamHome, stream: StreamValue, number: number): vo
 }
 
 /** Takes the stream out of the queues and totals, without changing it. */
-export function leave(home: StreamHome, key: string, { membership }: StreamValue): void {
+export function leave(home: StreamHome, key: string, { membership, record }: StreamValue): void {
   if (membership?.isCounted !== true) return
+  if (record === undefined) home.noteSettled(key, false)
   const book = home.prefixBook
   moveTimer(home, key, membership, 0, 0)
   const profile = book.profiles.get(membership.profile)
@@ -101,7 +105,14 @@ export function recount(home: StreamHome, key: string, stream: StreamValue, at: 
   if (hasMoved || marks !== membership.marks) {
     stream.setMembership({ profile: profile.number, isCounted: true, timer, timerMs, marks })
   }
+  if (stream.record === undefined) home.noteSettled(key, isSettled(stream, marks))
   return isWhole
+}
+
+/** False where it would take long to tell. */
+function isSettled(stream: StreamValue, marks: readonly Mark[]): boolean {
+  if (stream.groupCount > SETTLED_GROUPS_MAX || marks.some(({ lag, pending }) => lag + pending > 0)) return false
+  return unlessDamaged(() => stream.groups().every(group => group.pendingCount === 0 && !group.hasNew()), false)
 }
 
 /** Infinity as the due time stands for no ticket. */

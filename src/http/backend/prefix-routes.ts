@@ -1,0 +1,179 @@
+// The routes and metrics that show a prefix group as one queue.
+
+import { CorruptionError, unlessDamaged } from '../../base/errors.js'
+import { globMatch } from '../../base/glob.js'
+import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../base/policy-options.js'
+import type { ReadyQueue } from '../../types/stream/prefix/ready-queue.js'
+import type { GroupHealth, PrefixQueue, PrefixRef } from '../api.js'
+import { worstFirst } from '../health/diagnosis.js'
+import type { Diagnosis } from '../health/diagnosis.js'
+import type { GroupTracker } from '../health/group-tracker.js'
+import { describeQueue, worstQueueFirst } from '../health/queue-diagnosis.js'
+import type { Task } from '../health/stream-reader.js'
+import type { Suspect } from '../health/survey.js'
+import type { PrefixSeries } from '../messages.js'
+import { fromName, NAME_BYTES_MAX, toName } from '../names.js'
+import { notFound, PAGE_ITEMS, stuckMsOf } from './context.js'
+import type { Handlers, RequestContext } from './context.js'
+import type { Command } from './http-client.js'
+import { readOptions } from './policies.js'
+import { describeWorst, NAME_CHARACTERS_MAX } from './rankings.js'
+
+export const GET_PREFIX: Command = ['XPREFIXGET', '']
+/** Of each queue in a scrape. */
+const WORST_SERIES = 5
+
+interface Listed {
+  readonly health: PrefixQueue
+  readonly queue: ReadyQueue
+}
+
+function healthOf(ctx: RequestContext, tracker: GroupTracker, db: number, queue: ReadyQueue): PrefixQueue {
+  const nowMs = ctx.reader.nowMs()
+  const { streams, lag, pending } = queue
+  const trouble = tracker.troubleOf(queue)
+  const readMs = tracker.pools.lastReadMs(db, queue)
+  const figures = {
+    db,
+    prefix: toName(queue.prefix),
+    group: toName(queue.group),
+    streams,
+    backlog: lag + pending,
+    lag,
+    pending,
+    readyStreams: unlessDamaged(() => queue.readyCount(nowMs), 0),
+    waitingStreams: unlessDamaged(() => queue.waitingCount(nowMs), 0),
+    warningStreams: trouble?.streams[1] ?? 0,
+    stuckStreams: trouble?.streams[2] ?? 0,
+    oldestMs: lag + pending > 0 ? (trouble?.oldestMs ?? 0) : null,
+    oldestReadyMs: unlessDamaged(() => queue.oldestReadyMs(nowMs), undefined) ?? null,
+    idleMs: readMs === 0 ? null : Math.max(nowMs - readMs, 0),
+    blockedReaders: tracker.pools.blockedReaders(db, queue),
+  }
+  return describeQueue(figures, stuckMsOf(ctx), !ctx.server.replication.isReplica)
+}
+
+/** The first `count` queues that the user may see, worst first, and as many prefixes without a group. */
+function* list(
+  ctx: RequestContext,
+  tracker: GroupTracker,
+  count: number,
+  isWanted = (_prefix: string): boolean => true,
+): Task<{ queues: Listed[]; plain: PrefixRef[]; omitted: number; isCut: boolean }> {
+  const { client } = ctx
+  const all: Listed[] = []
+  const plain: PrefixRef[] = []
+  for (const database of tracker.keyspace.databases) {
+    const { index: db, prefixes } = database
+    if (prefixes === undefined || (db !== 0 && !client.may(['SELECT', db]))) continue
+    for (const { prefix, groups } of prefixes.catalog.definitions) {
+      yield
+      if (!isWanted(prefix) || !client.may(['XPREFIXGET', prefix])) continue
+      if (groups.length === 0) plain.push({ db, prefix: toName(prefix) })
+      for (const { name } of groups) {
+        const queue = database.prefixes?.queue(prefix, name)
+        if (queue !== undefined) all.push({ queue, health: healthOf(ctx, tracker, db, queue) })
+        yield
+      }
+    }
+  }
+  let characters = 0
+  const fits = ({ prefix, group = '' }: PrefixRef & { group?: string }, i: number): boolean =>
+    i < count && (characters += prefix.length + group.length) <= NAME_CHARACTERS_MAX
+  const queues = all.sort((a, b) => worstQueueFirst(a.health, b.health)).filter(({ health }, i) => fits(health, i))
+  const shown = plain.filter(fits)
+  return { queues, plain: shown, omitted: all.length - queues.length, isCut: shown.length < plain.length }
+}
+
+function suspectsOf({ client, reader }: RequestContext, tracker: GroupTracker, queue: ReadyQueue): Suspect[] {
+  const isShown = ({ db, key }: Suspect): boolean =>
+    reader.find(db, key) !== undefined && client.may(['XINFO', 'GROUPS', key])
+  return tracker.troubleOf(queue)?.worst.worstFirst().filter(isShown) ?? []
+}
+
+function* worstStreams(ctx: RequestContext, tracker: GroupTracker, queue: ReadyQueue): Task<GroupHealth[]> {
+  const found: Diagnosis[] = []
+  for (const { db, key } of suspectsOf(ctx, tracker, queue)) {
+    try {
+      const diagnosis = yield* ctx.reader.open(db, key, 'unload', stream =>
+        tracker.visitor.update({ db, key, stream }, queue.group),
+      )
+      if (diagnosis !== undefined && diagnosis.level + diagnosis.score > 0) found.push(diagnosis)
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error
+    }
+    yield
+  }
+  return yield* describeWorst(ctx, found, worstFirst)
+}
+
+/** At most `count` queues and as many streams. @param patterns latin1 globs, of which a prefix must match one */
+export function* prefixSeries(
+  ctx: RequestContext,
+  tracker: GroupTracker,
+  count: number,
+  patterns?: readonly string[],
+): Task<PrefixSeries> {
+  const isWanted = (prefix: string): boolean => patterns?.some(pattern => globMatch(pattern, prefix)) ?? true
+  const { queues, omitted } = yield* list(ctx, tracker, count, isWanted)
+  const worst: PrefixSeries['worst'][number][] = []
+  let characters = 0
+  for (const { health, queue } of queues) {
+    if (worst.length === count) break
+    const { db, prefix, group } = health
+    const troubled = suspectsOf(ctx, tracker, queue).filter(({ level }) => level > 0)
+    for (const { key, entries, waitedMs } of troubled.slice(0, Math.min(WORST_SERIES, count - worst.length))) {
+      const stream = toName(key)
+      characters += prefix.length + group.length + stream.length
+      const isWhole = key.length <= NAME_BYTES_MAX
+      if (isWhole && characters <= NAME_CHARACTERS_MAX) worst.push({ db, prefix, group, stream, entries, waitedMs })
+    }
+    yield
+  }
+  return { queues: queues.map(({ health }) => health), worst, omitted }
+}
+
+export const prefixHandlers = {
+  async '/api/prefixes'(ctx, { count = PAGE_ITEMS }) {
+    const { client, monitor, reader } = ctx
+    if (!client.may(GET_PREFIX, true)) client.require(0, GET_PREFIX)
+    const tracker = await monitor.refresh()
+    const { queues, plain, omitted, isCut } = await reader.run(list(ctx, tracker, count))
+    return {
+      nowMs: reader.nowMs(),
+      queues: queues.map(({ health }) => health),
+      plain,
+      truncated: omitted > 0 || isCut,
+      scanning: !tracker.complete,
+    }
+  },
+
+  async '/api/prefix'(ctx, input) {
+    const { client, monitor, reader } = ctx
+    const [db, prefix] = [input.db, fromName(input.prefix)]
+    const { policy, counters } = await readOptions(client, STREAM_OPTIONS, db, ['XPREFIXGET', prefix])
+    const tracker = await monitor.refresh()
+    const space = tracker.keyspace.database(db).prefixes ?? notFound('prefix')
+    const groups = (space.definition(prefix) ?? notFound('prefix')).groups.map(({ name }) => name)
+    const detail = {
+      db,
+      prefix: toName(prefix),
+      groups: groups.map(name => toName(name)),
+      streams: Number(counters.streams),
+      adopting: space.isAdopting,
+      scanning: !tracker.complete,
+      policy,
+    }
+    const name = input.group === undefined ? groups.at(0) : fromName(input.group)
+    if (name === undefined) return { ...detail, nowMs: reader.nowMs(), queue: null }
+    const options = await readOptions(client, GROUP_OPTIONS, db, ['XPREFIXGET', prefix, 'GROUP', name])
+    const queue = await reader.run(
+      (function* () {
+        const found = space.queue(prefix, name) ?? notFound('group')
+        const health = healthOf(ctx, tracker, db, found)
+        return { ...health, policy: options.policy, worst: yield* worstStreams(ctx, tracker, found) }
+      })(),
+    )
+    return { ...detail, nowMs: reader.nowMs(), queue }
+  },
+} satisfies Partial<Handlers>

@@ -1,0 +1,77 @@
+// The worker pools of prefix groups. A stream's own consumers say little about them, since any worker may take it next.
+
+import type { ReadyQueue } from '../../types/stream/prefix/ready-queue.js'
+import { NO_QUEUE, QUEUE_MAX } from './lines.js'
+import type { OpenStream } from './observation.js'
+import type { StreamReader } from './stream-reader.js'
+
+export class Pools {
+  readonly #reader: StreamReader
+  /** The queues that have lines: the short number in those, and whether they were written for a pool that reads. */
+  readonly #known = new Map<ReadyQueue, { db: number; number: number; isAlive: boolean }>()
+  readonly #taken = new Set<number>()
+  #turned = new Set<number>()
+  #lastNumber = NO_QUEUE
+
+  constructor(reader: StreamReader) {
+    this.#reader = reader
+  }
+
+  get size(): number {
+    return this.#known.size
+  }
+
+  /** The queues through which a group of the stream is read. */
+  queuesOf({ db, stream: { membership } }: OpenStream, group: string): ReadyQueue[] {
+    if (membership?.isCounted !== true) return []
+    const book = this.#reader.keyspace.database(db).prefixBook
+    const queues = book.profiles.get(membership.profile)?.queues.map(id => book.queues.get(id)) ?? []
+    return queues.filter(queue => queue?.group === group) as ReadyQueue[]
+  }
+
+  blockedReaders(db: number, queue: ReadyQueue): number {
+    return this.#reader.executor.runner.blocked.waitsOn(db, queue.waitKey).length
+  }
+
+  /** 0 if nobody has read since startup. */
+  lastReadMs(db: number, queue: ReadyQueue): number {
+    return this.blockedReaders(db, queue) > 0 ? this.#reader.nowMs() : queue.lastReadMs
+  }
+
+  isAlive(db: number, queue: ReadyQueue, stuckMs: number): boolean {
+    return this.#reader.nowMs() - this.lastReadMs(db, queue) < stuckMs
+  }
+
+  numberOf(queue: ReadyQueue): number | undefined {
+    return this.#known.get(queue)?.number
+  }
+
+  /** The number for a line of the queue. When none is left, the line counts for no queue. */
+  enrol(db: number, queue: ReadyQueue, stuckMs: number): number {
+    const known = this.#known.get(queue)
+    const isAlive = this.isAlive(db, queue, stuckMs)
+    if (known !== undefined) {
+      if (known.isAlive !== isAlive) this.#turned.add(known.number)
+      Object.assign(known, { db, isAlive })
+      return known.number
+    }
+    if (this.#taken.size === QUEUE_MAX - NO_QUEUE) return NO_QUEUE
+    // In turn, so that the lines of a deleted queue are gone before its number comes back.
+    do this.#lastNumber = this.#lastNumber === QUEUE_MAX ? NO_QUEUE + 1 : this.#lastNumber + 1
+    while (this.#taken.has(this.#lastNumber))
+    this.#taken.add(this.#lastNumber)
+    this.#known.set(queue, { db, number: this.#lastNumber, isAlive })
+    return this.#lastNumber
+  }
+
+  /** Forgets deleted queues. Returns the numbers of those whose pool has started or stopped since the last call. */
+  takeTurned(stuckMs: number): ReadonlySet<number> {
+    for (const [queue, { db, number }] of this.#known) {
+      if (this.#reader.keyspace.database(db).prefixBook.queues.get(queue.id) === queue) this.enrol(db, queue, stuckMs)
+      else if (this.#known.delete(queue)) this.#taken.delete(number)
+    }
+    const turned = this.#turned
+    this.#turned = new Set()
+    return turned
+  }
+}
