@@ -124,14 +124,18 @@ export class KeyCheck {
   /** Returns the number of its live keys. */
   block(block: StoredBlock): number {
     let count = 0
+    const consequence = block.hasRuns ? '; its space cannot be reclaimed' : '; its keys are lost'
     this.inspection.attempt(() => {
       let weight = 0
-      for (const keys = block.keys(); block.nextLive(keys); count++) {
+      for (const keys = block.keys(); block.nextLive(keys);) {
         weight += weightOf(keys.storedBytes, keys.nameBytes)
+        // A run is verified with its page.
+        if (block.hasRuns) continue
         this.#packedKey(block, keys)
+        count++
       }
       if (weight !== block.liveWeight) this.inspection.found(`block ${block.number} counts its live bytes wrongly`)
-    }, '; its keys are lost')
+    }, consequence)
     return count
   }
 

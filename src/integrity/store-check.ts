@@ -4,16 +4,24 @@
 import { hashName } from '../keyspace/key-hash.js'
 import { StoredKeys } from '../keyspace/stored-keys.js'
 import type { Inspection } from '../storage/btree/inspection.js'
+import { DEAD_RUNS_ID } from '../storage/deltas/run-list.js'
+import { storedDeltas } from '../storage/deltas/stored-delta.js'
 import type { Environment } from '../storage/lmdb/environment.js'
 import { firstFreeId } from '../storage/lmdb/first-free-id.js'
 import type { StorePosition } from '../storage/lmdb/store-position.js'
 import { rowName } from '../storage/lmdb/table-name.js'
-import { readSummary } from '../storage/packed/block-table.js'
+import { BlockTable, readSummary } from '../storage/packed/block-table.js'
 import { blocksOf } from '../storage/packed/stored-blocks.js'
 import { ReadRows } from '../storage/read-rows.js'
 import { getU48, Table } from '../storage/row.js'
 import { KeyCheck } from './key-check.js'
 import type { Finding } from './key-check.js'
+
+const TREE_TABLES = [
+  [Table.Pages, 'pages'],
+  [Table.Blocks, 'blocks'],
+  [Table.Deltas, 'deltas'],
+] as const
 
 export interface StoreReport {
   readonly findings: readonly Finding[]
@@ -66,6 +74,7 @@ class StoreCheck {
       }
     })
     inspection.attempt(() => this.#blocks())
+    if (this.#findings.length === 0) inspection.attempt(() => this.#runs())
     if (this.#findings.length === 0) this.#names()
     const objects = new Float64Array(inspection.objects).sort()
     inspection.attempt(() => this.#belongings(objects, position.nextId))
@@ -97,6 +106,15 @@ class StoreCheck {
         if (key.length !== 4 || !has(blocks, key.readUInt32BE()))
           this.#waste.push(`the ${rowName(table, key)}, of no block`)
       }
+    }
+  }
+
+  /** A block is deleted once the block table has no live run in it. */
+  #runs(): void {
+    const table = new BlockTable()
+    table.load(this.#environment)
+    for (const { key, isHeld } of storedDeltas(this.#environment, table)) {
+      if (!isHeld) this.#inspection.found(`the ${rowName(Table.Deltas, key)} names a run that no block counts as live`)
     }
   }
 
@@ -134,9 +152,9 @@ class StoreCheck {
         if (!known(id)) this.#waste.push(`${rows} rows of object ${id}, which belongs to no key`)
       }
     }
-    for (const table of [Table.Pages, Table.Blocks]) {
-      const what = table === Table.Pages ? 'pages' : 'blocks'
+    for (const [table, what] of TREE_TABLES) {
       for (const [id, rows] of this.#rowsById(table)) {
+        if (table === Table.Deltas && id === DEAD_RUNS_ID) continue
         if (id >= nextId) unallocated.add(id)
         const size = this.#inspection.trees.get(id)
         const more = rows - (size?.[what] ?? 0)

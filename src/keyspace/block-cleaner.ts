@@ -2,6 +2,7 @@
 // moves them and deletes the blocks. It needs no state of its own in the store, and a crash only undoes its last round.
 
 import { CorruptionError, unlessDamaged } from '../base/errors.js'
+import { MovedRun, RUN_OBJECT_BYTES } from '../storage/deltas/run-row.js'
 import { blockKey } from '../storage/packed/block-format.js'
 import type { PackedStore } from '../storage/packed/packed-store.js'
 import { StoredBlock } from '../storage/packed/stored-blocks.js'
@@ -70,23 +71,45 @@ export class BlockCleaner {
       )
       for (const [i, block] of some.entries()) {
         if (movedBytes > bytesMax && at + i >= 2) return false
-        const before = this.#store.dirtyBytes
+        const before = this.#dirtyBytes
         this.#clean(block)
-        movedBytes += this.#store.dirtyBytes - before
+        movedBytes += this.#dirtyBytes - before
         yield
       }
     }
     return true
   }
 
+  get #dirtyBytes(): number {
+    return this.#store.dirtyBytes + this.#store.deltas.dirtyBytes
+  }
+
   #clean({ number, serial }: SparseBlock): void {
     const { table } = this.#store
     if (!table.has(number) || table.groupOf(number).serialOf(number) !== serial) return
     const block = new StoredBlock(this.#context.rows, number, table.groupOf(number))
-    if (!unlessDamaged(() => this.#moveRecords(block), false)) this.#stuck.add(serial)
+    const move = (): boolean => (block.hasRuns ? this.#moveRuns(block) : this.#moveRecords(block))
+    if (!unlessDamaged(move, false)) this.#stuck.add(serial)
   }
 
   /** False if some could not be read. */
+  #moveRuns(block: StoredBlock): boolean {
+    let isWhole = true
+    const keys = block.keys()
+    while (block.nextLive(keys)) {
+      const { bytes, nameAt, nameBytes, serial, place, storedBytes } = keys
+      const changes = unlessDamaged(() => block.record(place, storedBytes), undefined)
+      if (changes === undefined) isWhole = false
+      else {
+        const old = { block: block.number, serial, place, storedBytes }
+        this.#context.rows.touch(new MovedRun(bytes.subarray(nameAt, nameAt + nameBytes), changes, old))
+        this.#store.deltas.hold(changes.length + RUN_OBJECT_BYTES)
+      }
+    }
+    return isWhole
+  }
+
+  /** As #moveRuns(). */
   #moveRecords(block: StoredBlock): boolean {
     let isWhole = true
     const keys = block.keys()

@@ -57,9 +57,11 @@ export class DirectoryLoader {
     const table = this.#rows.packed?.table
     table?.load(this.#rows)
     for (const number of table?.blocks() ?? []) {
+      if (table!.groupOf(number).hasRuns(number)) continue
       this.#addBlock(new StoredBlock(this.#rows, number, table!.groupOf(number)))
       yield this.keys
     }
+    while (this.#rows.packed?.deltas.applyDeaths() === true) yield this.keys
     for (const directory of this.#directories.values()) for (const _ of directory?.indexing() ?? []) yield this.keys
   }
 

@@ -101,6 +101,7 @@ export class StoredKeys {
     for (let number = 0; number < groups; number++) {
       const group = attempt(() => readGroup(this.#rows, number))
       for (const block of group === undefined ? [] : blocksOf(this.#rows, number, group)) {
+        if (block.hasRuns) continue
         const keys = attempt(() => block.keys())
         while (keys !== undefined && block.nextLive(keys)) {
           const database = this.#databaseOf(keys.slot)

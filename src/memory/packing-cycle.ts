@@ -144,7 +144,7 @@ export class PackingCycle {
 
   *#clean(store: Store): Task {
     const { disk, packed } = store
-    const isIdle = packed.dirtyBytes === 0
+    const isIdle = packed.dirtyBytes + packed.deltas.dirtyBytes === 0
     // While writers wait, the cleaner has the checkpoint to itself. Short blocks cost several pages of the trees each.
     const diskBytes = disk.checkpointBytes * (store.waitsForCleaner && !packed.singlePages ? 1 : ROUND_SHARE)
     // One block alone would only be written again.

@@ -30,8 +30,10 @@ export const enum Table {
   KeyLists = 8,
   /** Which records of the shared blocks are live. Key: copy, group number. */
   Live = 9,
+  /** Where the runs of each delta lie in the shared blocks. Key: tree id, page number. */
+  Deltas = 10,
 }
-export const TABLE_COUNT = 10
+export const TABLE_COUNT = 11
 /** Of a new store's file; a transaction copies each one that it changes. */
 export const LMDB_PAGE_BYTES = 4096
 /** Precedes a value that takes whole pages. It is 16 in upstream LMDB; lmdb's fork adds a transaction id. */
@@ -166,10 +168,6 @@ export abstract class Row {
   abstract readonly table: Table
   /** The object whose death makes this row worthless, if any. */
   abstract readonly owner: StoreObject | undefined
-  /** A short row of Table.Pages that lies beside the key of its page. */
-  get isDelta(): boolean {
-    return false
-  }
   /** LMDB key, at most 511 bytes. */
   abstract rowKey(): Buffer
   /** The row's value. Not called when `removed`. */

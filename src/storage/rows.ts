@@ -18,8 +18,6 @@ export interface Rows {
   readonly takesDeltas?: boolean
   /** Call before a dirty row changes without touch(): a running checkpoint takes it as it is now. */
   capture?(row: Row): void
-  /** For the estimate of a checkpoint's size; negative when a delta goes. */
-  deltasGrew?(bytes: number): void
   /** Without it, every change goes straight to its record. */
   readonly writeBuffers?: WriteBuffers
   /** Without it, every value has rows of its own. */
@@ -39,10 +37,10 @@ export interface Rows {
    * Reads a row as of the last committed checkpoint. Only right for rows that are not dirty in memory: the caller keeps
    * dirty rows resident. The bytes are the caller's own. Undefined when there is none.
    * @param mode 'pooled' is cheaper, for a caller that keeps no view of the bytes: one would retain a whole slab;
-   * 'borrowed' bytes may change with the next read
+   * 'borrowed' bytes may change with the next read; a function may be called to verify a borrowed row of Table.Records
    * @throws CorruptionError when its checksum does not hold; PageMiss when `misses` is armed
    */
-  read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed'): Buffer | undefined
+  read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed' | ((row: Buffer) => boolean)): Buffer | undefined
   /** Asked at each read whether the command should come back when the row is in memory. */
   readonly misses: PageMisses
   /** Has rows read into memory off the main thread. Never rejects. */
@@ -71,7 +69,7 @@ export interface RowsView {
   /** As Rows.read(), of rows that were clean when the view was opened. */
   read(table: Table, key: Buffer): Buffer | undefined
   /** Has these rows read off the main thread, so that read() need not wait for the disk. Never rejects for a row. */
-  fetch(table: Table, keys: readonly Buffer[]): Promise<void>
+  fetch(rows: readonly RowRef[]): Promise<void>
   /** True when a row that was clean at that moment is neither changed nor dropped: it may stand for what is stored. */
   isUnchanged(row: Row): boolean
   close(): void

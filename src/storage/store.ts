@@ -116,9 +116,8 @@ export class Store implements Rows {
     this.arena = new PageArena(this.cache)
     this.#views = new ReadViews(environment)
     const { sink, cache, arena, misses } = this
-    const borrowBlock = (key: Buffer, isIntact: ReadMode): Buffer | undefined =>
-      this.#read(Table.Records, key, isIntact)
-    const packed = (this.packed = new PackedStore({ cache, misses, borrowBlock }))
+    const borrowBlock = (key: Buffer, isIntact: ReadMode): Buffer | undefined => this.read(Table.Records, key, isIntact)
+    const packed = (this.packed = new PackedStore({ cache, misses, environment, borrowBlock }))
     const { pageBytes } = environment
     const refreshReaders = (): void => {
       environment.refresh()
@@ -282,21 +281,13 @@ export class Store implements Rows {
     this.#dirty.capture(row)
   }
 
-  deltasGrew(bytes: number): void {
-    this.#dirty.deltaGrowth += bytes
-  }
-
   withdraw(row: Row): boolean {
     // It stands in for touch(): the command is changing something and must not be retried.
     this.misses.disarm()
     return this.#dirty.withdraw(row)
   }
 
-  read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed'): Buffer | undefined {
-    return this.#read(table, key, mode)
-  }
-
-  #read(table: Table, key: Buffer, mode?: ReadMode): Buffer | undefined {
+  read(table: Table, key: Buffer, mode?: ReadMode): Buffer | undefined {
     const { misses } = this
     if (!misses.armed) return this.#environment.read(table, key, mode)
     misses.check(table, key)

@@ -7,6 +7,8 @@ import { PACK_BYTES, readPack } from '../../src/storage/checkpoint/row-pack.js'
 import type { Pack } from '../../src/storage/checkpoint/row-pack.js'
 import { sealValue } from '../../src/storage/lmdb/environment.js'
 import type { Environment } from '../../src/storage/lmdb/environment.js'
+import { RunIndex } from '../../src/storage/deltas/run-index.js'
+import { Table } from '../../src/storage/row.js'
 import { reclaimSome } from '../../src/storage/lmdb/retirement.js'
 import type { Reclaimed } from '../../src/storage/lmdb/retirement.js'
 
@@ -80,13 +82,16 @@ export class SteppedStorage implements CheckpointSink {
   #commit(reclaimRowsMax: number): void {
     const { root, tables } = this.#environment
     root.transactionSync(() => {
+      const runs = new RunIndex(this.#environment)
       for (const pack of this.#packs) {
         readPack(pack, (table, key, value) => {
+          if (table === Table.Deltas) return runs.write(key, value)
           if (value === undefined) return void tables[table].removeSync(key)
           sealValue(value)
           tables[table].putSync(key, value)
         })
       }
+      runs.finish()
       this.#reclaimed = reclaimSome(this.#environment, reclaimRowsMax)
     })
     this.phase = 'committed'

@@ -6,6 +6,10 @@ import { assert } from '../../src/base/assert.js'
 import { PageArena } from '../../src/storage/cache/page-arena.js'
 import { ClockCache } from '../../src/storage/cache/page-cache.js'
 import { PageMisses } from '../../src/storage/cache/page-misses.js'
+import { RUN } from '../../src/storage/deltas/run-list.js'
+import type { RunImage } from '../../src/storage/deltas/run-row.js'
+import { BlockBuilder, ListedKey } from '../../src/storage/packed/block-builder.js'
+import { blockKey } from '../../src/storage/packed/block-format.js'
 import {
   getU48,
   idKey,
@@ -24,6 +28,7 @@ import { rowName } from '../../src/storage/lmdb/table-name.js'
 /** Bytes that belong to no row. */
 const STALE = Buffer.alloc(3, 0xdd)
 const KEY_BYTES_MAX = 511
+const builder = new BlockBuilder(false)
 
 interface Kept {
   /** What a reload gives. */
@@ -39,6 +44,7 @@ export class MemoryRows implements Rows {
   epoch = 1
   takesDeltas = true
   #lastId = 0
+  #lastBlock = 0
   #dirty: Row[] = []
   /** Keys as latin1 text, which sorts as the bytes do. */
   readonly #tables: Map<string, Kept>[] = []
@@ -78,7 +84,8 @@ export class MemoryRows implements Rows {
   read(table: Table, key: Buffer): Buffer | undefined {
     const dirty = this.#dirty.find(row => row.table === table && !isDropped(row) && row.rowKey().equals(key))
     if (this.misses.armed) this.misses.check(table, key)
-    assert(dirty === undefined, `read of ${rowName(table, key)}, which is dirty in memory`)
+    // A delta's stored runs are read while a later one is dirty.
+    assert(dirty === undefined || table === Table.Deltas, `read of ${rowName(table, key)}, which is dirty in memory`)
     const kept = this.#tables[table].get(key.toString('latin1'))
     return kept === undefined ? undefined : Buffer.from(kept.bytes)
   }
@@ -148,6 +155,7 @@ export class MemoryRows implements Rows {
       const key = row.rowKey()
       assert(key.length <= KEY_BYTES_MAX, `key of ${rowName(row.table, key)} has ${key.length} bytes`)
       if (row.removed) this.#tables[row.table].delete(key.toString('latin1'))
+      else if (row.table === Table.Deltas) this.#keepRun(row.imageRow() as RunImage, key)
       else this.#keep(row, key)
     }
     for (const { objectId, treeIds } of this.#droppedIds.splice(0)) this.#deleteRowsOf(objectId, treeIds)
@@ -203,12 +211,30 @@ export class MemoryRows implements Rows {
     this.#tables[row.table].set(name, { given, bytes: Buffer.from(given) })
   }
 
+  /** In a block of its own, which is never reclaimed. */
+  #keepRun(run: RunImage, key: Buffer): void {
+    const block = ++this.#lastBlock
+    const entry = Buffer.alloc(RUN.BYTES)
+    builder.begin(block, block)
+    entry.writeInt32BE(block, RUN.BLOCK)
+    entry.writeInt32BE(block, RUN.SERIAL)
+    entry.writeInt32BE(builder.add(new ListedKey(), run.bytes, run.from, run.length, Infinity), RUN.PLACE)
+    entry.writeUInt16BE(builder.storedBytes, RUN.STORED_BYTES)
+    const bytes = builder.end().records.whole()
+    this.#tables[Table.Records].set(blockKey(block).toString('latin1'), { given: bytes, bytes })
+    const before = this.#tables[Table.Deltas].get(key.toString('latin1'))?.bytes
+    assert((before === undefined) === (run.offset === 0), 'a run follows those of its own delta')
+    const list = Buffer.concat(before === undefined ? [entry] : [before, entry])
+    this.#tables[Table.Deltas].set(key.toString('latin1'), { given: list, bytes: list })
+  }
+
   #deleteRowsOf(objectId: number, treeIds: readonly number[]): void {
     this.#tables[Table.Heads].delete(idKey(objectId).toString('latin1'))
     this.#deletePrefix(Table.Parts, objectId)
     for (const id of treeIds) {
       this.#deletePrefix(Table.Blocks, id)
       this.#deletePrefix(Table.Pages, id)
+      this.#deletePrefix(Table.Deltas, id)
     }
   }
 

@@ -4,12 +4,16 @@ import { CorruptionError, unlessDamaged } from '../../base/errors.js'
 import { quoted } from '../../integrity/finding-text.js'
 import type { Finding } from '../../integrity/key-check.js'
 import { packedValueOf } from '../../keyspace/stored-keys.js'
+import { DeltaBlocks } from '../../storage/deltas/delta-blocks.js'
+import { RunImage } from '../../storage/deltas/run-row.js'
+import { readRun, storedDeltas } from '../../storage/deltas/stored-delta.js'
 import type { Environment } from '../../storage/lmdb/environment.js'
 import { weightOf } from '../../storage/packed/block-format.js'
 import { BlockGroup } from '../../storage/packed/block-group.js'
 import { BlockTable, readGroup } from '../../storage/packed/block-table.js'
+import type { PutRow } from '../../storage/packed/block-table.js'
 import { StoredBlock } from '../../storage/packed/stored-blocks.js'
-import { Table } from '../../storage/row.js'
+import { LentImage, Table } from '../../storage/row.js'
 import type { KeyValue } from '../../types/key-value.js'
 import type { RepairRows } from './repair-rows.js'
 
@@ -36,6 +40,7 @@ export class BlockRepair {
       findings.map(({ directoryKey, key }) => directoryKey && `${directoryKey.readUInt32BE()}:${key}`),
     )
     for (const number of table.blocks()) this.#block(number, damaged, marked)
+    this.#rescueRuns()
     for (const rows of [Table.Records, Table.KeyLists]) {
       for (const key of this.#environment.keys(rows)) {
         if (key.length !== 4 || !table.has(key.readUInt32BE())) this.#rows.put(rows, key, undefined)
@@ -47,6 +52,27 @@ export class BlockRepair {
   /** What the block had of a key in quarantine, with rows of its own. */
   take(slot: number, name: string): KeyValue | undefined {
     return this.#taken.get(`${slot}:${name}`)?.paged!()
+  }
+
+  /** Writes deltas again whose runs are intact, but lie in blocks that have lost their key list or their group. */
+  #rescueRuns(): void {
+    const environment = this.#environment
+    const blocks = new DeltaBlocks(this.#table, environment, { heldBytes: 0 })
+    const put: PutRow = (table, key, value) =>
+      this.#rows.put(table, key, value instanceof LentImage ? value.whole() : value && Buffer.from(value))
+    let count = 0
+    for (const { key, runs, isHeld } of storedDeltas(environment, this.#table)) {
+      if (isHeld) continue
+      const changes = unlessDamaged(
+        () => Buffer.concat(runs.map(run => Buffer.from(readRun(environment, run)))),
+        undefined,
+      )
+      if (changes === undefined) continue
+      blocks.add(key, new RunImage(changes, changes.length, 0), put)
+      count++
+    }
+    Array.from(blocks.finishing(put))
+    if (count > 0) this.#done.push(`the deltas of ${count} pages were moved out of damaged blocks`)
   }
 
   #group(number: number): BlockGroup {
@@ -62,6 +88,7 @@ export class BlockRepair {
     const block = new StoredBlock(this.#environment, number, table.groupOf(number))
     try {
       for (const keys = block.keys(); block.nextLive(keys);) {
+        if (block.hasRuns) continue
         const id = `${keys.slot}:${keys.name}`
         if (damaged.has(`${number}:${keys.index}`)) {
           if (!marked.has(id)) this.#done.push(`key ${quoted(keys.name)}: nothing could be saved`)
@@ -72,7 +99,7 @@ export class BlockRepair {
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
       const count = table.groupOf(number).liveRecordsOf(number)
-      this.#done.push(`block ${number}: its ${count} keys are lost, and their names unknown`)
+      if (!block.hasRuns) this.#done.push(`block ${number}: its ${count} keys are lost, and their names unknown`)
       table.remove(number)
     }
   }

@@ -8,6 +8,7 @@ import { sealValue, VALUE_CRC_BYTES } from '../../storage/lmdb/environment.js'
 import type { Environment } from '../../storage/lmdb/environment.js'
 import { PageArena } from '../../storage/cache/page-arena.js'
 import { ClockCache } from '../../storage/cache/page-cache.js'
+import { RunIndex } from '../../storage/deltas/run-index.js'
 import { RetiredKind } from '../../storage/lmdb/retirement.js'
 import { idKey, isDropped, Table } from '../../storage/row.js'
 import type { Row, StoreObject } from '../../storage/row.js'
@@ -112,8 +113,10 @@ export class RepairRows implements Rows {
     this.#dirtyBytes = 0
     this.#epoch++
     const tables = this.#environment.tables
+    const runs = new RunIndex(this.#environment)
     const put = (table: Table, key: Buffer, value: Buffer | undefined): void => {
-      if (value === undefined) tables[table].removeSync(key)
+      if (table === Table.Deltas) runs.write(key, value)
+      else if (value === undefined) tables[table].removeSync(key)
       else tables[table].putSync(key, sealed(value))
     }
     this.#environment.root.transactionSync(() => {
@@ -121,6 +124,7 @@ export class RepairRows implements Rows {
         if (!isDropped(row)) put(row.table, row.rowKey(), row.removed ? undefined : row.encodeRow())
       }
       for (const { table, key, value } of raw) put(table, key, value)
+      runs.finish()
       // A repaired directory starts a new history.
       const { sequence, checkpoints } = this.#position
       put(Table.Meta, POSITION_KEY, encodePosition({ sequence, checkpoints, nextId: this.#nextId }))

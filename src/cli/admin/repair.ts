@@ -19,6 +19,7 @@ import { Environment } from '../../storage/lmdb/environment.js'
 import { RecordBuffer } from '../../storage/wal/journal-record.js'
 import { encodeSegmentHeader, SEGMENT, segmentName, systemFiles } from '../../storage/wal/journal-segment.js'
 import { recoverJournal } from '../../storage/wal/recovery.js'
+import { DEAD_RUNS_ID } from '../../storage/deltas/run-list.js'
 import { RetiredKind } from '../../storage/lmdb/retirement.js'
 import { getU48, Table } from '../../storage/row.js'
 import { decodeDirectoryRow, encodeDirectoryKey, encodeDirectoryValue } from '../../keyspace/directory-row.js'
@@ -157,6 +158,7 @@ class Repair {
     }
     for (const table of [Table.Heads, Table.Parts]) retire(table, RetiredKind.Object, id => owned.has(id))
     for (const table of [Table.Pages, Table.Blocks]) retire(table, RetiredKind.Tree, id => trees.has(id))
+    retire(Table.Deltas, RetiredKind.Tree, id => id === DEAD_RUNS_ID || trees.has(id))
     if (ids > 0) this.#done.push(`the rows of ${ids} objects and trees that nothing refers to are given up`)
   }
 }

@@ -106,9 +106,10 @@ export class BlockBody<K, P extends Page<K>> {
     if (!this.#isFew) this.#counts[at] = count
   }
 
-  setDeltaBytes(at: number, bytes: number): void {
+  setDelta(at: number, bytes: number, runs: number): void {
     this.#changedAt(at)
     this.nodes[at].deltaBytes = bytes
+    this.nodes[at].deltaRuns = runs
   }
 
   /** The node at `at` has another summary. */
@@ -357,7 +358,7 @@ export class DescriptorBlock<K, P extends Page<K>> extends Row implements Evicta
   evict(): boolean {
     const body = this.body
     if (this.dirtyEpoch !== 0 || body === undefined) return false
-    for (const node of body.nodes) if (node.resident !== undefined || node.delta !== undefined) return false
+    for (const node of body.nodes) if (node.resident !== undefined || node.run !== undefined) return false
     this.#evicted = new WeakRef(body)
     this.body = undefined
     return true

@@ -5,8 +5,10 @@ import { CorruptionError } from '../../base/errors.js'
 import { LargeMap } from '../../base/large-map.js'
 
 export interface TreeSize {
-  /** Rows of Pages; a check adds the deltas as it meets them. */
+  /** Rows of Pages; a check adds the leaf deltas as it meets them. */
   pages: number
+  /** Rows of Deltas, as far as a check has met them. */
+  deltas?: number
   /** Rows of Blocks; 0 while the descriptors stand in the root. */
   readonly blocks: number
 }

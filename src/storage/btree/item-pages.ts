@@ -9,7 +9,7 @@ import type { ItemPage } from '../pages/item-page.js'
 import { addPrefix, mayHavePrefix, skipOf } from '../pages/key-filter.js'
 import type { KeyFilter } from '../pages/key-filter.js'
 import { OrderedPages } from './ordered-pages.js'
-import type { PageDelta } from './page-delta.js'
+import type { DeltaRun } from './page-delta.js'
 import type { PageNode } from './page-node.js'
 
 type Node = PageNode<Buffer, ItemPage>
@@ -18,17 +18,12 @@ type Node = PageNode<Buffer, ItemPage>
 const USUAL_VALUE_BYTES = 128
 
 export class ItemPages extends OrderedPages<Buffer, ItemPage> {
-  /**
-   * True when the node's page is not in memory, is known not to have `key`, and need not be read to insert it.
-   * @throws PageMiss, CorruptionError
-   */
+  /** True when the node's page is not in memory, is known not to have `key`, and need not be read to insert it. */
   lacks(node: Node, key: Buffer): boolean {
     const { filter } = node
     if (filter === undefined || mayHavePrefix(filter, prefixFor(filter, key))) return false
     const bytes = key.length + USUAL_VALUE_BYTES
-    if (!this.canAmend(node, bytes, bytes)) return false
-    this.loadDelta(node)
-    return true
+    return this.canAmend(node, bytes, bytes)
   }
 
   /** Adds an item whose key is new, and returns the node that took it. That page is read only to be rewritten. */
@@ -110,7 +105,7 @@ function prefixFor(filter: KeyFilter, key: Buffer): number {
 }
 
 /** Returns the bytes of the item. */
-function record(delta: PageDelta, change: number, key: Buffer, value: Content): number {
+function record(delta: DeltaRun, change: number, key: Buffer, value: Content): number {
   const from = delta.length
   delta.length = putChange(delta.bytes, from, change, key, value)
   assert(delta.length <= delta.bytes.length, 'a change has its room')

@@ -23,8 +23,9 @@ import {
   nodesOfLastBlock,
 } from './descriptor-block.js'
 import { ascends, type Page, type PageCodec } from '../pages/page.js'
-import { DELTA_BYTES_MAX, PageDelta } from './page-delta.js'
-import { readDelta } from './page-read.js'
+import { readDelta } from './delta-read.js'
+import { hasLeafDelta, RemovedLeafDelta } from './leaf-delta.js'
+import { DELTA_BYTES_MAX, DELTA_RUNS_MAX, DeltaRun } from './page-delta.js'
 import { PAGE_NO_MAX, PageNode } from './page-node.js'
 import { PageTree } from './page-tree.js'
 import { FIRST_NO } from './tree-root.js'
@@ -112,40 +113,42 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
     if (node.dirtyEpoch === this.rows.epoch || this.rows.takesDeltas !== true) return false
     const max = this.codec.bodyBytesMax
     const isInBounds = node.bodyBytes + growth <= max && node.bodyBytes + Math.min(growth, 0) >= max * MERGE_BELOW
-    return isInBounds && node.deltaBytes + bytes <= DELTA_BYTES_MAX && this.codec.applyChanges !== undefined
-  }
-
-  /** Reads the node's delta, if it has one. @throws PageMiss, CorruptionError */
-  loadDelta(node: PageNode<K, P>): void {
-    const { cache } = this.rows
-    if (node.delta !== undefined) node.delta.usedTick = cache.tick
-    else if (node.deltaBytes > 0) {
-      this.bodyOf(this.homeOf(node).block)
-      cache.admit((node.delta = readDelta(node, this.rows)))
-    }
+    const takesRun =
+      node.run?.dirtyEpoch === this.rows.epoch || (node.deltaRuns < DELTA_RUNS_MAX && !hasLeafDelta(node))
+    const hasRoom = takesRun && node.deltaBytes + bytes <= DELTA_BYTES_MAX
+    return isInBounds && hasRoom && this.codec.applyChanges !== undefined
   }
 
   /**
-   * Returns the node's delta, dirty and with room for `bytes`. The caller appends the change to it, makes it in the
+   * Returns the run of this epoch, dirty and with room for `bytes`. The caller appends the change to it, makes it in the
    * page too if that is resident now, and calls amended().
    */
-  willAmend(node: PageNode<K, P>, bytes: number): PageDelta {
+  willAmend(node: PageNode<K, P>, bytes: number): DeltaRun {
     const { rows } = this
-    const delta = node.delta ?? (node.deltaBytes === 0 ? new PageDelta(node) : readDelta(node, rows))
-    rows.touch((node.delta = delta))
-    this.#touch(this.homeOf(node))
+    const body = this.homeOf(node)
+    // Only where the page is unreadable, and so cannot be rewritten.
+    const leafDelta = hasLeafDelta(node) ? readDelta(node, node, rows) : undefined
+    this.#touch(body)
     // A running checkpoint may still have to write the page as it is.
     if (node.dirtyEpoch !== 0) rows.capture?.(node)
     if (node.pin !== undefined) this.#unpin(node)
-    rows.cache.admit(delta)
-    delta.reserve(bytes, rows.cache)
-    return delta
+    if (leafDelta !== undefined) this.#endDelta(node)
+    let { run } = node
+    if (run === undefined || run.dirtyEpoch !== rows.epoch) {
+      run = node.run = new DeltaRun(node, node.deltaBytes)
+      body.setDelta(node.index, node.deltaBytes, node.deltaRuns + 1)
+    }
+    const heldBytes = run.reserve(bytes + (leafDelta?.length ?? 0))
+    rows.packed?.deltas.hold(heldBytes)
+    rows.touch(run)
+    if (leafDelta !== undefined) run.length = leafDelta.copy(run.bytes)
+    return run
   }
 
   /** @param items, bytes what the page has gained */
   amended(node: PageNode<K, P>, items: number, bytes: number): void {
     const body = this.homeOf(node)
-    this.#setDeltaBytes(node, node.delta!.length)
+    body.setDelta(node.index, node.run!.offset + node.run!.length, node.deltaRuns)
     this.#setSizes(body, node, node.count + items, node.bodyBytes + bytes)
     if (node.resident === undefined) return
     assert(node.resident.bodyBytes === node.bodyBytes, 'a page and its delta change alike')
@@ -238,7 +241,6 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
         cache.forget(node)
         // A running checkpoint may still have to write a dirty one.
         if (!node.unload()) node.releasePage()
-        if (node.delta !== undefined) cache.forget(node.delta)
       }
       if (!block.inline) cache.forget(block)
     }
@@ -255,19 +257,20 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
 
   /** The page will be written whole, or deleted, so its delta goes. Its block is touched. */
   #touchPage(node: PageNode<K, P>): void {
-    const { rows } = this
-    rows.touch(node)
-    if (node.deltaBytes === 0) return
-    const delta = node.delta ?? new PageDelta(node)
-    rows.touch(delta)
-    delta.remove(rows.cache)
-    node.delta = undefined
-    this.#setDeltaBytes(node, 0)
+    this.rows.touch(node)
+    if (node.deltaBytes > 0) this.#endDelta(node)
   }
 
-  #setDeltaBytes(node: PageNode<K, P>, bytes: number): void {
-    this.rows.deltasGrew?.(bytes - node.deltaBytes)
-    this.homeOf(node).setDeltaBytes(node.index, bytes)
+  #endDelta(node: PageNode<K, P>): void {
+    const { rows } = this
+    if (hasLeafDelta(node)) rows.touch(new RemovedLeafDelta(node))
+    else {
+      const run = node.run !== undefined && node.run.dirtyEpoch === rows.epoch ? node.run : new DeltaRun(node, 0)
+      rows.touch(run)
+      run.remove()
+      node.run = undefined
+    }
+    this.homeOf(node).setDelta(node.index, 0, 0)
   }
 
   /** Leaves the page as it is to the replies that hold it, before it changes. */

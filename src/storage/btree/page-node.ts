@@ -12,7 +12,7 @@ import type { ByteWriter } from '../pages/byte-writer.js'
 import type { BlockBody } from './descriptor-block.js'
 import type { Page, PageCodec } from '../pages/page.js'
 import type { KeyFilter } from '../pages/key-filter.js'
-import type { PageDelta } from './page-delta.js'
+import type { DeltaRun } from './page-delta.js'
 import type { PagePin } from './page-pin.js'
 import { newPageRow, PAGE_HEADER, PageImage } from '../pages/page-row.js'
 
@@ -43,9 +43,11 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   /** The page's visibleSummary, in memory only: what is stored is `summary`, a looser bound. */
   visibleSummary = 0
   cacheSlot = -1
-  /** The length of its delta, which is in memory as `delta` or else in the store. */
+  /** The length of its delta, and in how many epochs that has grown. */
   deltaBytes = 0
-  delta: PageDelta | undefined = undefined
+  deltaRuns = 0
+  /** The last run of its delta, until that is stored. */
+  run: DeltaRun | undefined = undefined
   /** Only while the page is not resident, and not always then. */
   filter: KeyFilter | undefined = undefined
 
@@ -64,6 +66,11 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
 
   get owner(): StoreObject {
     return this.tree.owner
+  }
+
+  /** As DeltaRun.unstored. */
+  get unstored(): Buffer | undefined {
+    return this.run?.unstored
   }
 
   /** Makes a removed node, or a new one, that of a page to come. It has been touched. */
@@ -147,9 +154,11 @@ export class PageNode<K, P extends Page<K>> extends Row implements Evictable {
   }
 }
 
-// Descriptor: varints page number, items, body bytes, summary or delta bytes; then the separator with its length.
+// Descriptor: varints page number, items, body bytes, summary or size of the delta; then the separator with its length.
 
 export const DESCRIPTOR_BYTES_EXPECTED = 40
+/** The size of a delta is its bytes, plus this for each run. */
+const RUN_UNIT = 2 ** 31
 
 export function writeDescriptor<K, P extends Page<K>>(writer: ByteWriter, node: PageNode<K, P>): void {
   // The last page of a stream may be ahead of its node, and after a failed checkpoint its block comes before the root.
@@ -157,7 +166,7 @@ export function writeDescriptor<K, P extends Page<K>>(writer: ByteWriter, node: 
   writer.varint(node.pageNo)
   writer.varint(count)
   writer.varint(bodyBytes)
-  writer.varint(node.tree.codec.applyChanges === undefined ? node.summary : node.deltaBytes)
+  writer.varint(node.tree.codec.applyChanges === undefined ? node.summary : node.deltaBytes + node.deltaRuns * RUN_UNIT)
   writer.sized(node.tree.codec.encodeKey(node.firstKey))
 }
 
@@ -173,6 +182,9 @@ export function readDescriptor<K, P extends Page<K>>(reader: ByteReader, tree: T
   node.count = count
   node.bodyBytes = bodyBytes
   if (tree.codec.applyChanges === undefined) node.summary = node.visibleSummary = summary
-  else node.deltaBytes = summary
+  else {
+    node.deltaBytes = (summary % RUN_UNIT) | 0
+    node.deltaRuns = (summary / RUN_UNIT) | 0
+  }
   return node
 }

@@ -5,7 +5,7 @@ import { Table } from '../row.js'
 import type { PageArena } from '../cache/page-arena.js'
 import type { Rows } from '../rows.js'
 import type { Page } from '../pages/page.js'
-import { decodeDelta, deltaKey, PageDelta } from './page-delta.js'
+import { readDelta } from './delta-read.js'
 import type { PageNode } from './page-node.js'
 import { countIn, decodePageRow } from '../pages/page-row.js'
 
@@ -20,20 +20,14 @@ export function loadPage<K, P extends Page<K>>(
   treeBytes?: number,
   arena?: PageArena,
 ): P {
-  const delta = node.deltaBytes === 0 ? undefined : (node.delta ?? readDelta(node, rows))
+  const changes = readDelta(node, node, rows)
   const value = rows.read(Table.Pages, node.rowKey(), arena && 'borrowed')
-  const page = decodePageOf(node, value, node.count, node.bodyBytes, delta?.changes, arena)
+  const page = decodePageOf(node, value, node.count, node.bodyBytes, changes, arena)
   node.resident = page
   node.filter = undefined
   node.cachedBytes = page.memoryBytes
-  if (delta !== undefined) rows.cache.admit((node.delta = delta))
   rows.cache.admitRead(node, treeBytes)
   return page
-}
-
-/** The node has one. The caller gives it to the node and to the cache. @throws what Rows.read() does */
-export function readDelta<K, P extends Page<K>>(node: PageNode<K, P>, rows: Rows): PageDelta {
-  return new PageDelta(node, decodeDelta(node, rows.read(Table.Pages, deltaKey(node)), node.deltaBytes))
 }
 
 /**

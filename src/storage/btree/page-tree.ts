@@ -10,7 +10,7 @@ import { BlockList } from './block-list.js'
 import type { BlockBody, DescriptorBlock } from './descriptor-block.js'
 import type { Page, PageCodec } from '../pages/page.js'
 import type { PageNode, TreeIdentity } from './page-node.js'
-import { deltaKey } from './page-delta.js'
+import { deltaRow } from './delta-read.js'
 import { loadPage } from './page-read.js'
 import { decodeRoot, encodeRoot, FIRST_NO } from './tree-root.js'
 import { TreeSnapshot } from './tree-snapshot.js'
@@ -328,7 +328,8 @@ export abstract class PageTree<K, P extends Page<K>> {
       bytesLeft -= beside.bodyBytes
       if (bytesLeft < 0 || rows.length >= AHEAD_PAGES_MAX) break
       rows.push({ table: Table.Pages, key: beside.rowKey(), load: () => this.#loadAhead(beside) })
-      if (needsDelta(beside)) rows.push({ table: Table.Pages, key: deltaKey(beside) })
+      const delta = deltaRow(beside, beside)
+      if (delta !== undefined) rows.push(delta)
     }
     return rows
   }
@@ -345,10 +346,11 @@ export abstract class PageTree<K, P extends Page<K>> {
     // A resident page keeps its block resident: without this a later look-up would make a second node for the page.
     this.bodyOf(block)
     const { misses } = this.rows
-    if (misses.armed && (Math.abs(items) > node.count || needsDelta(node))) {
+    const needsDelta = misses.armed && deltaRow(node, node) !== undefined
+    if (needsDelta || (misses.armed && Math.abs(items) > node.count)) {
       const ahead = this.#pagesBeside(node, items)
       // Its delta is read first.
-      if (needsDelta(node)) ahead.unshift({ table: Table.Pages, key: node.rowKey() })
+      if (needsDelta) ahead.unshift({ table: Table.Pages, key: node.rowKey() })
       misses.expect(ahead, () => this.#loadAhead(node))
     }
     return loadPage(node, this.rows, this.bodyBytes, arena)
@@ -368,10 +370,6 @@ export abstract class PageTree<K, P extends Page<K>> {
 const AHEAD_PAGES_MAX = 64
 const AHEAD_BYTES_MAX = 1 << 20
 const AHEAD_OF_CACHE_MAX = 1 / 4
-
-function needsDelta({ deltaBytes, delta }: { deltaBytes: number; delta: unknown }): boolean {
-  return deltaBytes > 0 && delta === undefined
-}
 
 function lowest<N>(nodes: readonly N[], bound: (node: N) => number): number {
   let low: number = Number.MAX_SAFE_INTEGER

@@ -33,6 +33,7 @@ class TreeWalk<K, P extends Page<K>> {
   readonly #check: TreeCheck<K, P>
   #whole = true
   #deltas = 0
+  #leafDeltas = 0
   /** The last key met, and whether one was. */
   #last: K | undefined
 
@@ -45,14 +46,15 @@ class TreeWalk<K, P extends Page<K>> {
   run(): boolean {
     const { blocks } = this.#tree
     const stored = blocks.filter(block => !block.inline).length
-    const size = { pages: this.#tree.pageCount, blocks: stored }
+    const size = { pages: this.#tree.pageCount, blocks: stored, deltas: 0 }
     this.#inspection.ownsTree(this.#tree.treeId, size)
     const selected = this.#inspection.portion?.select(this.#tree.treeId, blocks)
     for (let i = 0; i < blocks.length; i++) {
       if (selected?.has(blocks[i].number) === false) this.#whole = false
       else this.#block(blocks[i], blocks[i + 1])
     }
-    size.pages += this.#deltas
+    size.pages += this.#leafDeltas
+    size.deltas = this.#deltas
     return this.#whole
   }
 
@@ -70,7 +72,8 @@ class TreeWalk<K, P extends Page<K>> {
     const consequence = this.#lost(node.count, node.firstKey, limit)
     const read = this.#inspection.attempt(() => this.#whatIsIn(node, this.#tree.page(node), limit), consequence)
     this.#inspection.pageRead()
-    if (node.deltaBytes > 0) this.#deltas++
+    if (node.deltaRuns > 0) this.#deltas++
+    else if (node.deltaBytes > 0) this.#leafDeltas++
     if (!read) this.#whole = false
   }
 

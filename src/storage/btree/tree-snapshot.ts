@@ -8,11 +8,13 @@
 // row only while the view says that it has not changed; (3) after close() nothing is read.
 
 import { assert } from '../../base/assert.js'
+import type { RowRef } from '../cache/page-misses.js'
 import { Table } from '../row.js'
 import type { RowsView } from '../rows.js'
 import { DescriptorBlock } from './descriptor-block.js'
 import type { Page } from '../pages/page.js'
-import { decodeDelta, deltaKey } from './page-delta.js'
+import { deltaRow, readDelta } from './delta-read.js'
+import type { DeltaState } from './delta-read.js'
 import type { PageNode } from './page-node.js'
 import { PagePin } from './page-pin.js'
 import { decodePageOf } from './page-read.js'
@@ -29,14 +31,11 @@ export interface PageSpan<P> {
 }
 
 /** A page as its descriptor said at that moment. */
-interface PageRef<K, P extends Page<K>> {
+interface PageRef<K, P extends Page<K>> extends DeltaState {
   /** Of the tree, or one that was read again for this snapshot alone. */
   readonly node: PageNode<K, P>
   readonly count: number
   readonly bodyBytes: number
-  readonly deltaBytes: number
-  /** Those of its delta, if that was in memory. */
-  readonly changes: Buffer | undefined
   readonly pin: PagePin<P> | undefined
 }
 
@@ -190,17 +189,16 @@ export class TreeSnapshot<K, P extends Page<K>> {
     return this.#view.isUnchanged(node) && node.deltaBytes === deltaBytes ? node.resident : undefined
   }
 
-  #readPage({ node, count, bodyBytes, deltaBytes, changes }: PageRef<K, P>): P {
-    const view = this.#view
-    const isStored = deltaBytes > 0 && changes === undefined
-    const all = isStored ? decodeDelta(node, view.read(Table.Pages, deltaKey(node)), deltaBytes) : changes
-    return decodePageOf(node, view.read(Table.Pages, node.rowKey()), count, bodyBytes, all)
+  #readPage(ref: PageRef<K, P>): P {
+    const { node, count, bodyBytes } = ref
+    const changes = readDelta(node, ref, this.#view)
+    return decodePageOf(node, this.#view.read(Table.Pages, node.rowKey()), count, bodyBytes, changes)
   }
 
   /** Takes the next spans, as many as are fetched at a time, and has those fetched that are not in memory. */
   #plan(): Window<K, P> {
     const spans: SpanRef<K, P>[] = []
-    const keys: Buffer[] = []
+    const rows: RowRef[] = []
     let bytes = 0
     while (this.#rest > 0 && spans.length < WINDOW_PAGES && bytes < WINDOW_BYTES) {
       const ref = this.#nextRef()
@@ -213,10 +211,11 @@ export class TreeSnapshot<K, P extends Page<K>> {
       spans.push(span)
       bytes += ref.bodyBytes
       if (this.#inMemory(ref) !== undefined) continue
-      keys.push(ref.node.rowKey())
-      if (ref.deltaBytes > 0 && ref.changes === undefined) keys.push(deltaKey(ref.node))
+      rows.push({ table: Table.Pages, key: ref.node.rowKey() })
+      const delta = deltaRow(ref.node, ref)
+      if (delta !== undefined) rows.push(delta)
     }
-    return { spans, ready: keys.length === 0 ? undefined : this.#view.fetch(Table.Pages, keys) }
+    return { spans, ready: rows.length === 0 ? undefined : this.#view.fetch(rows) }
   }
 
   /** The items of a page that are in the range and wanted. */
@@ -276,6 +275,6 @@ export class TreeSnapshot<K, P extends Page<K>> {
 }
 
 function refOf<K, P extends Page<K>>(node: PageNode<K, P>, pin?: PagePin<P>): PageRef<K, P> {
-  const { count, bodyBytes, deltaBytes, delta } = node
-  return { node, count, bodyBytes, deltaBytes, changes: delta?.changes, pin }
+  const { count, bodyBytes, deltaBytes, deltaRuns, unstored } = node
+  return { node, count, bodyBytes, deltaBytes, deltaRuns, unstored, pin }
 }

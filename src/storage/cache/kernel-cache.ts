@@ -21,7 +21,8 @@ export class KernelCache {
   #diskReads = 0
 
   probablyHolds(table: Table): boolean {
-    return this.#streak >= (table === Table.Pages || table === Table.Records ? PAGE_STREAK : METADATA_STREAK)
+    const isData = table === Table.Pages || table === Table.Records || table === Table.Deltas
+    return this.#streak >= (isData ? PAGE_STREAK : METADATA_STREAK)
   }
 
   /** A prefetch has completed. */

@@ -9,6 +9,7 @@ import type { MessagePort } from 'node:worker_threads'
 import { makeThreadMortal, readFaults, restorePages } from '../../native/bus-error.js'
 import { trimHeapSome } from '../../runtime/heap-trim.js'
 import { lowerThisThread } from '../../runtime/thread-priority.js'
+import { RunIndex } from '../deltas/run-index.js'
 import { volumeOf } from '../disk/volume.js'
 import { lmdb } from '../lmdb/binding.js'
 import { Environment, sealValue } from '../lmdb/environment.js'
@@ -147,11 +148,14 @@ class Writer {
 
   /** Writes packs until one says that it is the last. */
   #drain(run: number): PackMessage {
+    const runs = new RunIndex(this.#environment)
     for (;;) {
       const message = this.#next()
       if (message.run !== run) continue
-      if (message.pack !== undefined) this.#write(message.pack)
-      if (message.next !== 'more') return message
+      if (message.pack !== undefined) this.#write(message.pack, runs)
+      if (message.next === 'more') continue
+      runs.finish()
+      return message
     }
   }
 
@@ -171,11 +175,12 @@ class Writer {
     while (bytes > 0 && trimHeapSome(bytes, SLICE_US));
   }
 
-  #write(pack: Pack): void {
+  #write(pack: Pack, runs: RunIndex): void {
     this.#bytesWritten += pack.used
     if (this.#bytesWritten > this.#bytesMax) throw new Error(MAP_FULL)
     const { tables } = this.#environment
     readPack(unshared(pack, this.#own), (table, key, value) => {
+      if (table === Table.Deltas) return runs.write(key, value)
       if (value === undefined) {
         tables[table].removeSync(key)
         return

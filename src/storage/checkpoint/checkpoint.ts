@@ -12,6 +12,8 @@ import type { CheckpointThread } from './checkpoint-thread.js'
 import type { WriterReply } from './checkpoint-writer.js'
 import type { Cut, DirtyRows } from './dirty-rows.js'
 import type { Reclaimed } from '../lmdb/retirement.js'
+import { RunImage } from '../deltas/run-row.js'
+import type { PutRow } from '../packed/block-table.js'
 import type { PackedStore } from '../packed/packed-store.js'
 import { PackBuilder } from './row-pack.js'
 import { LMDB_PAGE_BYTES, Table } from '../row.js'
@@ -204,7 +206,7 @@ export class Checkpoints {
     this.#joinable = true
     this.#startedUs = this.#clock.monotonicUs()
     this.#cut = this.#dirty.cut()
-    this.#packedSteps = this.#host.packed?.cut().encoding((table, key, value) => this.#put(table, key, value))
+    this.#packedSteps = this.#host.packed?.cut().encoding(this.#putShared)
     this.#sentBytes = this.#sharedBytes = 0
     void this.#thread.begin().then(reply => this.#over(reply))
     this.#extras = [...this.#host.onCut()]
@@ -247,7 +249,8 @@ export class Checkpoints {
     let bytesLeft = slices * SLICE_BYTES
     const put = (row: Row, value: RowImage | undefined): void => {
       bytesLeft -= value?.length ?? 0
-      this.#put(row.table, row.rowKey(), value)
+      if (value instanceof RunImage) this.#host.packed!.deltas.add(row.rowKey(), value, this.#putShared)
+      else this.#put(row.table, row.rowKey(), value)
     }
     for (let rows = 1; bytesLeft > 0; rows++) {
       const extra = this.#extras.pop()
@@ -263,8 +266,12 @@ export class Checkpoints {
   #encodePacked(steps: Iterator<void>): number {
     const before = this.#sentBytes
     if (steps.next().done === true) this.#packedSteps = undefined
-    this.#sharedBytes += this.#sentBytes - before
     return this.#sentBytes - before
+  }
+
+  readonly #putShared: PutRow = (table, key, value) => {
+    this.#sharedBytes += key.length + (value?.length ?? 0)
+    this.#put(table, key, value)
   }
 
   #put(table: Table, key: Buffer, value: RowImage | undefined): void {

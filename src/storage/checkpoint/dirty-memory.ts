@@ -36,10 +36,8 @@ export class DirtyMemory {
   #classified = 0
   /** Counted as dirty, but freed already and not written. */
   #deletedPageBytes = 0
-  /** Values that take whole pages, which LMDB does not keep for reuse. */
+  /** Values that take or share whole pages, which LMDB does not keep for reuse. */
   readonly #large = { count: 0, bytes: 0 }
-  /** They lie inside the pages that are copied. */
-  readonly #deltas = { count: 0, bytes: 0 }
   #snapshotPinnedBytes = 0
   #pinnedBytes = 0
 
@@ -55,7 +53,7 @@ export class DirtyMemory {
   reset(): void {
     this.#scattered.fill(0)
     this.#classified = this.#deletedPageBytes = 0
-    this.#large.count = this.#large.bytes = this.#deltas.count = this.#deltas.bytes = 0
+    this.#large.count = this.#large.bytes = 0
     this.#snapshotPinnedBytes = this.#pinnedBytes
   }
 
@@ -76,11 +74,11 @@ export class DirtyMemory {
    * @param loadedBytes all data in memory, of which the changes are a part
    */
   transactionRatio(journaledBytes: number, treeBytes: readonly number[], loadedBytes = Infinity): number {
-    const records = Math.max(Math.min(this.#recordBytes(journaledBytes), loadedBytes) - this.#deltas.bytes, 0)
-    let copied = Math.max(this.#dirty.deltaGrowth, 0) * (1 + PAGE_SLACK)
+    const records = Math.min(this.#recordBytes(journaledBytes), loadedBytes)
+    let copied = 0
     for (let i = 0; i < TABLE_COUNT; i++) copied += Math.min(this.#scattered[i] * this.#pageBytes, treeBytes[i])
     const slack = Math.min(journaledBytes, records) * PAGE_SLACK
-    const smallCount = this.#dirty.count - this.#large.count - this.#deltas.count
+    const smallCount = this.#dirty.count - this.#large.count
     const small = Math.min(Math.max(records - this.#large.bytes, 0) + slack, smallCount * this.#pageBytes)
     const { transactionBytes, retainedBytes = Infinity } = this.limits
     const all = copied + Math.max(records, small) + this.#packed.dirtyStoredBytes
@@ -97,7 +95,7 @@ export class DirtyMemory {
     for (let i = this.#classified; i < count; i++) {
       const row = this.#dirty.at(i)!
       const { owner, table } = row
-      if (table === Table.Pages) this.#classifyPage(row)
+      if (table === Table.Pages || table === Table.Deltas) this.#classifyPage(row)
       // Keys begin with the id, so the records of new objects are appended to their tables.
       if (owner === undefined || !this.#ids.isNew(owner.id)) this.#scattered[table]++
     }
@@ -106,10 +104,9 @@ export class DirtyMemory {
 
   #classifyPage(row: Row): void {
     const bytes = row.rowBytes()
-    const kind = row.isDelta ? this.#deltas : bytes >= this.#pageBytes ? this.#large : undefined
     if (row.removed) this.#deletedPageBytes += bytes
-    if (kind === undefined) return
-    kind.count++
-    if (!row.removed) kind.bytes += bytes
+    if (row.table === Table.Pages && bytes < this.#pageBytes) return
+    this.#large.count++
+    if (!row.removed) this.#large.bytes += bytes
   }
 }

@@ -28,8 +28,6 @@ export class DirtyRows {
   epoch = 1
   /** Bytes of the rows touched in this epoch, roughly. */
   bytes = 0
-  /** What the deltas of pages have gained in this epoch. */
-  deltaGrowth = 0
   readonly writeBuffers = new WriteBuffers()
   #list = new LongList<Row>()
   /** The cut whose rows are not all encoded yet. */
@@ -88,7 +86,7 @@ export class DirtyRows {
     const cut = new Cut(this.epoch, this.#list, this.bytes)
     this.epoch++
     this.#list = new LongList()
-    this.bytes = this.deltaGrowth = 0
+    this.bytes = 0
     this.#encoding = cut
     return cut
   }

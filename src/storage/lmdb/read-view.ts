@@ -6,9 +6,11 @@
 
 import { assert } from '../../base/assert.js'
 import type { Environment, ReadTransaction } from './environment.js'
-import { isDropped } from '../row.js'
+import { runsOf } from '../deltas/run-list.js'
+import { blockKey } from '../packed/block-format.js'
+import { isDropped, Table } from '../row.js'
 import type { RowRef } from '../cache/page-misses.js'
-import type { Row, Table } from '../row.js'
+import type { Row } from '../row.js'
 import type { RowsView } from '../rows.js'
 
 /** Prefetches at a time: they run on Node's thread pool, where syncs and file reads want their turn too. */
@@ -20,6 +22,7 @@ export class ReadViews {
   readonly #open = new Set<View>()
   #shared: SharedTransaction | undefined
   #fetching = 0
+  #closed = false
   readonly #wanted: Wish[] = []
 
   constructor(environment: Environment) {
@@ -50,6 +53,7 @@ export class ReadViews {
 
   /** Ends all views: the store is being closed. */
   close(): void {
+    this.#closed = true
     for (const view of Array.from(this.#open)) view.close()
     this.refresh()
   }
@@ -81,12 +85,21 @@ export class ReadViews {
         else keys.push(key)
       }
     }
-    const fetches = Array.from(byTable, ([table, keys]) => this.#environment.prefetch(table, keys))
+    const fetches = Array.from(byTable, ([table, keys]) => this.#prefetch(table, keys))
     void Promise.allSettled(fetches).then(() => {
       this.#fetching--
       for (const { resolve } of wishes) resolve()
       this.#fetchSome()
     })
+  }
+
+  async #prefetch(table: Table, keys: readonly Buffer[]): Promise<void> {
+    const environment = this.#environment
+    await environment.prefetch(table, keys)
+    if (table !== Table.Deltas || this.#closed) return
+    const lists = keys.map(key => environment.read(table, key, 'pooled'))
+    const blocks = new Set(lists.flatMap(list => (list === undefined ? [] : runsOf(list).map(run => run.block))))
+    if (blocks.size > 0) await environment.prefetch(Table.Records, Array.from(blocks, blockKey))
   }
 }
 
@@ -133,8 +146,8 @@ class View implements RowsView {
     }
   }
 
-  fetch(table: Table, keys: readonly Buffer[]): Promise<void> {
-    return this.views.fetch(keys.map(key => ({ table, key })))
+  fetch(rows: readonly RowRef[]): Promise<void> {
+    return this.views.fetch(rows)
   }
 
   isUnchanged(row: Row): boolean {

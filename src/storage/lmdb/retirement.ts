@@ -2,6 +2,7 @@
 // deleted, a bounded number at a time, and then the Retired row itself, so the work survives a restart. Used by:
 // store.ts (writes the rows), checkpoint-writer.ts (deletes, inside its transaction).
 
+import { RunIndex } from '../deltas/run-index.js'
 import { firstAfter } from './environment.js'
 import type { Environment } from './environment.js'
 import { Table } from '../row.js'
@@ -10,7 +11,7 @@ import { Table } from '../row.js'
 export const enum RetiredKind {
   /** Rows in Heads and Parts. */
   Object = 1,
-  /** Rows in Blocks and Pages. */
+  /** Rows in Blocks, Pages and Deltas. */
   Tree = 2,
 }
 
@@ -26,21 +27,26 @@ export function reclaimSome(environment: Environment, rowsMax: number): Reclaime
   const retired = environment.tables[Table.Retired]
   let rowsLeft = rowsMax
   let ids = 0
+  const runs = new RunIndex(environment)
   // An id without rows costs one step as well, so that a slice stays bounded.
   for (const key of Array.from(retired.getKeys({ limit: rowsMax }))) {
     const kind = retired.getBinary(key)?.[0]
-    const tables = kind === RetiredKind.Object ? [Table.Parts, Table.Heads] : [Table.Pages, Table.Blocks]
-    for (const table of tables) rowsLeft -= deleteUnder(environment, table, key, rowsLeft)
+    const tables = kind === RetiredKind.Object ? [Table.Parts, Table.Heads] : [Table.Deltas, Table.Pages, Table.Blocks]
+    for (const table of tables) rowsLeft -= deleteUnder(environment, runs, table, key, rowsLeft)
     if (rowsLeft <= 0) break
     retired.removeSync(key)
     ids++
   }
+  runs.finish()
   return { rows: rowsMax - rowsLeft, ids }
 }
 
-function deleteUnder(environment: Environment, table: Table, prefix: Buffer, rowsMax: number): number {
+function deleteUnder(environment: Environment, runs: RunIndex, table: Table, prefix: Buffer, rowsMax: number): number {
   if (rowsMax <= 0) return 0
   const keys = Array.from(environment.tables[table].getKeys({ start: prefix, end: firstAfter(prefix), limit: rowsMax }))
-  for (const key of keys) environment.tables[table].removeSync(key)
+  for (const key of keys) {
+    if (table === Table.Deltas) runs.write(key, undefined)
+    else environment.tables[table].removeSync(key)
+  }
   return keys.length
 }

@@ -14,6 +14,7 @@ export const TABLE_NAMES = [
   'records',
   'key-lists',
   'live',
+  'deltas',
 ] as const
 
 /** For messages about one row. */

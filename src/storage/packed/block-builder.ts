@@ -52,6 +52,7 @@ export class BlockBuilder {
   /** Of the last record. */
   storedBytes = 0
   readonly #code = new BlockCode()
+  readonly #compresses: boolean
   /** A record is encoded before it is known to fit. */
   readonly #records = Buffer.allocUnsafeSlow(2 * CELL_BYTES_MAX + CODE_BYTES + ENCODING_SLACK_BYTES)
   readonly #recordsView = viewOf(this.#records)
@@ -60,6 +61,10 @@ export class BlockBuilder {
   readonly #listView = viewOf(this.#list)
   #listEnd = 0
   #slot = 0
+
+  constructor(compresses = true) {
+    this.#compresses = compresses
+  }
 
   begin(block: number, serial: number): void {
     this.block = block
@@ -87,7 +92,7 @@ export class BlockBuilder {
     const place = placeOf(this.count++, offset)
     view.setInt32(offset + STORED_RECORD.CHECKSUM, recordChecksum(source, from, length, this.serial, place))
     view.setUint16(offset + STORED_RECORD.LENGTH, length)
-    this.#code.sample(source, from, from + length)
+    if (this.#compresses) this.#code.sample(source, from, from + length)
     this.#recordsEnd = end
     this.storedBytes = end - offset
     this.weight += weightOf(this.storedBytes, key.nameBytes)

@@ -11,6 +11,8 @@ const GROUP_MASK = GROUP_BLOCKS - 1
 export const BLOCK_GROUP_VERSION = 1
 /** Offsets in the entry of one block. A block that does not exist has no records. */
 export const BLOCK_ENTRY = { SERIAL: 0, WEIGHT: 4, LIVE_WEIGHT: 8, RECORDS: 12, BITMAP: 14, BYTES: 16 } as const
+/** In RECORDS: the block has runs of deltas, and no keys. */
+export const RUNS_FLAG = 0x8000
 const ENTRIES_AT = 1
 const BITMAPS_AT = ENTRIES_AT + GROUP_BLOCKS * BLOCK_ENTRY.BYTES
 const GROWTH_BYTES = 256
@@ -49,7 +51,11 @@ export class BlockGroup {
   }
 
   recordsOf(block: number): number {
-    return this.#view.getUint16(entryAt(block) + BLOCK_ENTRY.RECORDS)
+    return this.#view.getUint16(entryAt(block) + BLOCK_ENTRY.RECORDS) & ~RUNS_FLAG
+  }
+
+  hasRuns(block: number): boolean {
+    return this.#view.getUint16(entryAt(block) + BLOCK_ENTRY.RECORDS) >= RUNS_FLAG
   }
 
   serialOf(block: number): number {
@@ -76,7 +82,7 @@ export class BlockGroup {
   }
 
   /** A block whose records are all live. */
-  add(block: number, serial: number, records: number, weight: number, padding: number): void {
+  add(block: number, serial: number, records: number, weight: number, padding: number, hasRuns: boolean): void {
     assert(this.recordsOf(block) === 0 && records > 0, 'a block is added once, with records')
     const at = this.#end
     const end = at + bitmapBytes(records)
@@ -87,7 +93,7 @@ export class BlockGroup {
     this.#view.setInt32(entry + BLOCK_ENTRY.SERIAL, serial)
     this.#view.setInt32(entry + BLOCK_ENTRY.WEIGHT, weight + padding)
     this.#view.setInt32(entry + BLOCK_ENTRY.LIVE_WEIGHT, weight)
-    this.#view.setUint16(entry + BLOCK_ENTRY.RECORDS, records)
+    this.#view.setUint16(entry + BLOCK_ENTRY.RECORDS, hasRuns ? records | RUNS_FLAG : records)
     this.#view.setUint16(entry + BLOCK_ENTRY.BITMAP, at)
   }
 

@@ -25,7 +25,7 @@ export type PutRow = (table: Table, key: Buffer, value: RowImage | undefined) =>
 
 export interface Summary {
   readonly groups: number
-  /** Live records. */
+  /** Live records, without the runs of deltas. */
   readonly keys: number
   /** Of the last block. */
   readonly serial: number
@@ -87,6 +87,8 @@ export class BlockTable {
   #storedSerial = 0
   /** No lower number is free. Numbers are used again, so that the table stays dense. */
   #firstFree = 1
+  /** Numbers of the blocks that are being built. */
+  readonly #allocated = new Set<number>()
   /** What the next checkpoint must write. Entries go when it is committed. */
   readonly #changedGroups = new Set<number>()
   readonly #vacated = new Set<number>()
@@ -129,9 +131,17 @@ export class BlockTable {
     return this.#groups[block >>> GROUP_BITS]
   }
 
-  /** The number for the next add(). */
-  freeNumber(): number {
-    while (this.has(this.#firstFree)) this.#firstFree++
+  /** Whether that is a live run of a delta. */
+  holdsRun(block: number, serial: number, index: number): boolean {
+    if (!this.has(block)) return false
+    const group = this.groupOf(block)
+    return group.hasRuns(block) && group.serialOf(block) === serial && group.isLive(block, index)
+  }
+
+  /** A free number, until add() or remove() is called with it. */
+  allocate(): number {
+    while (this.has(this.#firstFree) || this.#allocated.has(this.#firstFree)) this.#firstFree++
+    this.#allocated.add(this.#firstFree)
     return this.#firstFree
   }
 
@@ -141,9 +151,10 @@ export class BlockTable {
   }
 
   /** @param padding counts as dead */
-  add(block: number, serial: number, records: number, weight: number, padding: number): void {
+  add(block: number, serial: number, records: number, weight: number, padding: number, hasRuns = false): void {
+    this.#allocated.delete(block)
     if (block >>> GROUP_BITS === this.#groups.length) this.#groups.push(new BlockGroup())
-    this.groupOf(block).add(block, serial, records, weight, padding)
+    this.groupOf(block).add(block, serial, records, weight, padding, hasRuns)
     this.#count(block, 1)
     this.#vacated.delete(block)
     this.markChanged(block >>> GROUP_BITS)
@@ -152,7 +163,7 @@ export class BlockTable {
   /** The block goes with its last live record. */
   markDead(block: number, index: number, weight: number): void {
     this.liveWeight -= weight
-    this.liveKeys--
+    if (!this.groupOf(block).hasRuns(block)) this.liveKeys--
     if (this.groupOf(block).markDead(block, index, weight) === 0) this.remove(block)
     else this.markChanged(block >>> GROUP_BITS)
   }
@@ -160,10 +171,11 @@ export class BlockTable {
   /** Has the rows of this number deleted, whether or not the table knows of them. */
   remove(block: number): void {
     this.#vacated.add(block)
+    this.#allocated.delete(block)
+    this.#firstFree = Math.min(this.#firstFree, block)
     if (!this.has(block)) return
     this.#count(block, -1)
     this.groupOf(block).remove(block)
-    this.#firstFree = Math.min(this.#firstFree, block)
     this.markChanged(block >>> GROUP_BITS)
   }
 
@@ -225,7 +237,7 @@ export class BlockTable {
   #count(block: number, sign: number): void {
     const group = this.groupOf(block)
     this.count += sign
-    this.liveKeys += sign * group.liveRecordsOf(block)
+    if (!group.hasRuns(block)) this.liveKeys += sign * group.liveRecordsOf(block)
     this.weight += sign * group.weightOf(block)
     this.liveWeight += sign * group.liveWeightOf(block)
   }

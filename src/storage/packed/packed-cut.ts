@@ -7,6 +7,7 @@
 import { assert } from '../../base/assert.js'
 import { crc32c } from '../../native/crc32c.js'
 import { verifiesCheckpoints } from '../checkpoint/snapshot-verifier.js'
+import type { DeltaBlocks } from '../deltas/delta-blocks.js'
 import { Table } from '../row.js'
 import type { LentImage } from '../row.js'
 import { ListedKey, NO_ROOM } from './block-builder.js'
@@ -22,6 +23,7 @@ export interface CutParts {
   readonly arena: CellArena
   readonly table: BlockTable
   readonly builder: BlockBuilder
+  readonly deltas: DeltaBlocks
   readonly blockBytesMax: number
   readonly padsBlocks: boolean
   describeKey(cell: Cell, key: ListedKey): void
@@ -58,7 +60,7 @@ export class PackedCut {
     this.#expected = Uint32Array.from({ length: cells.length }, (_, i) => this.#checksum(cells.at(i)))
   }
 
-  /** Hands all rows to `put`, a few in each step. */
+  /** Hands all rows to `put`, a few in each step. The checkpoint's runs must have been added. */
   *encoding(put: PutRow): Generator<void, void, undefined> {
     for (let at = 0; at < this.cells.length; at += CELLS_PER_STEP) {
       this.#step(put, at)
@@ -67,6 +69,7 @@ export class PackedCut {
     this.#put = put
     this.#flushWaiting(put)
     this.#endBlock(this.#parts.padsBlocks)
+    yield* this.#parts.deltas.finishing(put)
     yield* this.#parts.table.encoding(put)
   }
 
@@ -86,7 +89,7 @@ export class PackedCut {
     let place = builder.block === 0 ? NO_ROOM : builder.add(key, bytes, from, length, blockBytesMax)
     if (place === NO_ROOM) {
       this.#endBlock()
-      builder.begin(table.freeNumber(), table.nextSerial())
+      builder.begin(table.allocate(), table.nextSerial())
       this.#blocks.add(builder.block)
       place = builder.add(key, bytes, from, length, blockBytesMax)
     }

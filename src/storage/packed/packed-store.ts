@@ -8,6 +8,8 @@
 import { assert } from '../../base/assert.js'
 import { copyIntoView } from '../../base/copy-bytes.js'
 import type { PageMisses } from '../cache/page-misses.js'
+import { DeltaBlocks } from '../deltas/delta-blocks.js'
+import type { Environment } from '../lmdb/environment.js'
 import { BlockBuilder, bytesFilling } from './block-builder.js'
 import type { ListedKey } from './block-builder.js'
 import { blockKey, decodeRecord, indexIn, lostRecord, weightOf } from './block-format.js'
@@ -41,6 +43,7 @@ export interface PackedHost {
   /** Cells count as held bytes. */
   readonly cache: { heldBytes: number }
   readonly misses: PageMisses
+  readonly environment: Environment
   /**
    * A row of Table.Records, valid until anything else is read; undefined when it is missing.
    * @throws PageMiss, and CorruptionError unless `isIntact` accepts it
@@ -74,6 +77,8 @@ export class PackedStore implements CellKeeper, CutParts {
   readonly arena = new CellArena()
   readonly table = new BlockTable()
   readonly builder = new BlockBuilder()
+  /** The other user of the blocks. */
+  readonly deltas: DeltaBlocks
   readonly #host: PackedHost
   readonly #homes: (RecordHome | undefined)[] = []
   /** What the records of the last checkpoint took in blocks, as a share of their cells. */
@@ -88,10 +93,11 @@ export class PackedStore implements CellKeeper, CutParts {
 
   constructor(host: PackedHost) {
     this.#host = host
+    this.deltas = new DeltaBlocks(this.table, host.environment, host.cache)
   }
 
   get hasChanges(): boolean {
-    return this.dirtyBytes > 0 || (this.#cut === undefined && this.table.hasChanges)
+    return this.dirtyBytes > 0 || (this.#cut === undefined && (this.table.hasChanges || this.deltas.hasChanges))
   }
 
   /** Includes some records that were deleted again. */
@@ -254,6 +260,7 @@ export class PackedStore implements CellKeeper, CutParts {
     assert(this.#cut === undefined && this.#committedCut === undefined, 'one checkpoint runs at a time')
     this.#cut = new PackedCut(this, this.#epoch++, this.#dirty)
     this.#dirty = new IntList()
+    this.deltas.cut()
     this.cutBytes = this.dirtyBytes
     this.dirtyBytes = 0
     return this.#cut
@@ -268,17 +275,19 @@ export class PackedStore implements CellKeeper, CutParts {
       this.#cut = undefined
       this.cutBytes = 0
       this.table.committed()
+      this.deltas.committed()
       this.onCommitted?.()
     }
     if (this.#committedCut?.applyDeaths(max) === true) return true
     this.#committedCut = undefined
-    return false
+    return this.deltas.applyDeaths()
   }
 
   /** The checkpoint has failed: its records are dirty again. */
   giveBack(): void {
     const cut = this.#cut!
     this.#cut = undefined
+    this.deltas.giveBack()
     cut.abort()
     cut.applyDeaths(Infinity)
     for (let i = 0; i < cut.cells.length; i++) {

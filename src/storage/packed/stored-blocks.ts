@@ -21,6 +21,11 @@ export class StoredBlock {
     this.#group = group
   }
 
+  /** Its records are runs of deltas, and their keys those of Table.Deltas. */
+  get hasRuns(): boolean {
+    return this.#group.hasRuns(this.number)
+  }
+
   get liveWeight(): number {
     return this.#group.liveWeightOf(this.number)
   }

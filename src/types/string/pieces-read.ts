@@ -50,7 +50,9 @@ export class PiecesRead implements LongRead<(bytes: Buffer) => void> {
     for (let i = this.#next; i < end; i++) if (this.#held[i] === undefined) keys.push(this.#keyOf(i))
     this.#fetched = end
     if (keys.length === 0) return undefined
-    this.#ready = this.#view.fetch(Table.Pages, keys).then(() => void (this.#ready = undefined))
+    this.#ready = this.#view
+      .fetch(keys.map(key => ({ table: Table.Pages, key })))
+      .then(() => void (this.#ready = undefined))
     return this.#ready
   }
 

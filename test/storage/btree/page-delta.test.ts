@@ -5,6 +5,12 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import t from 'tap'
 import { ID_MAX, ID_MIN, idOf } from '../../../src/base/stream-id.js'
 import { Inspection } from '../../../src/storage/btree/inspection.js'
+import { BlockCleaner } from '../../../src/keyspace/block-cleaner.js'
+import type { SlotContext } from '../../../src/keyspace/slot.js'
+import { DELTA_RUNS_MAX } from '../../../src/storage/btree/page-delta.js'
+import { listsDeadRuns, RUN, RUN_KEY_BYTES, runsOf } from '../../../src/storage/deltas/run-list.js'
+import { indexIn, weightOf } from '../../../src/storage/packed/block-format.js'
+import type { Store } from '../../../src/storage/store.js'
 import { idKey, Row, StoreObject, Table } from '../../../src/storage/row.js'
 import type { Rows } from '../../../src/storage/rows.js'
 import { FieldTree } from '../../../src/types/hashed/field-tree.js'
@@ -115,19 +121,35 @@ function snapshot({ hash, zset, entries }: Trees, model: Model): () => boolean {
   }
 }
 
-const deltasIn = (rows: Rows) => [...rows.scan(Table.Pages, Buffer.alloc(0))].filter(({ key }) => key.length > 10)
+const rowsOf = (rows: Rows, table: Table) => [...rows.scan(table, Buffer.alloc(0))]
+const deltasIn = (rows: Rows) => rowsOf(rows, Table.Deltas).filter(({ key }) => !listsDeadRuns(key))
+const runsIn = (rows: Rows) => deltasIn(rows).flatMap(({ value }) => runsOf(value))
+
+/** What the key directory's loader does. */
+function loadBlocks(store: Store): void {
+  store.packed.table.load(store)
+  while (store.packed.deltas.applyDeaths());
+}
+
+function cleanSome(store: Store): number {
+  const cleaner = new BlockCleaner({ rows: store } as unknown as SlotContext, store.packed)
+  const { blocks } = cleaner.choose({ share: 0.2, bytes: 0 }, 20_000)
+  Array.from(cleaner.clean(blocks, Infinity))
+  return blocks.length
+}
 
 t.test('contents, ranks and snapshots stay exact through checkpoints, failures, evictions and crashes', async t => {
   const random = seeded()
   t.comment(`SEED=${random.seed}`)
   const folder = temporaryFolder(t)
   let model = newModel()
-  const seen = { deltas: 0, failures: 0, snapshots: 0 }
+  const seen = { deltas: 0, failures: 0, snapshots: 0, cleaned: 0 }
   for (let life = 0; life < 4; life++) {
     let storage!: SteppedStorage
     const cacheBytesMax = random.pick([64 << 10, 300 << 10, 64 << 20])
     const store = openStore(folder, { cacheBytesMax, checkpointSink: files => (storage = new SteppedStorage(files)) })
     Object.assign(store.triggers, { intervalMs: 0, dirtyBytes: 0, journalBytes: 0 })
+    loadBlocks(store)
     const trees = new Trees(store)
     if (life === 0) for (let i = 0; i < 8000; i++) change(trees, model, random, 1)
     let [stored, inCheckpoint] = [life === 0 ? undefined : structuredClone(model), model]
@@ -136,6 +158,7 @@ t.test('contents, ranks and snapshots stay exact through checkpoints, failures, 
       for (let i = random.below(40); i > 0; i--) change(trees, model, random, 0.75)
       await committedTick(store)
       if (random.chance(0.1)) store.cache.evictAll()
+      if (random.chance(0.1)) seen.cleaned += cleanSome(store)
       if (random.chance(0.08)) readers.push(snapshot(trees, model))
       if (random.chance(0.08) && readers.length > 0) seen.snapshots += Number(t.ok(readers.shift()!()))
       const before = storage.phase
@@ -164,10 +187,18 @@ t.test('contents, ranks and snapshots stay exact through checkpoints, failures, 
     t.ok(snapshot(loaded, model)(), 'the last committed checkpoint')
     const owned = [...inspection.trees.keys()].reduce((sum, id) => sum + inspection.trees.get(id)!.pages, 0)
     t.equal([...reopened.scan(Table.Pages, Buffer.alloc(0))].length, owned, 'no record is left behind')
+    loadBlocks(reopened)
+    const { table } = reopened.packed
+    const runs = runsIn(reopened)
+    const deltas = [...inspection.trees.keys()].reduce((sum, id) => sum + inspection.trees.get(id)!.deltas!, 0)
+    t.equal(deltasIn(reopened).length, deltas, 'nor is a list of runs')
+    t.ok(runs.every(({ block, serial, place }) => table.holdsRun(block, serial, indexIn(place))))
+    const weight = runs.reduce((sum, run) => sum + weightOf(run.storedBytes, RUN_KEY_BYTES), 0)
+    t.equal(table.liveWeight, weight, 'the blocks count no other run as live')
     seen.deltas += deltasIn(reopened).length
     await reopened.close()
   }
-  t.ok(seen.deltas > 100 && seen.failures > 5 && seen.snapshots > 20, JSON.stringify(seen))
+  t.ok(seen.deltas > 100 && seen.failures > 5 && seen.snapshots > 20 && seen.cleaned > 20, JSON.stringify(seen))
 })
 
 function filledHash() {
@@ -184,7 +215,7 @@ t.test('new fields in evicted pages are written as small records, and few pages 
   const allBytes = hash.memoryBytes
   t.ok(rows.cache.bytesUsed < allBytes / 2, `${rows.cache.bytesUsed} of ${allBytes} bytes are in memory`)
   rows.flushAndEvict()
-  const written = deltasIn(rows).reduce((sum, { value }) => sum + value.length, 0)
+  const written = runsIn(rows).reduce((sum, run) => sum + run.storedBytes, 0)
   t.ok(written > 200 * 50 && written < 200 * 80, `${written} bytes of deltas`)
   t.equal(hash.get('7-is-new')?.toString(), 'v'.repeat(40))
   t.equal(hash.set('8-is-new', 'other'), false)
@@ -200,11 +231,37 @@ t.test('a delta that is missing, short or garbled is corruption, never an older 
   }
   t.equal(deltasIn(rows).length, 1)
   const read = rows.read.bind(rows)
-  const garbled = (value: Buffer) => Buffer.concat([value.subarray(0, 12), Buffer.alloc(value.length - 12, 1)])
-  for (const corrupt of [() => undefined, (value: Buffer) => value.subarray(0, -1), garbled]) {
-    rows.read = (table, key) => (key.length > 10 ? corrupt(read(table, key)!) : read(table, key))
-    t.throws(() => hash.get(field), { name: 'CorruptionError' })
+  const garbled = (value: Buffer) => Buffer.alloc(value.length, 1)
+  for (const damaged of [Table.Deltas, Table.Records]) {
+    for (const corrupt of [
+      () => undefined,
+      (value: Buffer) => value.subarray(0, -1),
+      (value: Buffer) => value.subarray(0, -RUN.BYTES),
+      garbled,
+    ]) {
+      rows.read = (table, key) => (table === damaged ? corrupt(read(table, key)!) : read(table, key))
+      t.throws(() => hash.get(field), { name: 'CorruptionError' })
+    }
   }
   rows.read = read
   t.equal(hash.get(field)?.toString(), 'new')
+})
+
+t.test('each checkpoint writes only the new changes, and the page takes them when the runs are many', async t => {
+  const { rows, hash } = filledHash()
+  const change = (field: string, value: string) => {
+    hash.set(field, value)
+    rows.flushAndEvict()
+    return runsIn(rows).map(run => run.storedBytes)
+  }
+  let field = ''
+  for (let i = 0; i < 100 && deltasIn(rows).length === 0; i++) change((field = `${i}-of-many`), 'a'.repeat(40))
+  const [first] = runsIn(rows)
+  for (let runs = 2; runs <= DELTA_RUNS_MAX; runs++) {
+    t.same(change(field, String(runs).repeat(40)), Array(runs).fill(first.storedBytes))
+    t.equal(hash.get(field)?.toString(), String(runs).repeat(40))
+  }
+  t.same(runsIn(rows)[0], first)
+  t.same(change(field, 'z'.repeat(40)), [])
+  t.equal(hash.get(field)?.toString(), 'z'.repeat(40))
 })

@@ -157,8 +157,7 @@ export class Entries {
   prepareAppend(bytes = 0): void {
     if (this.#tail?.fits(bytes) === true) return
     const node = this.#tree.last()
-    if (node !== undefined && this.#goesIntoDelta(node, bytes)) this.#pages.loadDelta(node)
-    else this.#nodeToExtend()
+    if (node === undefined || !this.#goesIntoDelta(node, bytes)) this.#nodeToExtend()
   }
 
   #goesIntoDelta(last: Node, fieldBytes: number): boolean {
