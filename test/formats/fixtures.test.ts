@@ -107,10 +107,13 @@ for (let version = 1; version <= FOLDER_VERSION; version++) {
     t.test(`version ${version}: pages open with their deltas`, async t => {
       const dir = copyOf(t, 'deltas')
       const store = new Environment(join(dir, 'store'), 'read')
-      t.ok([...store.keys(Table.Pages)].filter(key => key.length > 10).length >= 6)
+      const leafDeltas = [...store.keys(Table.Pages)].filter(key => key.length > 10).length
+      t.ok((version >= 7 ? store.countOf(Table.Deltas) : leafDeltas) >= 6)
       await store.close()
       t.equal(await checkTool([dir], QUIET), 0)
       await session(t, dir, async client => t.same(await deltaValuesOf(client), expected.deltas))
+      await session(t, dir, async client => t.same(await deltaValuesOf(client), expected.deltas))
+      t.equal(await checkTool([dir], QUIET), 0, 'the pages that the journal changed are converted')
     })
   }
 

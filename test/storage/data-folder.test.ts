@@ -9,7 +9,7 @@ t.test('a new folder is made, formatted, and opened again', async t => {
   const path = join(temporaryFolder(t), 'deep', 'data')
   const folder = new DataFolder(path)
   t.same(readdirSync(path).sort(), ['FORMAT', 'LOCK', 'journal', 'store'])
-  t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 6\n')
+  t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 7\n')
   t.equal(folder.fileBytes, 0)
   folder.release()
   new DataFolder(path).release()
@@ -48,8 +48,8 @@ t.test('the empty root of a fresh file system is taken', async t => {
 
 t.test('an unknown version, a FORMAT that is not ours, and a file in place of the folder are refused', async t => {
   const path = temporaryFolder(t)
-  writeFileSync(join(path, 'FORMAT'), 'millrace data folder, version 7\n')
-  t.throws(() => new DataFolder(path), /has format version 7; this program reads versions 1 to 6\.$/)
+  writeFileSync(join(path, 'FORMAT'), 'millrace data folder, version 8\n')
+  t.throws(() => new DataFolder(path), /has format version 8; this program reads versions 1 to 7\.$/)
   writeFileSync(join(path, 'FORMAT'), 'tar\n')
   t.throws(() => new DataFolder(path), /is not that of a Millrace data folder\.$/)
   t.throws(() => new DataFolder(join(path, 'FORMAT')), UsageError)

@@ -4,6 +4,7 @@ import { CLAIMED, CLAIMED_ENTRY, DELIVERED } from '../../src/commands/stream/str
 import { RECORD } from '../../src/native/journal-write.js'
 import { EFFECT, readRecord, recordBytesAt } from '../../src/storage/wal/journal-record.js'
 import { SEGMENT, SEGMENT_MAGIC, SEGMENT_VERSION } from '../../src/storage/wal/journal-segment.js'
+import { RUN } from '../../src/storage/deltas/run-list.js'
 import { RetiredKind } from '../../src/storage/lmdb/retirement.js'
 import { decodePosition, encodePosition, POSITION, STORED_EPOCH } from '../../src/storage/lmdb/store-position.js'
 import { SYNC_MARK, SYNC_MARK_MAGIC, SYNC_MARK_VERSION } from '../../src/storage/wal/sync-mark.js'
@@ -73,6 +74,7 @@ t.test('the drawings of packed records are those the code uses', async t => {
     Consumer: CONSUMER,
   }
   for (const [heading, layout] of Object.entries(drawings)) t.strictSame(offsets('packed.md', heading), layout, heading)
+  t.strictSame(offsets('pages.md', 'Runs'), RUN)
 })
 
 t.test('the example of a record is one', async t => {

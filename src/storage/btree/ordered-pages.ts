@@ -120,8 +120,8 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   }
 
   /**
-   * Returns the run of this epoch, dirty and with room for `bytes`. The caller appends the change to it, makes it in the
-   * page too if that is resident now, and calls amended().
+   * Returns the run of this epoch, dirty and with room for `bytes`. The caller appends the change to it, makes it in
+   * the page too if that is resident now, and calls amended().
    */
   willAmend(node: PageNode<K, P>, bytes: number): DeltaRun {
     const { rows } = this

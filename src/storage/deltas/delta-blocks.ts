@@ -105,7 +105,7 @@ export class DeltaBlocks {
     this.#cutBytes = 0
   }
 
-  /** Tells the block table of some more dead runs. Not while a checkpoint is being written. True while there are more. */
+  /** Tells the block table of some more dead runs, between checkpoints. True while there are more. */
   applyDeaths(): boolean {
     try {
       const keys = this.#nextDeadLists()

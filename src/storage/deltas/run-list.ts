@@ -1,5 +1,5 @@
-// The rows of Table.Deltas: where in the shared blocks the runs of each delta lie, and which runs have died. Frozen; see
-// docs/format/pages.md.
+// The rows of Table.Deltas: where in the shared blocks the runs of each delta lie, and which runs have died. Frozen;
+// see docs/format/pages.md.
 
 import { CorruptionError } from '../../base/errors.js'
 import { STORED_RECORD } from '../packed/block-format.js'

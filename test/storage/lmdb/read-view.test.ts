@@ -69,7 +69,11 @@ t.test('rows are fetched off the main thread, many at a time, also those that ar
   await store.checkpoint()
   const view = store.view()
   const keys = Array.from({ length: 600 }, (_, i) => keyOf(i))
-  await Promise.all([0, 100, 200, 300, 400, 500].map(at => view.fetch(keys.slice(at, at + 100).map(key => ({ table: Table.Pages, key })))))
+  await Promise.all(
+    [0, 100, 200, 300, 400, 500].map(at =>
+      view.fetch(keys.slice(at, at + 100).map(key => ({ table: Table.Pages, key }))),
+    ),
+  )
   t.equal(numberIn(view.read(Table.Pages, keyOf(499))), 499)
   t.equal(view.read(Table.Pages, keyOf(599)), undefined)
   await view.fetch([])
