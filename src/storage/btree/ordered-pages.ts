@@ -37,6 +37,8 @@ export type { Position } from './page-tree.js'
 const MERGE_BELOW = 1 / 4
 /** What a merged page or block may fill at most, so that it is not split again at once. */
 const MERGED_MAX = 1 / 2
+/** A shorter page is rewritten to grow: that costs no more than a run. */
+const GROWN_BYTES_MIN = 1024
 /** Removed nodes kept to be used again. */
 const SPARE_NODES_MAX = 16
 /** What an empty tree takes in memory, as measured. */
@@ -112,7 +114,9 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   canAmend(node: PageNode<K, P>, bytes: number, growth: number): boolean {
     if (node.dirtyEpoch === this.rows.epoch || this.rows.takesDeltas !== true) return false
     const max = this.codec.bodyBytesMax
-    const isInBounds = node.bodyBytes + growth <= max && node.bodyBytes + Math.min(growth, 0) >= max * MERGE_BELOW
+    const bytesAfter = node.bodyBytes + growth
+    const isInBounds =
+      growth > 0 ? node.bodyBytes >= GROWN_BYTES_MIN && bytesAfter <= max : bytesAfter >= max * MERGE_BELOW
     const takesRun =
       node.run?.dirtyEpoch === this.rows.epoch || (node.deltaRuns < DELTA_RUNS_MAX && !hasLeafDelta(node))
     const hasRoom = takesRun && node.deltaBytes + bytes <= DELTA_BYTES_MAX

@@ -175,7 +175,7 @@ export class Entries {
   }
 
   #isSealed(last: Node): boolean {
-    if (last.bodyBytes < SEALED_BYTES_MIN) return false
+    if (last.bodyBytes < SEALED_BYTES_MIN || last.deltaRuns > 0) return false
     if (last.resident === undefined) return true
     // Only what cannot leave, being changed, takes a cache beyond its budget. A head that was touched is of this epoch.
     const { cache } = this.#head.rows
@@ -214,7 +214,10 @@ export class Entries {
       return this.#pages.amended(amended, 1, delta.length - at - APPEND_HEAD_BYTES)
     }
     const last = this.#nodeToExtend()
-    const node = last?.resident?.fits(to - from) === true ? last : this.#pages.appendNode(id)
+    const fits = last?.resident?.fits(to - from) === true
+    // A full page would keep its runs for ever, and each cold read would pay for them.
+    if (!fits && last !== undefined && last.deltaRuns > 0) this.#pages.willChange(last)
+    const node = fits ? last : this.#pages.appendNode(id)
     const page = this.#pages.willChange(node)
     // A stream that has filled a page is going to fill the next, and so with one that was sealed.
     if (last !== undefined && node !== last) page.reserve(arena)
