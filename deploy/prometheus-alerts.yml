@@ -86,6 +86,17 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} has corrupt data.'
+      - alert: MillraceArchiveFailing
+        expr: millrace_archive_alert == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The archive of {{ $labels.instance }} is behind or cannot be written.'
+      - alert: MillraceArchiveGap
+        expr: increase(millrace_archive_gaps_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: 'The archive of {{ $labels.instance }} has a period that cannot be restored.'
       - alert: MillraceScrubOverdue
         expr: millrace_scrub_age_seconds > 7 * 86400 and millrace_scrub_enabled == 1
         labels: { severity: warning }

@@ -137,6 +137,11 @@ export function OverviewView(): ReactNode {
         {data?.health.state === 'ready' && !data.writeRefusal && !error && <Badge tone="ok">Server ready</Badge>}
       </Heading>
       <WriteRefusal reply={data?.writeRefusal} />
+      {data?.health.alerts?.map(alert => (
+        <Notice key={alert} tone="warning" title="Needs attention">
+          {alert}
+        </Notice>
+      ))}
       {error instanceof ApiError && error.code === 'forbidden' ? (
         <Notice tone="neutral">
           To see the server’s plots, your user needs permission to run <code>INFO</code>.

@@ -8,7 +8,7 @@ import { printable } from '../base/printable.js'
 import type { ConfigValues } from '../config/config.js'
 import { volumeOf } from '../storage/disk/volume.js'
 import { Bases } from './bases.js'
-import type { Place } from './jobs.js'
+import type { Moment, Place } from './jobs.js'
 import type { OutgoingTimeline } from './outbox.js'
 import type { ArchiveParts } from './parts.js'
 import { Timelines } from './timelines.js'
@@ -185,6 +185,8 @@ export class Archiver {
   }
 
   #follow(): void {
+    // A cluster node gives up its role as it stops.
+    if (!this.#isOpen || (this.#isStopping && this.#parts.clusterNode?.role === 'none')) return
     if (this.#timelines.follow()) this.#triedMs = -Infinity
   }
 
@@ -210,6 +212,7 @@ export class Archiver {
   /** True if the archive now has all of the current timeline. */
   async #ship(timeline: OutgoingTimeline, isStop: boolean): Promise<boolean> {
     const { outbox } = this.#timelines
+    if (timeline.state.demoted !== undefined) await this.#shipDemotion(timeline, timeline.state.demoted)
     const { origin, shards, last } = timeline.state
     if (!outbox.timelines.includes(timeline) || (last === undefined && !this.#isOpen)) return false
     const moment = last ?? this.#timelines.moment(timeline)
@@ -228,6 +231,14 @@ export class Archiver {
     if (basesBefore === this.#bases.taken) this.#bases.lastMs = lastBaseMs
     this.#throughMs = moment.throughMs || this.#throughMs
     return true
+  }
+
+  /** Whether the timeline is broken is left to the shipment that follows. */
+  async #shipDemotion(timeline: OutgoingTimeline, moment: Moment): Promise<void> {
+    const { origin, shards } = timeline.state
+    const job = { origin, moment, shards, isStop: false, held: timeline.folder }
+    await this.#writer.run('ship', { ...this.#placeOf(timeline), ...job })
+    if (this.#timelines.outbox.timelines.includes(timeline)) timeline.update({ demoted: undefined })
   }
 
   /** A working archive frees the space within moments, so only one that is failing or slow makes this drop anything. */

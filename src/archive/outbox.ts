@@ -23,6 +23,8 @@ interface State {
   readonly primaryMs: number
   /** The last one that the archive has, and all later ones. */
   readonly shards: readonly ShardNote[]
+  /** The node's last moment as a primary, until the archive has it. */
+  readonly demoted?: Moment | undefined
   /** Set when the timeline has ended. */
   readonly last?: Moment
 }

@@ -17,6 +17,8 @@ export class Timelines {
   readonly #parts: ArchiveParts
   /** The journal's end at the previous moment. */
   #lastEnd = 0
+  /** A role that was lost while the server was down says nothing about that time. */
+  #hasFollowed = false
 
   /** @throws the system's error, as do the methods */
   constructor(parts: ArchiveParts) {
@@ -47,6 +49,8 @@ export class Timelines {
     const timeline = this.outbox.current
     if (timeline === undefined) return false
     const { state } = timeline
+    const wasDown = this.#hasFollowed ? {} : { throughMs: 0 }
+    this.#hasFollowed = true
     const isPrimary = clusterNode === undefined ? !replication.isReplica : clusterNode.role === 'primary'
     const sinceMs =
       Math.max(replication.promotedAtMs, state.primaryMs) || (clusterNode ? clock.nowMs() : state.origin.atMs)
@@ -54,7 +58,11 @@ export class Timelines {
     const evidence = clusterNode?.evidence && JSON.parse(JSON.stringify(clusterNode.evidence))
     const isNews = evidence !== undefined && !isDeepStrictEqual(evidence, state.shards.at(-1)?.evidence)
     if (!isNews && primaryMs === state.primaryMs) return false
-    timeline.update({ primaryMs, shards: isNews ? [...state.shards, { atMs: clock.nowMs(), evidence }] : state.shards })
+    const shards = isNews ? [...state.shards, { atMs: clock.nowMs(), evidence }] : state.shards
+    // Writes that it took as a stale primary must not pass for a replica's copy.
+    const isDemoted = primaryMs === 0 && state.primaryMs > 0
+    const demoted = state.demoted ?? (isDemoted ? { ...this.moment(timeline), ...wasDown } : undefined)
+    timeline.update({ primaryMs, shards, demoted })
     return true
   }
 
@@ -63,6 +71,7 @@ export class Timelines {
     const timeline = this.outbox.current
     if (timeline === undefined) return
     try {
+      this.follow()
       for (const { path } of this.#parts.dataset.store.sink.journal.segments) timeline.hold(path)
     } finally {
       timeline.update({ last: this.moment(timeline) })

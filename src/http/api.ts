@@ -42,6 +42,8 @@ export type ServerState =
 export interface Health {
   readonly state: ServerState
   readonly message: string
+  /** What needs attention although the server works; absent if nothing does. */
+  readonly alerts?: readonly string[]
 }
 
 /** Rates are per second, and percentiles cover the time since the previous sample. */

@@ -42,6 +42,8 @@ t.test('a mistake is found and undone', async t => {
   await node.say('XADD jobs 1 n 1', 'XADD jobs 2 n 2', 'XADD jobs 3 n 3', 'XGROUP CREATE jobs g 0')
   await node.say('XCFGSET jobs GROUP g MAXDELIVER 7', 'XREADGROUP GROUP g ann COUNT 2 STREAMS jobs >')
   await node.say('XSCHEDULE jobs IN 3600000 n 4', 'SET plain 1', 'PEXPIRE jobs 3600000')
+  await node.say('XPREFIXSET q: MAXLEN 77', 'SAVE', 'XPREFIXSET q: GROUP w MAXDELIVER 5')
+  const prefixes = await node.say('XPREFIXLIST', 'XPREFIXGET q:', 'XPREFIXGET q: GROUP w')
   const good = await moment()
   await node.say('XADD jobs MAXLEN 3 4 n 4', 'XADD jobs 5 MAXLEN 1', 'XDEL jobs 2', 'XTRIM jobs MAXLEN 1')
   await node.say('XADD other 1 jobs jobs', 'DEL plain', 'XTRIM other MAXLEN 9', 'XGROUP DESTROY jobs g')
@@ -56,6 +58,11 @@ t.test('a mistake is found and undone', async t => {
 
   await t.test('a restore waits for the last seconds', async t => {
     t.equal(await askAt(t, archive, await moment(), 'DBSIZE', 'SELECT 2', 'GET after'), '0 OK 1')
+  })
+
+  await t.test('prefix definitions are restored', async t => {
+    t.match(prefixes, /maxlen 77.*maxdeliver 5/)
+    t.equal(await askAt(t, archive, good, 'XPREFIXLIST', 'XPREFIXGET q:', 'XPREFIXGET q: GROUP w'), prefixes)
   })
 
   await t.test('history', async t => {
@@ -143,7 +150,7 @@ t.test('a mistake is found and undone', async t => {
 t.test('files that are corrupt or missing', async t => {
   const [original, dir] = [tempDir(t), tempDir(t)]
   const before = await startNode(t, {}, dir)
-  await before.say('SET n 0')
+  await before.say('SET n 0', 'XPREFIXSET q: MAXLEN 77')
   await before.server.close()
   const node = await startNode(t, { archiveDir: original, archiveInterval: 1 }, dir)
   const times = [await moment()]
@@ -199,6 +206,7 @@ t.test('files that are corrupt or missing', async t => {
     for (const { path } of bases.slice(1)) flipByte(path, -100)
     t.match(await restore(t, archive, '--until', times[4]), { err: /\.base is corrupt.*not needed/ })
     t.equal(await askAt(t, archive, times[4], 'GET n'), '4')
+    t.match(await askAt(t, archive, times[0], 'XPREFIXGET q:'), /maxlen 77/, 'a base has the prefix definitions')
     renameSync(bases[0].path, `${bases[0].path}.moved`)
     await t.rejects(restore(t, archive, '--until', times[4]), /is corrupt.*no intact base backup/)
   })

@@ -18,6 +18,11 @@ const SECTIONS = ['server', 'clients', 'memory', 'storage', 'delivery', 'stats',
 
 /** Anyone may see it, so the messages name no path, key or host. */
 export function healthOf(reader: StreamReader): Health {
+  const alert = reader.executor.server.archiver?.alert
+  return { ...stateOf(reader), ...(alert !== undefined && { alerts: [alert] }) }
+}
+
+function stateOf(reader: StreamReader): Health {
   const { replication, durability, cluster } = reader.executor.server
   if (reader.stopped || reader.executor.runner.dead)
     return { state: 'stopping', message: 'The server is shutting down.' }
