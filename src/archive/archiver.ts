@@ -47,8 +47,10 @@ export class Archiver {
   #timer: NodeJS.Timeout | undefined
   #shipping: Promise<void> | undefined
   /** Readings of the monotonic clock: the start of the last shipment, and of the last that succeeded. */
-  #triedMs = -Infinity
+  #triedMs = 0
   #shippedMs: number
+  /** The next shipment does not wait for `archive-interval`. */
+  #isUrgent = true
   #throughMs = 0
   #shipError: string | undefined
   #localError: string | undefined
@@ -80,7 +82,7 @@ export class Archiver {
       if (this.#timer === undefined) return
       this.#limitOutbox()
       // The sooner it is shipped, the sooner its space is free.
-      if (this.#shipError === undefined) this.#triedMs = -Infinity
+      if (this.#shipError === undefined) this.#isUrgent = true
     })
   }
 
@@ -113,7 +115,7 @@ export class Archiver {
   get status(): 'ok' | 'starting' | keyof typeof ALERTS {
     if (this.#error !== undefined) return 'failing'
     if (this.#isBehind) return 'behind'
-    return this.#bases.lastMs ? 'ok' : 'starting'
+    return this.#bases.lastMs && !this.#timelines.isBroken ? 'ok' : 'starting'
   }
 
   get alert(): string | undefined {
@@ -168,7 +170,7 @@ export class Archiver {
     this.#attempt(() => {
       this.#renew()
       const isDue = this.#monotonicMs - this.#triedMs > this.#parts.config.values.archiveInterval * 1000 - TICK_MS
-      if (isDue) this.#shipping ??= this.#shipAll().finally(() => (this.#shipping = undefined))
+      if (isDue || this.#isUrgent) this.#shipping ??= this.#shipAll().finally(() => (this.#shipping = undefined))
       this.#tickBases()
     })
     this.#report()
@@ -179,7 +181,7 @@ export class Archiver {
     if (begun !== undefined) {
       this.#parts.log.notice(`Archiving to ${this.#parts.config.values.archiveDir}, in timeline ${begun.name}`)
       this.#bases.reset(begun.state.origin.isEmpty ? undefined : 0)
-      this.#triedMs = -Infinity
+      this.#isUrgent = true
     }
     this.#follow()
   }
@@ -187,7 +189,7 @@ export class Archiver {
   #follow(): void {
     // A cluster node gives up its role as it stops.
     if (!this.#isOpen || (this.#isStopping && this.#parts.clusterNode?.role === 'none')) return
-    if (this.#timelines.follow()) this.#triedMs = -Infinity
+    if (this.#timelines.follow()) this.#isUrgent = true
   }
 
   #tickBases(): void {
@@ -199,6 +201,7 @@ export class Archiver {
   /** Never rejects. */
   async #shipAll(isStop = false): Promise<void> {
     const startMs = (this.#triedMs = this.#monotonicMs)
+    this.#isUrgent = false
     try {
       let isComplete = false
       for (const timeline of this.#timelines.outbox.timelines.slice()) isComplete = await this.#ship(timeline, isStop)
@@ -247,9 +250,9 @@ export class Archiver {
     const { outbox } = this.#timelines
     const { heldBytes } = outbox
     if (heldBytes === 0) return
-    const isTight = heldBytes > dataset.store.figures().diskAvailableBytes
+    const isTight = heldBytes > dataset.store.disk.figures().diskAvailableBytes
     if (!isTight && heldBytes <= config.values.archiveBacklogSize) return
-    const waitedMs = this.#shipping === undefined ? 0 : this.#monotonicMs - this.#shippedMs
+    const waitedMs = this.#shipping === undefined ? 0 : this.#monotonicMs - this.#triedMs
     const isSlow = this.#isBehind || (isTight && waitedMs > GRACE_MS / 2)
     if (this.#shipError === undefined && !isSlow) return
     this.#giveUp(
@@ -278,7 +281,8 @@ export class Archiver {
       if (!this.#timelines.isBroken) break
     }
     // A timeline is of no use without its first base.
-    while (this.#bases.lastMs === 0 && this.#error === undefined && !this.#writer.isClosed) {
+    if (this.#bases.running === undefined) this.#bases.reset(this.#bases.lastMs)
+    while (this.#bases.lastMs === 0 && !(this.#shipError ?? this.#bases.baseError) && !this.#writer.isClosed) {
       if (!mayCheckpoint && !this.#bases.running?.bytes) break
       this.#attempt(() => this.#tickBases())
       await sleep(STOP_POLL_MS)
@@ -289,7 +293,7 @@ export class Archiver {
     const { journal } = this.#timelines
     const { config, dataset } = this.#parts
     const share = Math.min(volumeOf(journal).totalBytes * KEEP_FREE_SHARE, KEEP_FREE_BYTES_MAX)
-    const keepFreeBytes = Math.ceil(share + dataset.store.figures().diskReserveBytes)
+    const keepFreeBytes = Math.ceil(share + dataset.store.disk.figures().diskReserveBytes)
     return { archive: resolve(config.values.archiveDir), journal, keepFreeBytes, timeline: name }
   }
 

@@ -124,6 +124,20 @@ t.test('one that is emptied begins again', async t => {
   t.equal(await askAt(t, archive, await archived(client), 'GET k'), '1')
 })
 
+t.test('records that a power failure took from the journal stay in the timeline that had them', async t => {
+  const archive = tempDir(t)
+  const { server, client } = await start(t, archive)
+  await client.lines(['RPUSH list 1', 'SAVE', 'RPUSH list lost'])
+  const before = await archived(client)
+  await server.kill9()
+  const journal = join(server.dir, 'journal')
+  for (const name of readdirSync(journal)) if (name !== 'unarchived') rmSync(join(journal, name))
+  const again = await start(t, archive, { dir: server.dir })
+  await again.client.command('RPUSH', 'list', 2)
+  t.equal(await askAt(t, archive, await archived(again.client), 'LRANGE list 0 -1'), '1 2')
+  t.equal(await askAt(t, archive, before, 'LRANGE list 0 -1'), '1 lost')
+})
+
 t.test('one that is full catches up once it has room', async t => {
   const disk = await smallDisk(t, 8)
   if (disk === undefined) return t.skip('no small disk')

@@ -18,7 +18,7 @@ t.test('a restore follows the primary', async t => {
   const link = await Proxy.start(t, a.port)
   await b.follow(a, link)
   await archived(b.client)
-  await a.say('RPUSH list 2', 'DEL never', 'LTRIM list 0 5')
+  await a.say('RPUSH list 2 x', 'LTRIM list 0 1')
   const shared = await archived(b.client)
   link.cut()
   await a.say('RPUSH list lost')
@@ -56,7 +56,7 @@ t.test('a restore follows the primary', async t => {
   t.equal(await list(back), '1 2 3 4 5')
   t.equal(await list(['--until', 'latest']), '1 2 3 4 5')
   const commands = (await history(archive, '--key', 'list')).map(({ command }) => command)
-  t.same(commands, ['LTRIM list 0 5', 'LPOP list'], 'once each')
+  t.same(commands, ['LTRIM list 0 1', 'LPOP list'], 'once each')
   t.equal(await askAt(t, join(archive, 'b'), shared, 'LRANGE list 0 -1'), '1 2', "from the replica's archive alone")
 
   flipByte(readCatalog(join(archive, 'a'))[0].segments.find(({ kind }) => kind === 'data')!.path, -4)

@@ -33,6 +33,7 @@ export function shows(client: RespClient, field: string, value: string): Promise
 
 /** Until the archive has everything up to now, and a base. Returns that time. */
 export async function archived(client: RespClient): Promise<number> {
+  await shows(client, 'archive_status', 'ok')
   const ms = await moment()
   await until('the archive has caught up', async () => {
     const fields = await info(client)
