@@ -1,4 +1,4 @@
-// Writes the fixture of an archive: a base with a store, segments of two epochs, and what the server answered at several
+// Writes the fixture of an archive: a base with a store, segments of two epochs, and the answers at several
 // times. Run with a built checkout: node --import tsx test/formats/generate-archive.ts test/formats/archive-1.tar.br
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
