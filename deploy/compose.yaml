@@ -8,11 +8,14 @@ services:
     command: [--memory-budget, 1gb, --http-port, '8080', --http-bind, '*']
     environment:
       MILLRACE_DEFAULT_REQUIREPASS: ${MILLRACE_PASSWORD:?set it to the password for clients}
+      # Set MILLRACE_ARCHIVE=/archive for point-in-time recovery.
+      MILLRACE_DEFAULT_ARCHIVE_DIR: ${MILLRACE_ARCHIVE:-}
     ports:
       - 127.0.0.1:6379:6379
       - 127.0.0.1:8080:8080
     volumes:
       - data:/data
+      - archive:/archive
     healthcheck:
       test: [CMD, node, -e, "fetch('http://127.0.0.1:8080/readyz').then(reply => process.exit(reply.ok ? 0 : 1))"]
       interval: 10s
@@ -36,3 +39,4 @@ services:
 
 volumes:
   data:
+  archive:

@@ -62,22 +62,29 @@ t.test(
   },
 )
 
-t.test('one node passes its probes and keeps its data on its volume', needsHelm, async t => {
+t.test('one node passes its probes and keeps its data on its volume and in its archive', needsHelm, async t => {
   const port = await reservePort(2)
   const config = 'appendfsync always\ntimeout 77\n'
-  const release = new Release(t, { auth, port, httpPort: port + 1, config }, SECRETS)
+  const release = new Release(
+    t,
+    { auth, port, httpPort: port + 1, config, archive: { existingClaim: 'bucket' } },
+    SECRETS,
+  )
   const [pod] = release.pods
   t.same([release.pods.length, release.all('Job')], [1, []])
   for (const starts of [1, 2]) {
     const server = await release.start(pod, `127.0.0.${starts}`)
     await release.ready(pod)
     const client = new Redis({ host: `127.0.0.${starts}`, port, password })
+    await until('the archive has a base', async () => (await client.info('storage')).includes('archive_status:ok'))
     t.equal(await client.incr('starts'), starts)
     t.same(await client.config('GET', 'timeout'), ['timeout', '77'])
     client.disconnect()
     await server.kill('SIGTERM')
   }
   t.match(readFileSync(join(release.volumeOf(pod), 'FORMAT'), 'utf8'), /millrace/)
+  const { output } = await release.exec(pod, 'millrace history /archive/jobs-millrace --key starts --all'.split(' '))
+  t.equal(output.match(/INCR\w* starts/gi)?.length, 2, output)
 })
 
 /** An etcd with TLS and a login, and the Secrets for it. */

@@ -27,6 +27,10 @@ persistence:
   # Empty for the default class. Use local or block storage, not a network file system.
   storageClass: ''
 
+archive:
+  # For point-in-time recovery: a PersistentVolumeClaim that you made. In a cluster all pods mount it (ReadWriteMany).
+  existingClaim: ''
+
 cluster:
   enabled: false
   # The install forms these shards. Later changes only start or stop pods: see docs/operations/deployment.md.

@@ -44,6 +44,9 @@ spec:
           {{- include "millrace.container" . | nindent 10 }}
           args:
             - /etc/millrace/millrace.conf
+            {{- if .Values.archive.existingClaim }}
+            - --archive-dir=/archive/{{ $set }}
+            {{- end }}
             {{- if $cluster.enabled }}
             # The name outlives the pod's address, and lets a pod that lost its volume take its old place.
             - --cluster-announce-ip=$(POD_NAME).{{ include "millrace.domain" . }}
@@ -85,6 +88,9 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: config, mountPath: /etc/millrace, readOnly: true }
+            {{- if .Values.archive.existingClaim }}
+            - { name: archive, mountPath: /archive }
+            {{- end }}
             {{- include "millrace.commonMounts" . | nindent 12 }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
@@ -92,6 +98,10 @@ spec:
       volumes:
         - name: config
           configMap: { name: {{ include "millrace.name" . }} }
+        {{- with .Values.archive.existingClaim }}
+        - name: archive
+          persistentVolumeClaim: { claimName: {{ quote . }} }
+        {{- end }}
         {{- include "millrace.commonVolumes" . | nindent 8 }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
