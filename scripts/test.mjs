@@ -46,7 +46,8 @@ function plan({ positionals, values: { redis8, seeds } }) {
       return path.endsWith('.ts') ? path : testFiles(root, path)
     })
     .filter(file => !redis8 || usesRedis8(root, file))
-  const variables = redis8 ? { SDK_DEPLOYMENTS: process.env.SDK_DEPLOYMENTS ?? 'redis8' } : {}
+  const peers = process.env.VALKEY_SERVER ? 'redis8,valkey' : 'redis8'
+  const variables = redis8 ? { SDK_DEPLOYMENTS: process.env.SDK_DEPLOYMENTS ?? peers } : {}
   if (seeds === undefined) return files.map(file => ({ file, name: file, variables }))
   const randomized = files.filter(file => isRandomized(root, file))
   const first = Number(process.env.SEED || randomInt(2 ** 32))
