@@ -3,7 +3,8 @@
 
 import t from 'tap'
 import ts from 'typescript'
-import { filesIn, parse, textOf } from './support/sources.js'
+import { filesIn, textOf } from './support/sources.js'
+import { parse } from './support/syntax.js'
 
 /** By file: the first name in each spread expression that is known to be short. */
 const BOUNDED: Record<string, readonly string[]> = {

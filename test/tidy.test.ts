@@ -3,7 +3,8 @@
 import t from 'tap'
 import { commandsDocument } from '../scripts/documents/commands.js'
 import { configurationDocument } from '../scripts/documents/configuration.js'
-import { cyclesIn, filesIn, importsOf, longFunctions, runtimeImportsOf, textOf } from './support/sources.js'
+import { filesIn, textOf } from './support/sources.js'
+import { cyclesIn, importsOf, longFunctions, runtimeImportsOf } from './support/syntax.js'
 
 const FUNCTION_LINES_MAX = 70
 const COLUMNS_MAX = 120

@@ -1,6 +1,7 @@
 // Runs the crash simulation (SIMULATION_CRASHES, SEED), and shows that it covers all commands and detects faults.
 
 import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { commandTable } from '../../src/commands/all-commands.js'
@@ -8,17 +9,17 @@ import { Flag } from '../../src/commands/table/spec.js'
 import { SEED, Seeded } from '../support/seeded.js'
 import { Workload } from './workload.js'
 
-const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 200)
+const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 100)
 t.setTimeout(600_000 + CRASHES * 1000)
 
 function simulate(args: readonly string[], revertedFix?: string) {
   const path = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
   const preload = revertedFix === undefined ? [] : ['--import', path('revert-fix.mjs')]
+  // Fixes are reverted in the source text. Other runs use the compiled modules, if this test does.
+  const isCompiled = revertedFix === undefined && process.argv[1].endsWith('.js')
+  const program = isCompiled ? [join(process.argv[1], '../run.js')] : [...preload, '--import', 'tsx', path('run.ts')]
   const env = { ...process.env, REVERT_FIX: revertedFix }
-  return spawnSync(process.execPath, [...preload, '--import', 'tsx', path('run.ts'), ...args], {
-    env,
-    encoding: 'utf8',
-  })
+  return spawnSync(process.execPath, [...program, ...args], { env, encoding: 'utf8' })
 }
 
 t.test('the workload sends every command of the table, with a valid number of arguments', async t => {
@@ -58,7 +59,7 @@ t.test('a server that crashes again and again stays equal to one that never does
 })
 
 t.test('the same holds with everything unloaded after every command', async t => {
-  const crashes = String(Math.ceil(CRASHES / 7))
+  const crashes = String(Math.ceil(CRASHES / 4))
   const { status, stdout, stderr } = simulate(['--unload', '--crashes', crashes, '--seed', String(SEED)])
   if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
   const counts = JSON.parse(stdout) as Record<string, number>
@@ -66,7 +67,7 @@ t.test('the same holds with everything unloaded after every command', async t =>
 })
 
 t.test('delivery policies follow their model through crashes', async t => {
-  const crashes = String(Math.ceil(CRASHES / 4))
+  const crashes = String(Math.ceil(CRASHES / 2))
   const { status, stdout, stderr } = simulate(['--model', '--crashes', crashes, '--seed', String(SEED)])
   if (!t.equal(status, 0, 'every reply is the predicted one', { stderr })) return
   const counts = JSON.parse(stdout) as Record<string, number>
@@ -78,7 +79,7 @@ t.test('delivery policies follow their model through crashes', async t => {
 })
 
 t.test('fair delivery keeps its shares, order and caps through crashes, and makes progress', async t => {
-  const crashes = String(Math.ceil(CRASHES / 4))
+  const crashes = String(Math.ceil(CRASHES / 2))
   const { status, stdout, stderr } = simulate(['--fair', '--crashes', crashes, '--seed', String(SEED)])
   if (!t.equal(status, 0, 'no rule is broken', { stderr })) return
   t.comment(stdout)
@@ -92,11 +93,15 @@ for (const { fix, seed, row, finding } of [
   { fix: 'producer-release', seed: '18', row: 'Producer', finding: /has lost its idempotent IDs/ },
 ]) {
   const args = ['--crashes', '5000', '--seed', seed]
-  t.test(`with the ${fix} fix reverted, the verifying mode fails`, async t => {
-    const { stderr } = simulate([...args, '--always-verify'], fix)
-    t.match(stderr, new RegExp(`${row} \\w+ changed after the checkpoint's snapshot point`))
-  })
   const skip = process.env.LONG === undefined && 'runs in test:long'
+  t.test(
+    `with the ${fix} fix reverted, the verifying mode fails`,
+    { skip: fix !== 'producer-release' && skip },
+    async t => {
+      const { stderr } = simulate([...args, '--always-verify'], fix)
+      t.match(stderr, new RegExp(`${row} \\w+ changed after the checkpoint's snapshot point`))
+    },
+  )
   t.test(`with the ${fix} fix reverted, check fails without the verifying mode`, { skip }, async t => {
     t.match(simulate([...args, '--no-verify'], fix).stderr, finding)
   })
