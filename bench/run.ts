@@ -20,6 +20,7 @@ const BENCHMARKS: readonly [name: string, summary: string, file?: string][] = [
   ['worker', 'millrace/worker, end to end'],
   ['delivery', 'delivery policies and scheduled entries'],
   ['tenants', 'fair delivery: latency during a flood, CPU and memory'],
+  ['prefix', 'memory with millions of streams under one prefix'],
   ['replication', 'full sync, catch-up and the cost of a replica'],
   ['cluster', 'failover time, XADD with three copies, and the cost of a node'],
   ['import', 'importing and exporting an RDB file'],

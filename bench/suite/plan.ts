@@ -26,6 +26,7 @@ const WORKLOAD_SECONDS: Record<WorkloadName, number> = {
   durable: 20,
   drain: 33,
   inboxes: 38,
+  pool: 45,
   rooms: 45,
   jobs: 42,
   lifecycle: 40,
@@ -36,6 +37,7 @@ const WORKLOAD_SECONDS: Record<WorkloadName, number> = {
 const KVROCKS_SECONDS: Partial<Record<string, number>> = {
   drain: 55,
   inboxes: 120,
+  pool: 120,
   jobs: 110,
   rooms: 120,
   lifecycle: 120,

@@ -8,6 +8,7 @@ import type { Peer } from '../peer.js'
 import { Client } from './client.js'
 import { check, connectAll, metered, ordered, payload, saturate, scaled, STRIDE, withProbe } from './load-generator.js'
 import type { Context } from './load-generator.js'
+import { pool } from './prefix-pool.js'
 import type { Figures } from './results.js'
 
 type Entry = [id: string, fields: string[]]
@@ -205,7 +206,7 @@ function lifecycle(context: Context): Promise<Figures> {
   return withProbe(context, () => saturate(context, scaled(1_000_000, context), ordered([waiting, active], advance)))
 }
 
-export const WORKLOADS = { queue, durable, drain, inboxes, rooms, jobs, lifecycle, bullmq, capped, scattered }
+export const WORKLOADS = { queue, durable, drain, inboxes, pool, rooms, jobs, lifecycle, bullmq, capped, scattered }
 export type WorkloadName = keyof typeof WORKLOADS
 
 export async function measureWorkload(name: WorkloadName, context: Context): Promise<Figures> {

@@ -24,7 +24,7 @@ t.test('a run fits its budget, and all servers get the same sizes', async t => {
 
 t.test('the second Node.js runs the workloads only', async t => {
   const names = plan(all, { minutes: 10 }).flatMap(step => (step.server === secondNode ? step.name : []))
-  t.equal(names.join(' '), 'queue durable drain inboxes rooms jobs lifecycle bullmq capped scattered')
+  t.equal(names.join(' '), 'queue durable drain inboxes pool rooms jobs lifecycle bullmq capped scattered')
 })
 
 t.test('RabbitMQ runs durable only', async t => {

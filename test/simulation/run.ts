@@ -1,5 +1,6 @@
 // The crash simulation's command line:
-// npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify] [--unload] [--model | --fair] [--bound BYTES]
+// npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify] [--unload] [--bound BYTES]
+//                     [--model | --fair | --prefix]
 // Runs consecutive seeds, each on an empty directory, and prints counts of what happened as JSON.
 
 import { seedCrypto } from './seeded-crypto.js'
@@ -10,10 +11,16 @@ import { parseArgs } from 'node:util'
 import { DeliveryModel } from './delivery-model.js'
 import { EventLoop } from './event-loop.js'
 import { FairModel } from './fair-model.js'
+import { PrefixModel } from './prefix-model.js'
 import { Simulation } from './simulation.js'
 import type { Command } from './workload.js'
 
 const CRASHES_PER_SEED = 10
+const MODELS = [
+  ['model', DeliveryModel],
+  ['fair', FairModel],
+  ['prefix', PrefixModel],
+] as const
 const MEMORY_DISK = '/dev/shm'
 
 const { values } = parseArgs({
@@ -23,6 +30,7 @@ const { values } = parseArgs({
     unload: { type: 'boolean' },
     model: { type: 'boolean' },
     fair: { type: 'boolean' },
+    prefix: { type: 'boolean' },
     bound: { type: 'string' },
     trace: { type: 'boolean' },
     'always-verify': { type: 'boolean' },
@@ -56,6 +64,7 @@ process.on('exit', code => {
     (values.unload === true ? ' --unload' : '') +
     (values.model === true ? ' --model' : '') +
     (values.fair === true ? ' --fair' : '') +
+    (values.prefix === true ? ' --prefix' : '') +
     (values.bound === undefined ? '' : ` --bound ${values.bound}`)
   if (code === 1)
     writeSync(2, `Repeat with: npm run simulate -- --seed ${seed} --crashes ${CRASHES_PER_SEED} --trace${mode}\n`)
@@ -77,7 +86,7 @@ for (; counts.crashes < crashes; seed++) {
     loop,
     verifyShare: values['no-verify'] === true ? 0 : values['always-verify'] === true ? 1 : 0.75,
     unload: values.unload === true,
-    model: values.fair === true ? FairModel : values.model === true ? DeliveryModel : undefined,
+    model: MODELS.find(([name]) => values[name] === true)?.[1],
     bound: values.bound === undefined ? undefined : Number(values.bound),
     note,
   }).run()

@@ -78,6 +78,15 @@ t.test('delivery policies follow their model through crashes', async t => {
   t.equal(counts['drained on a full disk'], counts.crashes / 10, 'every seed drains its queues under a quota')
 })
 
+t.test('a prefix group follows its model through crashes', async t => {
+  const crashes = String(Math.ceil(CRASHES / 8))
+  const { status, stdout, stderr } = simulate(['--prefix', '--crashes', crashes, '--seed', String(SEED)])
+  if (!t.equal(status, 0, 'every entry comes when it should', { stderr })) return
+  const counts = JSON.parse(stdout) as Record<string, number>
+  for (const event of ['timed-out', 'redelivered', 'dead-lettered', 'renamed']) t.ok(counts[event] > 0, event)
+  t.equal(counts['drained on a full disk'], counts.crashes / 10, 'every seed drains its streams under a quota')
+})
+
 t.test('fair delivery keeps its shares, order and caps through crashes, and makes progress', async t => {
   const crashes = String(Math.ceil(CRASHES / 2))
   const { status, stdout, stderr } = simulate(['--fair', '--crashes', crashes, '--seed', String(SEED)])

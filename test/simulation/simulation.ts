@@ -88,7 +88,8 @@ export class Simulation {
         loop.advance(rng.chance(0.02) ? rng.below(6000) : rng.below(4))
         await this.#expireAwaitedKeys()
         await this.#disturb()
-        if (this.#reference.server.keyspace.timers.streamCount > 0 && rng.chance(0.15)) await this.#runTimers()
+        const { timers } = this.#reference.server.keyspace
+        if (timers.streamCount + timers.timerCount > 0 && rng.chance(0.15)) await this.#runTimers()
         if (rng.chance(0.03)) await this.#administer(this.#workload.administrative())
         else await this.#request(this.#workload.next())
       }
