@@ -1,5 +1,6 @@
 // The streams of one prefix group that have something to deliver, in the order of their turns, and the group's totals.
-// Streams join at the end and leave at the front, so the pages in use are few however long the queue is.
+// Streams join at the end and leave at the front, so the pages in use are few however long the queue is. The newest
+// tickets wait in the meta row instead, so readers that keep up touch no page at all.
 
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { getU48, putU48 } from '../../../storage/row.js'
@@ -14,6 +15,8 @@ export const PARKED = TIME_MS_MAX
 const SEPARATOR = '\u0100'
 const KEY = { DUE_MS: 0, TICKET: 6, BYTES: 12 } as const
 const SINCE_BYTES = 6
+const NEWEST_MAX = 256
+const NEWEST_KEY_BYTES_MAX = 8192
 
 export interface Ticket {
   readonly number: number
@@ -24,7 +27,14 @@ export interface Ticket {
   readonly key: string
 }
 
-export type StoredQueue = [id: number, lastTicket: number, totals: number[], ready: Buffer, waiting: Buffer]
+export type StoredQueue = [
+  id: number,
+  lastTicket: number,
+  totals: number[],
+  ready: Buffer,
+  waiting: Buffer,
+  newest: [number: number, sinceMs: number, key: string][],
+]
 
 /** What blocked readers wait on, in place of a key. */
 export function queueKey(prefix: string, group: string): string {
@@ -49,6 +59,9 @@ export class ReadyQueue {
   readonly #owner: TreeOwner
   readonly #ready: ItemTree
   readonly #waiting: ItemTree
+  /** Ready tickets that come after those of the tree, by number. */
+  readonly #newest = new Map<number, Ticket>()
+  #newestKeyBytes = 0
   #lastTicket = 0
   /** Parked tickets up to this one are looked at again. */
   #unparkedTo = 0
@@ -68,6 +81,7 @@ export class ReadyQueue {
     if (stored === undefined) return
     this.#lastTicket = this.#unparkedTo = stored[1]
     ;[this.streams, this.lag, this.pending] = stored[2]
+    for (const [number, sinceMs, key] of stored[5]) this.#addNewest({ number, dueMs: 0, sinceMs, key })
   }
 
   count(streams: number, lag: number, pending: number): void {
@@ -80,12 +94,23 @@ export class ReadyQueue {
   /** Returns the number of the new ticket. */
   add(key: string, dueMs: number, nowMs: number): number {
     this.#owner.touch()
-    this.#put(++this.#lastTicket, dueMs, dueMs === 0 || dueMs === PARKED ? nowMs : dueMs, key)
-    return this.#lastTicket
+    const number = ++this.#lastTicket
+    if (dueMs !== 0) this.#put(number, dueMs, dueMs === PARKED ? nowMs : dueMs, key)
+    else this.#addNewest({ number, dueMs, sinceMs: nowMs, key })
+    if (this.#newest.size > NEWEST_MAX || this.#newestKeyBytes > NEWEST_KEY_BYTES_MAX) {
+      for (const ticket of this.#newest.values()) this.#put(ticket.number, 0, ticket.sinceMs, ticket.key)
+      this.#newest.clear()
+      this.#newestKeyBytes = 0
+    }
+    return number
   }
 
   remove(ticket: number, dueMs: number): void {
-    this.#treeOf(dueMs).delete(keyOf(dueMs, ticket))
+    const newest = dueMs === 0 ? this.#newest.get(ticket) : undefined
+    if (newest === undefined) return void this.#treeOf(dueMs).delete(keyOf(dueMs, ticket))
+    this.#owner.touch()
+    this.#newest.delete(ticket)
+    this.#newestKeyBytes -= newest.key.length
   }
 
   /** For a stream that cannot be opened. The ticket keeps its number, by which the stream knows it. */
@@ -101,7 +126,11 @@ export class ReadyQueue {
 
   /** The next `max` tickets to serve, the longest waiting first. @throws PageMiss, CorruptionError */
   next(nowMs: number, max: number): Ticket[] {
-    const ready = ticketsOf(this.#ready, 0, max, () => true)
+    const ready = this.#ready.count === 0 ? [] : ticketsOf(this.#ready, 0, max, () => true)
+    for (const ticket of this.#newest.values()) {
+      if (ready.length === max) break
+      ready.push(ticket)
+    }
     if (this.#waiting.count === 0) return ready
     const due = ticketsOf(this.#waiting, 0, max, ticket => ticket.dueMs <= nowMs)
     const unparked = ticketsOf(this.#waiting, PARKED, max, ticket => ticket.number <= this.#unparkedTo)
@@ -111,9 +140,10 @@ export class ReadyQueue {
 
   readyCount(nowMs: number): number {
     const waiting = this.#waiting
-    if (waiting.count === 0) return this.#ready.count
+    const ready = this.#ready.count + this.#newest.size
+    if (waiting.count === 0) return ready
     const unparked = waiting.rank(keyOf(PARKED, this.#unparkedTo + 1)) - waiting.rank(keyOf(PARKED, 0))
-    return this.#ready.count + waiting.rank(keyOf(nowMs + 1, 0)) + unparked
+    return ready + waiting.rank(keyOf(nowMs + 1, 0)) + unparked
   }
 
   /** Streams that wait for a backoff, a rate or the end of a pause. */
@@ -137,15 +167,22 @@ export class ReadyQueue {
   drop(): void {
     this.#ready.clear()
     this.#waiting.clear()
+    this.#newest.clear()
   }
 
   stored(): StoredQueue {
     const totals = [this.streams, this.lag, this.pending]
-    return [this.id, this.#lastTicket, totals, this.#ready.encodeRoot(), this.#waiting.encodeRoot()]
+    const newest = Array.from(this.#newest.values(), (one): StoredQueue[5][0] => [one.number, one.sinceMs, one.key])
+    return [this.id, this.#lastTicket, totals, this.#ready.encodeRoot(), this.#waiting.encodeRoot(), newest]
   }
 
   check(inspection: Inspection): void {
     for (const tree of [this.#ready, this.#waiting]) tree.check(inspection, 'rebuildable items of a ready set')
+  }
+
+  #addNewest(ticket: Ticket): void {
+    this.#newest.set(ticket.number, ticket)
+    this.#newestKeyBytes += ticket.key.length
   }
 
   #treeOf(dueMs: number): ItemTree {
