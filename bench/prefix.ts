@@ -15,11 +15,16 @@ const READ_COUNT = 100
 const DIRECTORY_BYTES = 64
 const MIB = 2 ** 20
 
-const { streams, budget } = benchmarkCommand('prefix')
+const {
+  streams,
+  budget,
+  read = streams,
+} = benchmarkCommand('prefix')
   .option('--streams <n>', 'how many', whole, 10_000_000)
   .option('--budget <mib>', 'memory-budget in MiB', whole, 512)
+  .option('--read <n>', 'stop reading after about so many entries', whole)
   .parse()
-  .opts<{ streams: number; budget: number }>()
+  .opts<{ streams: number; budget: number; read?: number }>()
 const keyOf = (i: number): string => PREFIX + String(i).padStart(8, '0')
 const allowedBytes = budget * MIB + streams * (DIRECTORY_BYTES + keyOf(0).length)
 
@@ -44,19 +49,18 @@ await new Peer('millrace', 'everysec', ['--memory-budget', `${budget}mb`], proce
   await peer.end('SIGKILL')
   const startMs = await peer.start()
   check('ready-streams', await total(peer, 'ready-streams'), streams)
-  const drain = async (client: Client): Promise<number> => {
-    let entries = 0
-    for (let count; (count = await pool.work(client, READ_COUNT)) > 0;) entries += count
-    return entries
+  let entries = 0
+  const drain = async (client: Client): Promise<void> => {
+    for (let count; entries < read && (count = await pool.work(client, READ_COUNT)) > 0;) entries += count
   }
   await phase(peer, 'read and acknowledge', () =>
     metered(peer, streams, async () => {
-      const entries = (await Promise.all((await connectAll(peer, WORKERS)).map(drain))).reduce((a, b) => a + b)
-      check('the number of acknowledged entries', entries, streams)
+      await Promise.all((await connectAll(peer, WORKERS)).map(drain))
+      if (entries < read) check('the number of acknowledged entries', entries, streams)
       return entries
     }),
   )
-  check('backlog', await total(peer, 'backlog'), 0)
+  check('backlog', await total(peer, 'backlog'), streams - entries)
   console.log(`Ready ${Math.round(startMs)} ms after kill -9.`)
 })
 process.exit()

@@ -241,6 +241,10 @@ export class ExecContext implements CommandContext {
     return this.#parts.blocked.waitsOn(this.db.index, key)
   }
 
+  firstWaitOn(key: string): Wait | undefined {
+    return this.#parts.blocked.firstWaitOn(this.db.index, key)
+  }
+
   wake(key: string, db: Database = this.db): void {
     const { blocked } = this.#parts
     if (blocked.count > 0) blocked.touch(db.index, key)

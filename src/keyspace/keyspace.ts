@@ -271,6 +271,13 @@ export class Keyspace {
     return slot
   }
 
+  /** After a flush. Nothing opens its packed streams, so their timers would stay until they are due. */
+  dropPackedTimers(): void {
+    if (this.prefixes.spaces.size === 0 || [...this.allDatabases()].some(db => db.size > 0)) return
+    this.timers.reset()
+    this.timers.markComplete()
+  }
+
   /** What becomes of a value that no key names any more and that takes long to drop: a dead slot of its own. */
   bury(value: KeyValue): void {
     const slot = new Slot(this.#map.grave(), this.#context)

@@ -40,10 +40,6 @@ const TRANSLATIONS = new Map<string, Translation>([
   ['XPREFIXDEL', () => []],
   ['XPREFIXLOAD', () => []],
   ['XPREFIXADOPTED', () => []],
-  [
-    'XPREFIXAPPLY',
-    ({ request }) => argumentsOf(request, 2).map(group => ['XGROUP', 'CREATE', request.bytes(1), group, 0]),
-  ],
   ['XADD', addOrTrim],
   ['XTRIM', addOrTrim],
   ['XDELIVERED', delivery],

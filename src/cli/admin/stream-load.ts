@@ -116,13 +116,25 @@ function readHeading(body: ByteReader): Heading {
   }
 }
 
-/** In the key's hash slot, since a cluster renames only within one. */
-function temporaryName(key: string): string {
+/**
+ * In the key's hash slot, since a cluster renames only within one. And outside all prefixes, whose workers would read
+ * the stream before it is whole.
+ */
+function temporaryName(key: string, prefixes: readonly string[]): string {
+  const isOutside = (start: string): boolean => !prefixes.some(one => one.startsWith(start) || start.startsWith(one))
+  const start = [`${key}:loading:`, `loading:${key}:`, `~loading:${key}:`].find(isOutside)
+  if (start === undefined) throw new UsageError('No temporary key lies outside the prefixes of XPREFIXLIST.')
   const slot = hashSlot(key)
   for (;;) {
-    const name = `${key}:loading:${randomBelow(2 ** 40)}`
+    const name = start + String(randomBelow(2 ** 40))
     if (hashSlot(name) === slot) return name
   }
+}
+
+/** None on a server that has no such command, or does not allow it. */
+async function prefixesOf(client: Redis): Promise<string[]> {
+  const list = (await client.callBuffer('XPREFIXLIST').catch(() => [])) as [name: Buffer, prefix: Buffer][]
+  return list.map(([, prefix]) => prefix.latin1Slice())
 }
 
 export class StreamLoad {
@@ -130,7 +142,8 @@ export class StreamLoad {
   readonly #file: string
   readonly #heading: Heading
   readonly #target: Buffer
-  readonly #key: Buffer
+  /** Chosen by run(). */
+  #key!: Buffer
   readonly #base: StreamBase | undefined
   #batch: ChainableCommander
   #queued = 0
@@ -152,7 +165,6 @@ export class StreamLoad {
     this.#file = file
     this.#heading = heading
     this.#target = key
-    this.#key = latin1(temporaryName(key.latin1Slice()))
     this.#batch = client.pipeline()
   }
 
@@ -162,6 +174,7 @@ export class StreamLoad {
     if (!replace && (await this.#client.exists(target)) > 0) {
       throw new UsageError(`The server has the key ${quoted(target.latin1Slice())} already; --replace takes its place.`)
     }
+    this.#key = latin1(temporaryName(target.latin1Slice(), await prefixesOf(this.#client)))
     try {
       await this.#fill()
       const { expireAtMs, length, groups } = this.#heading

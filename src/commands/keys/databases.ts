@@ -24,6 +24,7 @@ function flush(ctx: CommandContext, databases: Iterable<Database>): void {
     removed += count
     ctx.touchedAll(db)
   }
+  if (removed > 0) ctx.keyspace.dropPackedTimers()
   ctx.flushed()
   // Of empty databases too, as in Redis: who follows may have more than we know of.
   ctx.changed(Math.max(removed, 1))

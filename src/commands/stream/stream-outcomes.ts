@@ -13,6 +13,7 @@ import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { groupStateAsCommands, xgroupstate } from './delivery/policy-outcome.js'
+import { APPLY_COMMAND } from './prefix/adoption.js'
 import { groupOf, streamToWrite, withRoom } from './stream-arguments.js'
 
 /** Offsets in the last argument of XDELIVERED. On disk, so frozen. */
@@ -203,11 +204,22 @@ export const outcomeCommands: readonly CommandSpec<never>[] = [
 export function outcomeAsCommands(request: Request): BulkValue[][] | undefined {
   if (request.is(0, 'XGROUPSTATE')) return groupStateAsCommands(request)
   if (request.is(0, 'XCLAIMED')) return claimAsCommands(parseOutcome(new Args(request, 1)))
+  if (request.is(0, APPLY_COMMAND)) return adoptionAsCommands(request)
   if (!request.is(0, 'XDELIVERED')) return undefined
   const { key, group, consumer, bytes } = parseOutcome(new Args(request, 1))
   const noAck = bytes[DELIVERED.NO_ACK] === 1 ? ['NOACK'] : []
   const count = getCount(bytes, DELIVERED.COUNT)
   return [['XREADGROUP', 'GROUP', group, consumer, 'COUNT', count, ...noAck, 'STREAMS', key, '>']]
+}
+
+function adoptionAsCommands(request: Request): BulkValue[][] {
+  return Array.from({ length: request.argc - 2 }, (_, i) => [
+    'XGROUP',
+    'CREATE',
+    request.text(1),
+    request.text(i + 2),
+    0,
+  ])
 }
 
 function claimAsCommands({ key, group, consumer, bytes }: Outcome): BulkValue[][] {

@@ -68,6 +68,7 @@ export interface CommandContext {
   wake(key: string, db?: Database): void
   /** The commands that are blocked on a key of the selected database. */
   waitsOn?(key: string): Iterable<Wait>
+  firstWaitOn?(key: string): Wait | undefined
   /** Databases were emptied, or would have been: clients that cache keys forget them all. */
   flushed(): void
   /**
@@ -119,6 +120,8 @@ export interface Wait {
    * False when undefined.
    */
   readonly exclusive?: boolean
+  /** Only the first in a key's queue keeps `retryMs`, so when one leaves, the next is served shortly. */
+  readonly takesTurns?: boolean
   /**
    * Called after a command (transaction, script) that touched `key`, first come first served, also when the key was
    * removed or replaced by another type. Writes the reply (an error too) and returns true, or changes nothing and

@@ -124,7 +124,9 @@ export class BlockedClients<S> {
     assert(queues !== undefined, 'a waiter stands in a queue')
     for (const key of waiter.wait.keys) {
       const queue = queues.get(key)
-      if (queue === undefined || !queue.delete(waiter) || queue.size > 0) continue
+      if (queue === undefined || !queue.delete(waiter)) continue
+      if (queue.size > 0 && waiter.wait.takesTurns === true) this.#arm(queue.values().next().value!, 1)
+      if (queue.size > 0) continue
       queues.delete(key)
       this.keyCount--
     }
@@ -136,6 +138,10 @@ export class BlockedClients<S> {
 
   waitsOn(database: number, key: string): Wait[] {
     return Array.from(this.#queues.get(database)?.get(key) ?? [], waiter => waiter.wait)
+  }
+
+  firstWaitOn(database: number, key: string): Wait | undefined {
+    return this.#queues.get(database)?.get(key)?.values().next().value?.wait
   }
 
   touchAll(database: number): void {
@@ -191,10 +197,10 @@ export class BlockedClients<S> {
   }
 
   /** Sets the time at which a waiter that still waits is served by itself, in place of the one set before. */
-  #arm(waiter: Waiter<S>): void {
+  #arm(waiter: Waiter<S>, afterMs = waiter.wait.retryMs): void {
     if (waiter.retry !== undefined) this.#deadlines.cancel(waiter.retry)
     waiter.retry = undefined
-    const retryMs = waiter.postponed ? POSTPONED_MS : waiter.wait.retryMs
+    const retryMs = waiter.postponed ? POSTPONED_MS : afterMs
     if (retryMs === undefined || !waiter.waiting) return
     waiter.retry = this.#deadlines.add(retryMs, () => {
       waiter.retry = undefined

@@ -121,7 +121,7 @@ export function adoptSome(ctx: CommandContext, max: number): void {
     left--
   }
   if (space.needsPass) continuePass(ctx, space, left)
-  else space.isStalled = space.strays.size > 0
+  else space.isStalled = space.strays.size > 0 && ctx.keyspace.scope !== undefined
   db.prefixBook.dropIfUnused(db.index)
 }
 
@@ -141,7 +141,7 @@ function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): voi
   // Corruption may have started it over.
   if (pass.cursor !== 0n || space.pass !== pass) return
   space.pass = undefined
-  space.isStalled = pass.hasSkipped
+  space.isStalled = pass.hasSkipped && ctx.keyspace.scope !== undefined
   if (pass.hasSkipped) return
   space.endPass(true)
   ctx.sideEffect(ctx.db.index, [ADOPTED_COMMAND])

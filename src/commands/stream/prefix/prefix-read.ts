@@ -52,6 +52,8 @@ function serve(ctx: CommandContext, queue: ReadyQueue, options: ReadOptions): bo
 
 class PrefixWait implements Wait {
   readonly kind = 'stream'
+  readonly exclusive = true
+  readonly takesTurns = true
   readonly keys: readonly string[]
   readonly timeoutMs: number
   readonly reader: ReadOptions
@@ -68,11 +70,6 @@ class PrefixWait implements Wait {
     this.#lookAhead(ctx, queue)
   }
 
-  /** While time alone can make a stream ready, every reader has to know when. */
-  get exclusive(): boolean {
-    return this.retryMs === undefined
-  }
-
   serve(ctx: CommandContext): boolean {
     const { prefix, options } = this.read
     const queue = queueNeeded(ctx, prefix, options.group)
@@ -82,10 +79,12 @@ class PrefixWait implements Wait {
   }
 
   #lookAhead(ctx: CommandContext, queue: ReadyQueue): void {
+    this.retryMs = undefined
+    if ((ctx.firstWaitOn?.(queue.waitKey) ?? this) !== this) return
     const { nowMs } = ctx
     const dueMs = ctx.keyspace.rows.misses.suspended(() => (queue.readyCount(nowMs) > 0 ? nowMs : queue.nextDueMs))
     const ms = pausedForMs(ctx, queue) || Math.max(dueMs - nowMs, 1)
-    this.retryMs = ms === Infinity ? undefined : ms
+    if (ms !== Infinity) this.retryMs = ms
   }
 
   onTimeout(reply: Reply): void {

@@ -11,7 +11,7 @@ import type { CommandContext } from '../../table/context.js'
 import { newEntriesMax, requireConsumerRoom, SPACE_POLL_MS } from '../delivery/disk-limits.js'
 import { needsPlan, nextLookMs, prepareTargets, readWithPolicy } from '../delivery/policy-read.js'
 import type { KeyedGroup } from '../delivery/policy-outcome.js'
-import { ReadPlan } from '../delivery/read-plan.js'
+import { hasPendingAhead, ReadPlan } from '../delivery/read-plan.js'
 import { withRoom } from '../stream-arguments.js'
 import { journalDelivery, reserveOutcomes } from '../stream-outcomes.js'
 import { preloadRead } from '../stream-preload.js'
@@ -168,7 +168,9 @@ export class PrefixTurns {
     requireConsumerRoom(ctx, group, options.consumer)
     reserveOutcomes(ctx, key, options, 0)
     const policy = profileOf(ctx, stream)!.groups.get(group.name)!
-    if (isPlain(stream, group, policy)) {
+    const { timer, timerMs } = stream.membership!
+    // A due timer may have a retry to put first.
+    if (isPlain(stream, group, policy) && !hasPendingAhead(group) && (timer === 0 || timerMs > ctx.nowMs)) {
       const room = options.noAck ? Infinity : (policy.maxPending ?? Infinity) - group.pendingCount
       return this.#takeNew(target, Math.min(options.count, room))
     }

@@ -169,7 +169,7 @@ export class GroupDelivery implements PelObserver {
   }
 
   pausedForMs(nowMs: number): number {
-    return Math.max((this.record.counter(PAUSED_UNTIL) || (this.policy.pausedUntil ?? 0)) - nowMs, 0)
+    return Math.max(this.record.counter(PAUSED_UNTIL), this.policy.pausedUntil ?? 0, nowMs) - nowMs
   }
 
   /** How many deliveries PAUSE and RATE allow now. */

@@ -306,8 +306,10 @@ export class PrefixSpace {
 
   #forgetProfiles(): void {
     this.#branches.clear()
-    for (const [content, { number, streams }] of this.#profiles) {
-      if (streams > 0 && !this.isUnused) continue
+    for (const [content, { number, streams, queues }] of this.#profiles) {
+      // Streams that were lost to corruption are still counted.
+      const isOutdated = !this.isAdopting && (this.isUnused || queues.some(id => !this.#owner.queues.has(id)))
+      if (streams > 0 && !isOutdated) continue
       this.#profiles.delete(content)
       this.#owner.profiles.delete(number)
     }
