@@ -1,4 +1,4 @@
-// Memory with millions of streams under one prefix: all are ready at once, the server is killed, and a pool drains them.
+// Memory with millions of streams under one prefix: all are ready, the server is killed, and a pool drains them.
 
 import { benchmarkCommand, whole } from './options.js'
 import { printHead, printRow } from './output.js'

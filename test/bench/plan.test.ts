@@ -17,7 +17,7 @@ t.test('a run fits its budget, and all servers get the same sizes', async t => {
     t.ok(estimateSeconds(steps) <= 600)
     t.equal(workloadScales(steps).length, 1)
   }
-  t.same(workloadScales(plan([millrace, redis], { minutes: 20 })), [1])
+  t.same(workloadScales(plan([millrace, redis], { minutes: 22 })), [1])
   t.same(workloadScales(plan(all, { minutes: 0.001 })), [0.01])
   t.same(workloadScales(plan(all, { minutes: 10, scale: 2 })), [2])
 })

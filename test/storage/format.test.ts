@@ -11,7 +11,8 @@ import { SYNC_MARK, SYNC_MARK_MAGIC, SYNC_MARK_VERSION } from '../../src/storage
 import { KEY_LIST, LISTED_KEY, STORED_RECORD } from '../../src/storage/packed/block-format.js'
 import { BLOCK_ENTRY } from '../../src/storage/packed/block-group.js'
 import { SUMMARY } from '../../src/storage/packed/block-table.js'
-import { CONSUMER, GROUP, HEADER, INDEX, NODE } from '../../src/types/stream/packed/layout.js'
+import { CONSUMER, GROUP, HEADER, INDEX, NODE, SECTION } from '../../src/types/stream/packed/layout.js'
+import { MARK, MEMBERSHIP } from '../../src/types/stream/prefix/membership.js'
 import { TABLE_NAMES } from '../../src/storage/lmdb/table-name.js'
 
 /** The rows of the table under a heading, as arrays of cells. */
@@ -75,6 +76,12 @@ t.test('the drawings of packed records are those the code uses', async t => {
   }
   for (const [heading, layout] of Object.entries(drawings)) t.strictSame(offsets('packed.md', heading), layout, heading)
   t.strictSame(offsets('pages.md', 'Runs'), RUN)
+})
+
+t.test('the drawings of prefixes are those the code uses', async t => {
+  for (const [heading, layout] of Object.entries({ Membership: MEMBERSHIP, Mark: MARK, 'Prefix section': SECTION })) {
+    t.strictSame(offsets('prefixes.md', heading), layout, heading)
+  }
 })
 
 t.test('the example of a record is one', async t => {

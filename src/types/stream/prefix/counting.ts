@@ -5,7 +5,7 @@ import { PackedStream } from '../packed/packed-stream.js'
 import { packedTimer, TIME_MS_MAX } from '../policy/timer-index.js'
 import type { StreamLocation, TimerIndex } from '../policy/timer-index.js'
 import type { StreamValue } from '../stream-value.js'
-import { COUNT_MAX, NO_MARK, uncounted } from './membership.js'
+import { MARK_COUNT_MAX, NO_MARK, uncounted } from './membership.js'
 import type { Mark, Membership, Profile } from './membership.js'
 import type { PrefixBook } from './prefix-book.js'
 import type { PrefixSpace } from './prefix-space.js'
@@ -134,8 +134,8 @@ function wantedMark(
     if (!stream.isQuiet && group.policy?.value(HOLDS_LETTERS) !== undefined) return UNREADY
     return {
       dueMs: readyAtMs(stream, group, profile.groups.get(queue.group)!, nowMs),
-      lag: Math.min(group.lag(), COUNT_MAX),
-      pending: Math.min(group.pendingCount, COUNT_MAX),
+      lag: Math.min(group.lag(), MARK_COUNT_MAX),
+      pending: Math.min(group.pendingCount, MARK_COUNT_MAX),
     }
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error

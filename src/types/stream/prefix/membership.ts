@@ -39,7 +39,7 @@ export interface Membership {
 export const NO_MARK: Mark = { ticket: 0, dueMs: 0, lag: 0, pending: 0 }
 /** The profile number of a packed stream that has left all prefixes, and still has counters or held entries. */
 export const NO_PROFILE = 0xffffffff
-export const COUNT_MAX = 0xffffffff
+export const MARK_COUNT_MAX = 0xffffffff
 
 export const MEMBERSHIP = { COUNTED: 0, MARKS: 1, TIMER: 2, TIMER_MS: 8, BYTES: 14 } as const
 export const MARK = { TICKET: 0, DUE_MS: 6, LAG: 12, PENDING: 16, BYTES: 20 } as const
