@@ -10,6 +10,7 @@ import { makeOutputDirectories } from '../config/companion-files.js'
 import { withEnvironmentDefaults } from '../config/environment.js'
 import { systemdSocket } from '../config/supervision.js'
 import { Config } from '../config/config.js'
+import { hasCode } from '../base/durable-file.js'
 import { CorruptionError, UsageError } from '../base/errors.js'
 import { createLog } from '../base/log.js'
 import type { Log } from '../base/log.js'
@@ -47,6 +48,11 @@ async function main(): Promise<void> {
   const tool = TOOLS.get(argv[0])
   if (tool !== undefined) {
     const run = await tool.load()
+    process.stdout.on('error', error => {
+      // As after SIGPIPE: a reader such as `head` has seen enough.
+      if (hasCode(error, 'EPIPE')) process.exit(141)
+      throw error
+    })
     const printable = argv.includes('--json') ? printableJson : printableLines
     process.exitCode = await run(argv.slice(1), {
       // The worker table draws with its own escape sequences, and escapes names itself.

@@ -119,6 +119,7 @@ t.test('a mistake is found and undone', async t => {
     await t.rejects(bring('jobs', '--as', 'back'), /has the key "back" already/)
     await t.rejects(bring('plain'), /At that time: The key "plain" is not a stream/)
     await t.rejects(bring('never'), /At that time: Database 0 has no key "never"/)
+    await t.rejects(bring('jobs', '--temp-dir', join(scratch, 'none')), /does not exist/)
     t.same(readdirSync(scratch), [])
   })
 

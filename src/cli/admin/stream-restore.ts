@@ -1,7 +1,7 @@
 // `millrace restore-stream`: restores a point of an archive into a temporary directory, and loads one of its streams
 // into a running server.
 
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { CorruptionError, UsageError } from '../../base/errors.js'
@@ -52,11 +52,13 @@ export const restoreStreamTool: ToolRun = async (argv, output) => {
     if (options.replace === true || (await client.exists(Buffer.from(name, 'latin1'))) === 0) return
     throw new UsageError(`The server has the key ${quoted(name)} already. Choose a name with --as, or add --replace.`)
   })
-  const temporary = mkdtempSync(join(options.tempDir ?? tmpdir(), 'millrace-restore-'))
+  const { tempDir = tmpdir() } = options
+  if (!existsSync(tempDir)) throw new UsageError(`The folder ${tempDir} does not exist. Name another with --temp-dir.`)
+  const temporary = mkdtempSync(join(tempDir, 'millrace-restore-'))
   try {
     const [dir, file] = [join(temporary, 'data'), join(temporary, 'stream')]
     mkdirSync(dir)
-    output.err(`restored ${await restorePoint(point, dir, options, output)}\n`)
+    output.err(`read from the archive: ${await restorePoint(point, dir, options, output)}\n`)
     const environment = new Environment(join(dir, 'store'), 'read')
     try {
       dumpStream(environment, database, key, file, output)
