@@ -48,8 +48,9 @@ export class PackedKeys implements RecordHome {
   /** The bytes of a resident record, to read until the next call. It does not count as a use. */
   peek(ref: RecordRef): PackedRecord {
     const cell = this.#records.get(ref, Field.Address)
-    const { view, words } = this.#store.arena.chunkOf(cell)
+    const { bytes, view, words } = this.#store.arena.chunkOf(cell)
     const record = this.#peeked
+    record.bytes = bytes
     record.view = view
     record.at = byteOf(cell) + HEADER_BYTES
     record.length = words[wordOf(cell) + Header.Length]

@@ -1,5 +1,6 @@
 // Shards, roles and lag in the API and the metrics of cluster nodes.
 
+import { Redis } from 'ioredis'
 import t from 'tap'
 import { needsEtcd, startCluster } from '../cluster/harness.js'
 import { eventually, metric, onFreePort } from './fixture.js'
@@ -32,6 +33,16 @@ t.test('a primary and its replica report their shard', needsEtcd, async t => {
   t.equal(metric(scrape, `cluster_shard_slots{shard="${shards[0].id}"}`), 16384)
   t.equal(scrape.match(/^millrace_cluster_node_in_sync\{/gm)?.length, 2)
   for (const http of [primary, replica]) t.equal(await http.reaches('ready'), 200)
+
+  const redis = new Redis(first.address, { retryStrategy: null })
+  await redis.call('XPREFIXSET', 'jo', 'GROUP', 'g').finally(() => redis.disconnect())
+  for (const http of [primary, replica]) {
+    const queue = await eventually(async () => {
+      const detail = await http.get('/api/prefix', { db: 0, prefix: 'jo' })
+      return detail.queue!.worst.length > 0 && detail.queue!
+    })
+    t.has(queue, { backlog: 1, worst: [{ stream: 'jobs' }] }, "a prefix has the streams of the node's shard")
+  }
 
   await Promise.all([second.kill(), first.wipe(), cluster.etcd.members[0].kill()])
   await first.start()

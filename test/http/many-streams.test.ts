@@ -55,6 +55,17 @@ t.test('groups outside a full index get into it by time alone, and when the wors
   await eventually(async () => (await stuck())[0] === 'idle3')
   await redis.eval(`for i = 1, 6500 do redis.call('XGROUP', 'SETID', 'old' .. i, 'g', '$') end`, 0)
   await eventually(async () => (await stuck()).sort().join() === 'idle1,idle2,idle3')
+  await run(
+    'XPREFIXSET hook: GROUP g DEADLETTER letters',
+    'XADD hook:1 1-0 a 1',
+    'XREADPREFIX hook: g w',
+    'XNACK hook:1 g FATAL IDS 1 1-0',
+  )
+  const { queue } = await eventually(async () => {
+    const detail = await http.get('/api/prefix', { db: 0, prefix: 'hook:' })
+    return detail.queue!.worst.length > 0 && detail
+  })
+  t.has(queue, { backlog: 0, worst: [{ reasons: ['1 dead letter is waiting'] }] })
   t.ok(metric(await http.text('/metrics'), 'groups_omitted')! > 26_000)
   t.notMatch(server.output(), /HTTP:|failed/)
 })

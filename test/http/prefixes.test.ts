@@ -42,6 +42,7 @@ t.test('streams that a working pool has not reached are behind, not stuck', asyn
   await run('XREADPREFIX hooks: send w COUNT 1')
   const queue = await queueOf()
   t.has(queue, { backlog: 5, lag: 4, pending: 1, stuckStreams: 0, warningStreams: 2 })
+  t.has(queue.worst[0], { stream: 'hooks:down', limitedBy: 'maxpending' })
   t.same(queue.worst[1].reasons, ['the oldest unread entry has waited 60 minutes'])
 })
 

@@ -144,6 +144,10 @@ export class BlockedClients<S> {
     return this.#queues.get(database)?.get(key)?.values().next().value?.wait
   }
 
+  countOn(database: number, key: string): number {
+    return this.#queues.get(database)?.get(key)?.size ?? 0
+  }
+
   touchAll(database: number): void {
     const queues = this.#queues.get(database)
     if (queues === undefined) return

@@ -50,7 +50,9 @@ function healthOf(ctx: RequestContext, tracker: GroupTracker, db: number, queue:
     idleMs: readMs === 0 ? null : Math.max(nowMs - readMs, 0),
     blockedReaders: tracker.pools.blockedReaders(db, queue),
   }
-  return describeQueue(figures, stuckMsOf(ctx), !ctx.server.replication.isReplica)
+  const { groups = [] } = tracker.keyspace.database(db).prefixes?.definition(queue.prefix) ?? {}
+  const ackWaitMs = groups.find(({ name }) => name === queue.group)?.settings.ackWait ?? 0
+  return describeQueue(figures, stuckMsOf(ctx), ackWaitMs, !ctx.server.replication.isReplica)
 }
 
 /** The first `count` queues that the user may see, worst first, and as many prefixes without a group. */

@@ -21,6 +21,7 @@ import { Survey } from './survey.js'
 import type { QueueTrouble } from './survey.js'
 
 const KEYS_PER_STEP = 64
+const VISITS_PER_STEP = 4
 /** A stream with more takes long to read, and must not hold up the others. */
 const GROUPS_MAX = 200
 const USED = (1 << State.Changed) | (1 << State.Visited)
@@ -106,9 +107,7 @@ export class GroupTracker {
   /** Reads the streams that were used since they were last read. */
   readUsed(): Task<void> {
     return this.#each(USED, (db, ref) =>
-      db.slot.ledger!.groupsOf(ref) > GROUPS_MAX || this.visitor.settle(db, ref)
-        ? undefined
-        : this.#visit(db, ref, GROUPS_MAX),
+      db.slot.ledger!.groupsOf(ref) > GROUPS_MAX ? undefined : this.visitor.visit(db, ref, GROUPS_MAX),
     )
   }
 
@@ -117,7 +116,7 @@ export class GroupTracker {
     const slots = [...this.#slots]
     for (const db of this.keyspace.databases) yield* this.#census(db)
     yield* this.#each(1 << State.Due, (db, ref) =>
-      db.slot.isDeferred(ref) || this.visitor.settle(db, ref) ? undefined : this.#visit(db, ref, GROUPS_MAX),
+      db.slot.isDeferred(ref) ? undefined : this.visitor.visit(db, ref, GROUPS_MAX),
     )
     if (this.complete || this.keyspace.databases.some(db => db.slot.deferred !== undefined)) return
     let visits = 0
@@ -131,7 +130,7 @@ export class GroupTracker {
   /** Reads the used streams that readUsed() leaves out. */
   readLarge(): Task<void> {
     return this.#each(USED, (db, ref) =>
-      db.slot.ledger!.groupsOf(ref) > GROUPS_MAX ? this.#visit(db, ref) : undefined,
+      db.slot.ledger!.groupsOf(ref) > GROUPS_MAX ? this.visitor.visit(db, ref) : undefined,
     )
   }
 
@@ -149,11 +148,11 @@ export class GroupTracker {
   /** Gives the room in the index to the worst groups outside it, and what is left to idle ones. */
   *refill(): Task<void> {
     for (const { db, key } of this.#survey?.newcomers.worstFirst() ?? []) {
-      if (this.indexed(db, key) === undefined) yield* this.visitor.visit(this.keyspace.database(db), key, GROUPS_MAX)
+      if (this.indexed(db, key) === undefined) yield* this.visitor.revisit(this.keyspace.database(db), key, GROUPS_MAX)
       yield
     }
     yield* this.#each(1 << State.Hidden, (db, ref) =>
-      this.#reader.find(db.index, nameOf(db, ref)) === undefined ? undefined : this.#visit(db, ref, GROUPS_MAX),
+      this.#reader.find(db.index, nameOf(db, ref)) === undefined ? undefined : this.visitor.visit(db, ref, GROUPS_MAX),
     )
     const isLacking = this.unindexed > (this.#survey?.dormantGroups ?? 0)
     yield* this.#fill((1 << State.Idle) | (isLacking ? 1 << State.Current : 0))
@@ -167,7 +166,7 @@ export class GroupTracker {
       const groups = this.indexed(db, key)
       if (groups === undefined || visited.has(groups)) continue
       visited.add(groups)
-      yield* this.visitor.refresh(this.keyspace.database(db), key, GROUPS_MAX)
+      yield* this.visitor.revisit(this.keyspace.database(db), key, GROUPS_MAX)
       yield
     }
   }
@@ -178,12 +177,8 @@ export class GroupTracker {
     yield* this.#each(states, (db, ref) => {
       if (this.#index.isFull) return undefined
       const isListed = (this.indexed(db.index, nameOf(db, ref))?.size ?? 0) >= db.slot.ledger!.groupsOf(ref)
-      return isListed || !mayVisit() ? undefined : this.#visit(db, ref, GROUPS_MAX)
+      return isListed || !mayVisit() ? undefined : this.visitor.visit(db, ref, GROUPS_MAX)
     })
-  }
-
-  #visit(db: Database, ref: RecordRef, groupsMax?: number): Task<void> {
-    return this.visitor.visit(db, nameOf(db, ref), groupsMax)
   }
 
   /** Marks the streams of a slot that is met for the first time, or under new settings, from its directory alone. */
@@ -223,7 +218,7 @@ export class GroupTracker {
         for (let i = page.next(0, states), count = 1; i >= 0; i = page.next(i + 1, states), count++) {
           const task = action(db, page.first + i)
           if (task !== undefined) yield* task
-          if (task !== undefined || count % KEYS_PER_STEP === 0) yield
+          if (task !== undefined || count % VISITS_PER_STEP === 0) yield
           if (db.slot !== slot) break
         }
         page.recount()

@@ -5,8 +5,11 @@ import type { GroupLimit } from '../../base/policy-options.js'
 import { formatId, ID_MAX, ID_MIN, previousId } from '../../base/stream-id.js'
 import { PACKED } from '../../keyspace/key-entry.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
-import { ConsumerGroup } from '../../types/stream/stream-api.js'
+import { ConsumerGroup, PackedStream } from '../../types/stream/stream-api.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
+import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
+import type { GroupPolicy } from '../../types/stream/delivery/group-policy.js'
+import { isPlain } from '../../types/stream/prefix/readiness.js'
 import { letterTargetOf } from '../../types/stream/prefix/resolve.js'
 import { stepwise } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
@@ -36,7 +39,7 @@ export interface Observation {
   readonly unclaimed: number
   readonly trimmedPending: number
   readonly consumers: number
-  /** Changes whenever the first unread entry may have. */
+  /** Changes whenever the first unread entry may have, unless its ID gives its age. */
   readonly position: string
   readonly oldestUnreadMs: number | null
   readonly oldestPendingMs: number | null
@@ -76,13 +79,20 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
   const atMs = reader.nowMs()
   const age = (sinceMs: number | undefined): number | null =>
     sinceMs === undefined ? null : Math.max(atMs - sinceMs, 0)
-  const { policy = {}, record, scheduler } = group.delivery ?? {}
+  const plain = plainPolicyOf(stream, group)
+  const delivery = plain === undefined ? group.delivery : undefined
+  const { policy = plain ?? {}, record, scheduler } = delivery ?? {}
   const lag = group.lag()
+  const { msHi, msLo } = (lag === 0 ? undefined : group.firstUndeliveredId()) ?? ID_MIN
+  const idMs = msHi * 2 ** 32 + msLo
+  const isTime = idMs >= TIMESTAMP_MIN_MS && idMs <= atMs
   const position =
-    lag === 0 ? '' : [formatId(group.lastDeliveredId), Number(stream.entriesAdded) - lag, identityOf(group)].join()
-  const [first] = group.pendingRange(ID_MIN, ID_MAX)
+    lag === 0 || isTime
+      ? ''
+      : [formatId(group.lastDeliveredId), Number(stream.entriesAdded) - lag, identityOf(group)].join()
+  const first = group.pendingCount === 0 ? undefined : group.pending(group.firstPendingId()!)
   const deliveredMs = oldestDeliveryMs(group)
-  const firstSeenMs = waitingSinceMs < (deliveredMs ?? atMs) ? waitingSinceMs : atMs
+  const firstSeenMs = idMs <= atMs && waitingSinceMs < (deliveredMs ?? atMs) ? waitingSinceMs : atMs
   const readMs = lastReadMs(reader, at, group, atMs)
   const deadLettered = record?.counter('dead-lettered') ?? 0
   const letters = deadLettered - (record?.counter('redriven') ?? 0)
@@ -95,17 +105,17 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
     lag,
     pending: group.pendingCount,
     unowned: group.releasedCount,
-    unclaimed: countUnclaimed(group),
-    trimmedPending: countTrimmed(stream, group),
+    unclaimed: group.releasedCount === 0 ? 0 : countUnclaimed(group),
+    trimmedPending: countTrimmed(stream, group, delivery),
     consumers: group.consumerCount,
     position,
-    oldestUnreadMs:
-      lag === 0 ? null : age(unreadSinceMs(group, firstSeenMs, previous?.position === position ? previous : undefined)),
+    oldestUnreadMs: lag === 0 ? null : age(isTime ? idMs : observedSinceMs(previous, position, firstSeenMs)),
     oldestPendingMs: age(deliveredMs),
     idleMs: age(poolReadMs > 0 ? Math.max(poolReadMs, readMs ?? 0) : readMs),
     firstPendingDeliveries: Number(first?.deliveries ?? 0),
     ackWaitMs: policy.ackWait ?? 0,
-    limitedBy: limitOf(group, atMs),
+    limitedBy:
+      lag > 0 && group.pendingCount >= (plain?.maxPending ?? Infinity) ? 'maxpending' : limitOf(delivery, atMs),
     redelivered: record?.counter('redelivered') ?? 0,
     deadLettered,
     deadLetters:
@@ -116,8 +126,15 @@ export function observe(reader: StreamReader, at: OpenStream, group: StreamGroup
   }
 }
 
+/** The policy of a packed group that has no state under it. Its scheduler is then not worth building. */
+function plainPolicyOf(stream: StreamValue, group: StreamGroup): GroupPolicy | undefined {
+  const policies = stream instanceof PackedStream ? stream.policies : undefined
+  const policy = policies?.isEmpty === true ? policies.profile?.groups.get(group.name) : undefined
+  return policy !== undefined && isPlain(stream, group, policy) ? policy : undefined
+}
+
 /** The limit of some tenants does not explain why others wait, and must not hide that workers are missing. */
-function limitOf({ delivery }: StreamGroup, nowMs: number): GroupLimit | null {
+function limitOf(delivery: GroupDelivery | undefined, nowMs: number): GroupLimit | null {
   const limit = delivery?.limitedBy(nowMs) ?? null
   if (limit !== 'maxpendingper' && limit !== 'rateper') return limit
   const { tenants, backlog } = delivery!.scheduler
@@ -131,12 +148,9 @@ function identityOf(group: StreamGroup): string {
     : formatId(group.firstUndeliveredId()!)
 }
 
-/** An entry whose ID is no time ages from when it was first observed. */
-function unreadSinceMs(group: StreamGroup, firstSeenMs: number, unchanged: Observation | undefined): number {
-  if (unchanged !== undefined) return unchanged.atMs - (unchanged.oldestUnreadMs ?? 0)
-  const { msHi, msLo } = group.firstUndeliveredId() ?? ID_MIN
-  const ms = msHi * 2 ** 32 + msLo
-  return ms < TIMESTAMP_MIN_MS ? firstSeenMs : ms
+/** An entry whose ID is no past time ages from when it was first observed. */
+function observedSinceMs(previous: Observation | undefined, position: string, firstSeenMs: number): number {
+  return previous?.position === position ? previous.atMs - (previous.oldestUnreadMs ?? 0) : firstSeenMs
 }
 
 function oldestDeliveryMs(group: StreamGroup): number | undefined {
@@ -150,7 +164,12 @@ function oldestDeliveryMs(group: StreamGroup): number | undefined {
 }
 
 function lastReadMs({ executor }: StreamReader, at: OpenStream, group: StreamGroup, nowMs: number): number | undefined {
-  if (executor.runner.blocked.waitsOn(at.db, at.key).some(wait => wait.reader?.group === group.name)) return nowMs
+  const { blocked } = executor.runner
+  if (
+    blocked.countOn(at.db, at.key) > 0 &&
+    blocked.waitsOn(at.db, at.key).some(wait => wait.reader?.group === group.name)
+  )
+    return nowMs
   if (group.consumerCount === 0 || group.consumerCount > VISITS_MAX) return undefined
   let lastMs = 0
   group.inspectConsumers(({ seenMs }) => (lastMs = Math.max(lastMs, seenMs)))
@@ -163,10 +182,9 @@ function countUnclaimed({ delivery, releasedCount }: StreamGroup): number {
   return Object.values(Queue).reduce<number>((count, queue) => count - delivery.scheduler.length(queue), releasedCount)
 }
 
-function countTrimmed(stream: StreamValue, group: StreamGroup): number {
+function countTrimmed(stream: StreamValue, group: StreamGroup, delivery: GroupDelivery | undefined): number {
   if (group.pendingCount === 0 || stream.entriesAdded === stream.length) return 0
   const end = stream.length === 0 ? ID_MAX : (previousId(stream.firstId) ?? ID_MIN)
-  const { delivery } = group
   if (delivery?.scheduler.hasPayloads !== true) return group.countPending(ID_MIN, end)
   // Redriven entries have their own copies, which must be read to tell. The result is then a lower bound.
   let [count, cost] = [0, 0]

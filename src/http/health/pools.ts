@@ -5,10 +5,16 @@ import { NO_QUEUE, QUEUE_MAX } from './lines.js'
 import type { OpenStream } from './observation.js'
 import type { StreamReader } from './stream-reader.js'
 
+interface Pool {
+  db: number
+  readonly number: number
+  isAlive: boolean
+}
+
 export class Pools {
   readonly #reader: StreamReader
   /** The queues that have lines: the short number in those, and whether they were written for a pool that reads. */
-  readonly #known = new Map<ReadyQueue, { db: number; number: number; isAlive: boolean }>()
+  readonly #known = new Map<ReadyQueue, Pool>()
   readonly #taken = new Set<number>()
   #turned = new Set<number>()
   #lastNumber = NO_QUEUE
@@ -30,7 +36,7 @@ export class Pools {
   }
 
   blockedReaders(db: number, queue: ReadyQueue): number {
-    return this.#reader.executor.runner.blocked.waitsOn(db, queue.waitKey).length
+    return this.#reader.executor.runner.blocked.countOn(db, queue.waitKey)
   }
 
   /** 0 if nobody has read since startup. */
@@ -38,30 +44,28 @@ export class Pools {
     return this.blockedReaders(db, queue) > 0 ? this.#reader.nowMs() : queue.lastReadMs
   }
 
-  isAlive(db: number, queue: ReadyQueue, stuckMs: number): boolean {
-    return this.#reader.nowMs() - this.lastReadMs(db, queue) < stuckMs
-  }
-
   numberOf(queue: ReadyQueue): number | undefined {
     return this.#known.get(queue)?.number
   }
 
-  /** The number for a line of the queue. When none is left, the line counts for no queue. */
-  enrol(db: number, queue: ReadyQueue, stuckMs: number): number {
+  /** Call for each line of the queue. When no number is left, the line counts for no queue. */
+  enrol(db: number, queue: ReadyQueue, stuckMs: number): Readonly<Pool> {
     const known = this.#known.get(queue)
-    const isAlive = this.isAlive(db, queue, stuckMs)
+    const isAlive = this.#reader.nowMs() - this.lastReadMs(db, queue) < stuckMs
     if (known !== undefined) {
       if (known.isAlive !== isAlive) this.#turned.add(known.number)
-      Object.assign(known, { db, isAlive })
-      return known.number
+      known.db = db
+      known.isAlive = isAlive
+      return known
     }
-    if (this.#taken.size === QUEUE_MAX - NO_QUEUE) return NO_QUEUE
+    if (this.#taken.size === QUEUE_MAX - NO_QUEUE) return { db, number: NO_QUEUE, isAlive: false }
     // In turn, so that the lines of a deleted queue are gone before its number comes back.
     do this.#lastNumber = this.#lastNumber === QUEUE_MAX ? NO_QUEUE + 1 : this.#lastNumber + 1
     while (this.#taken.has(this.#lastNumber))
     this.#taken.add(this.#lastNumber)
-    this.#known.set(queue, { db, number: this.#lastNumber, isAlive })
-    return this.#lastNumber
+    const pool = { db, number: this.#lastNumber, isAlive }
+    this.#known.set(queue, pool)
+    return pool
   }
 
   /** Forgets deleted queues. Returns the numbers of those whose pool has started or stopped since the last call. */

@@ -5,13 +5,22 @@ import { counted, duration, SEVERITIES } from './diagnosis.js'
 
 export type QueueFigures = Omit<PrefixQueue, 'severity' | 'reasons'>
 
-/** @param seesReaders false on a replica, whose primary has them */
-export function describeQueue(queue: QueueFigures, stuckMs: number, seesReaders: boolean): PrefixQueue {
+/**
+ * @param ackWaitMs how long workers may hold entries without reading
+ * @param seesReaders false on a replica, whose primary has them
+ */
+export function describeQueue(
+  queue: QueueFigures,
+  stuckMs: number,
+  ackWaitMs: number,
+  seesReaders: boolean,
+): PrefixQueue {
   const { oldestReadyMs, idleMs, stuckStreams, warningStreams } = queue
   const isBehind = (oldestReadyMs ?? 0) >= stuckMs
+  const idleMaxMs = Math.max(stuckMs, queue.pending > 0 ? ackWaitMs : 0)
   const findings: [applies: boolean, severity: Severity, reason: () => string][] = [
     [isBehind && seesReaders && idleMs === null, 'stuck', () => 'no worker has read since the server started'],
-    [isBehind && (idleMs ?? 0) >= stuckMs, 'stuck', () => `no worker has read for ${duration(idleMs!)}`],
+    [isBehind && (idleMs ?? 0) >= idleMaxMs, 'stuck', () => `no worker has read for ${duration(idleMs!)}`],
     [stuckStreams > 0, 'warning', () => `${counted(stuckStreams, 'stream is', 'streams are')} stuck`],
     [isBehind, 'warning', () => `the next stream has waited ${duration(oldestReadyMs!)} for its turn`],
     [warningStreams > 0, 'warning', () => `${counted(warningStreams, 'stream has', 'streams have')} a warning`],

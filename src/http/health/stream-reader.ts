@@ -62,10 +62,14 @@ export class StreamReader {
 
   /** Undefined unless the key is a stream that has not expired. Opens nothing. */
   find(db: number, key: string): KeyInfo | undefined {
-    // While a slot moves, two shards have its keys.
-    if (this.executor.server.cluster?.router.owns(hashSlot(key)) === false) return undefined
     const info = this.keyspace.database(db).info(key)
-    return info?.type === 'stream' && (info.expireAtMs === 0 || info.expireAtMs >= this.nowMs()) ? info : undefined
+    return info?.type === 'stream' && this.shows(key, info.expireAtMs) ? info : undefined
+  }
+
+  /** Whether clients see a key that exists. While a slot moves, two shards have its keys. */
+  shows(key: string, expireAtMs: number): boolean {
+    if (this.executor.server.cluster?.router.owns(hashSlot(key)) === false) return false
+    return expireAtMs === 0 || expireAtMs >= this.nowMs()
   }
 
   /**

@@ -3,19 +3,24 @@
 import { CorruptionError } from '../../base/errors.js'
 import { globMatch } from '../../base/glob.js'
 import type { ConfigValues } from '../../config/config.js'
+import { KeyInfo } from '../../keyspace/key-info.js'
 import { Mark, NO_RECORD } from '../../keyspace/key-records.js'
 import type { RecordRef } from '../../keyspace/key-records.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import { LINE_WORDS, State } from '../../keyspace/stream-ledger.js'
-import { groupCountOf, isSettled } from '../../types/stream/packed/settled.js'
+import { groupCountOf, hasPolicyState, isSettled } from '../../types/stream/packed/settled.js'
+import type { ReadyQueue } from '../../types/stream/prefix/ready-queue.js'
+import type { PackedStream, StreamGroup } from '../../types/stream/stream-api.js'
+import { streamType } from '../../types/stream/stream.js'
 import { NAME_BYTES_MAX } from '../names.js'
-import { diagnose, steadyForMs, worstFirst } from './diagnosis.js'
+import { diagnose, worstFirst } from './diagnosis.js'
 import type { Diagnosis } from './diagnosis.js'
 import type { HealthIndex } from './health-index.js'
-import { addLine, NO_QUEUE, Word } from './lines.js'
+import { Word } from './lines.js'
 import { observe, openGroup } from './observation.js'
 import type { OpenStream } from './observation.js'
 import type { Pools } from './pools.js'
+import { StreamLines } from './stream-lines.js'
 import { stepwise } from './stream-reader.js'
 import type { StreamReader, Task } from './stream-reader.js'
 
@@ -28,131 +33,179 @@ export class StreamVisitor {
   readonly #pools: Pools
 
   constructor(reader: StreamReader, values: ConfigValues, index: HealthIndex, pools: Pools) {
-    this.#pools = pools
     this.#reader = reader
     this.#values = values
     this.#index = index
+    this.#pools = pools
   }
 
   isRanked(key: string): boolean {
     return this.#values.httpHealthStreams.some(pattern => pattern === '*' || globMatch(pattern, key))
   }
 
-  /** The common case on a large server, without opening the key: a packed stream whose workers have kept up. */
-  settle({ index: db, slot }: Database, ref: RecordRef): boolean {
-    const { records } = slot.directory
-    if (!records.has(ref, Mark.Resident) || slot.isDeferred(ref)) return false
-    const record = slot.packed.peek(ref)
-    if (!isSettled(record)) return false
+  /**
+   * Reads a packed stream at once. For another it returns a task, which must begin before anything else runs.
+   * @param groupsMax a stream with more is only counted, and stays marked as changed
+   */
+  visit(db: Database, ref: RecordRef, groupsMax = Infinity): Task<void> | undefined {
+    const { records, expiries } = db.slot.directory
+    const ledger = db.slot.startLedger()
     const key = records.name(ref)
-    const groups = this.isRanked(key) ? groupCountOf(record) : 0
-    if ((groups > 0 && !this.#index.isFull) || this.#index.groupsOf(db, key) !== undefined) return false
-    slot.ledger!.write(ref, State.Current, groups, NO_LINES)
-    return true
-  }
-
-  /** @param groupsMax a stream with more is only counted, and stays marked as changed */
-  *visit(db: Database, key: string, groupsMax = Infinity): Task<void> {
-    const { slot } = db
-    const ledger = slot.startLedger()
-    const find = (): RecordRef => (db.slot === slot ? slot.directory.find(slot.keys.hashOf(key), key) : NO_RECORD)
-    const end = (state: Exclude<State, State.None>, groups: number, lines = NO_LINES): void => {
-      const ref = find()
-      if (ref !== NO_RECORD && ledger.stateOf(ref) !== State.None) ledger.write(ref, state, groups, lines)
-    }
+    if (!this.#reader.shows(key, expiries.get(ref))) return this.#pass(db, ref, key, State.Hidden, 0)
     const isRanked = this.isRanked(key)
-    const unseen = new Set(this.#index.groupsOf(db.index, key)?.keys())
-    if (this.#reader.find(db.index, key) === undefined) end(State.Hidden, 0)
-    else if (!isRanked && db.prefixes?.covers(key) !== true) end(State.Current, 0)
-    else {
-      const start = find()
-      const wasUsed = ledger.stateOf(start) === State.Changed || ledger.stateOf(start) === State.Visited
-      const before = ledger.linesOf(start)
-      const read = function* (this: StreamVisitor, at: OpenStream): Task<void> {
-        const groups = isRanked ? at.stream.groupCount : 0
-        if (groups > groupsMax) {
-          unseen.clear()
-          return ledger.write(start, State.Changed, groups, before)
-        }
-        ledger.setState(start, State.Visited)
-        const lines = yield* this.#readGroups(at, unseen, wasUsed ? NO_LINES : before)
-        end(ledger.stateOf(find()) === State.Visited ? State.Current : State.Changed, groups, lines)
-      }
-      try {
-        yield* this.#reader.open(db.index, key, 'unload', stream => read.call(this, { db: db.index, key, stream }))
-      } catch (error) {
-        end(State.Dormant, Number(isRanked))
-        if (!(error instanceof CorruptionError)) throw error
-      }
+    if (!isRanked && db.prefixes?.covers(key) !== true) return this.#pass(db, ref, key, State.Current, 0)
+    const isUnchanged = ledger.stateOf(ref) !== State.Changed && ledger.stateOf(ref) !== State.Visited
+    // With several groups a line may stand for any of them.
+    const line = isUnchanged && ledger.groupsOf(ref) <= 1 ? ledger.linesOf(ref) : NO_LINES
+    const sinceS = line.at(Word.SinceS - LINE_WORDS) ?? Infinity
+    if (!records.has(ref, Mark.Packed)) return this.#readPaged(db, ref, key, sinceS, groupsMax)
+    try {
+      return this.#readPacked(db, ref, key, sinceS, isRanked)
+    } catch (error) {
+      this.#pass(db, ref, key, State.Dormant, Number(isRanked))
+      if (!(error instanceof CorruptionError)) throw error
+      return undefined
     }
-    for (const name of unseen) this.#index.delete(db.index, key, name)
   }
 
-  /** As visit(), but of a stream with more than `groupsMax` groups it reads those in the index. */
-  *refresh(db: Database, key: string, groupsMax: number): Task<void> {
-    const { ledger, directory, keys } = db.slot
-    const ref = directory.find(keys.hashOf(key), key)
-    if ((ledger?.groupsOf(ref) ?? 0) <= groupsMax) return yield* this.visit(db, key, groupsMax)
-    const state = ledger!.stateOf(ref)
-    const names = Array.from(this.#index.groupsOf(db.index, key)?.values() ?? []).sort(worstFirst)
-    const read = function* (this: StreamVisitor, at: OpenStream): Task<void> {
-      if (state !== State.None) ledger!.setState(ref, state)
-      for (const { observation } of names) {
-        yield* this.update(at, observation.group)
-        yield
-      }
+  /** As visit(), of a key that may be gone. Of a stream with more than `groupsMax` groups it reads the indexed ones. */
+  *revisit(db: Database, key: string, groupsMax: number): Task<void> {
+    const ref = refOf(db, key)
+    if (ref === NO_RECORD) return this.#forget(db.index, key)
+    const ledger = db.slot.startLedger()
+    const state = ledger.stateOf(ref)
+    const indexed = this.#index.groupsOf(db.index, key)
+    if (ledger.groupsOf(ref) <= groupsMax || state === State.None || indexed === undefined) {
+      return yield* this.visit(db, ref, groupsMax) ?? []
     }
     try {
-      yield* this.#reader.open(db.index, key, 'unload', stream => read.call(this, { db: db.index, key, stream }))
+      yield* this.#reader.open(db.index, key, 'unload', stream => {
+        ledger.setState(ref, state)
+        return this.#updateAll({ db: db.index, key, stream }, Array.from(indexed.values()).sort(worstFirst))
+      })
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
     }
   }
 
-  /**
-   * Observes one group, and indexes it if its stream is ranked.
-   * @param sinceS that of its line, if that still holds
-   */
+  /** Observes one group, and indexes it if its stream is ranked. @param sinceS that of its line, if that holds */
   *update(at: OpenStream, name: string, sinceS = Infinity): Task<Diagnosis | undefined> {
     const group = yield* openGroup(at.stream, name)
     if (group === undefined) return void this.#index.delete(at.db, at.key, name)
-    const previous = this.#index.groupsOf(at.db, at.key)?.get(name)?.observation
-    const poolReadMs = Math.max(0, ...this.#pools.queuesOf(at, name).map(one => this.#pools.lastReadMs(at.db, one)))
+    return this.#judge(at, group, this.#pools.queuesOf(at, name), sinceS, this.isRanked(at.key))
+  }
+
+  get #stuckMs(): number {
+    return this.#values.httpStuckSeconds * 1000
+  }
+
+  #judge(at: OpenStream, group: StreamGroup, queues: ReadyQueue[], sinceS: number, isRanked: boolean): Diagnosis {
+    const previous = this.#index.groupsOf(at.db, at.key)?.get(group.name)?.observation
+    let poolReadMs = 0
+    for (const queue of queues) poolReadMs = Math.max(poolReadMs, this.#pools.lastReadMs(at.db, queue))
     const seen = observe(this.#reader, at, group, { previous, waitingSinceMs: sinceS * 1000, poolReadMs })
-    const diagnosis = diagnose(seen, this.#values.httpStuckSeconds * 1000)
-    if (this.isRanked(at.key) && Math.max(at.key.length, name.length) <= NAME_BYTES_MAX) this.#index.put(diagnosis)
+    const diagnosis = diagnose(seen, this.#stuckMs)
+    if (isRanked && Math.max(at.key.length, group.name.length) <= NAME_BYTES_MAX) this.#index.put(diagnosis)
     return diagnosis
   }
 
-  /**
-   * Returns the stream's lines.
-   * @param unseen loses the names of the groups that exist
-   * @param unchanged its last lines, if it has not been used since
-   */
-  *#readGroups(at: OpenStream, unseen: Set<string>, unchanged: readonly number[]): Task<number[]> {
-    const lines: number[] = []
-    if (at.stream.groupCount === 0) return lines
-    const stuckMs = this.#values.httpStuckSeconds * 1000
-    const sinceS = at.stream.groupCount === 1 ? unchanged.at(Word.SinceS - LINE_WORDS) : undefined
-    let worst: Diagnosis | undefined
-    let [steadyMs, visits] = [Infinity, 0]
-    const groups = yield* stepwise(at.stream, () => at.stream.eachGroupLazily())
-    for (let next = groups.next(); next.done !== true; next = groups.next()) {
+  *#updateAll(at: OpenStream, groups: readonly Diagnosis[]): Task<void> {
+    for (const { observation } of groups) {
+      yield* this.update(at, observation.group)
+      yield
+    }
+  }
+
+  /** Leaves the stream without lines and outside the index. */
+  #pass(db: Database, ref: RecordRef, key: string, state: Exclude<State, State.None>, groups: number): undefined {
+    db.slot.ledger!.write(ref, state, groups, NO_LINES)
+    this.#forget(db.index, key)
+    return undefined
+  }
+
+  #forget(db: number, key: string, exists = (_group: string): boolean => false): void {
+    for (const name of this.#index.groupsOf(db, key)?.keys() ?? []) if (!exists(name)) this.#index.delete(db, key, name)
+  }
+
+  /** It works on a copy of the record, so the stream keeps its form. */
+  #readPacked(db: Database, ref: RecordRef, key: string, sinceS: number, isRanked: boolean): undefined {
+    const { slot } = db
+    let stream: PackedStream
+    if (slot.directory.records.has(ref, Mark.Resident) && !slot.isDeferred(ref) && slot.quarantined === undefined) {
+      const record = slot.packed.peek(ref)
+      const groups = isRanked ? groupCountOf(record) : 0
+      const isListed = (groups > 0 && !this.#index.isFull) || this.#index.groupsOf(db.index, key) !== undefined
+      // The common case on a large server: its workers have kept up.
+      if (!isListed && isSettled(record) && !hasPolicyState(record)) {
+        return void slot.ledger!.write(ref, State.Current, groups, NO_LINES)
+      }
+      stream = streamType.unpack!(slot.rows, record.copy()) as PackedStream
+    } else {
+      const info = new KeyInfo(slot, ref)
+      const value = info.value as PackedStream
+      // Replay has caught up with it, and promoted it: it is marked as changed.
+      if (value.record === undefined) return undefined
+      stream = value.copy()
+      info.release()
+    }
+    const at = { db: db.index, key, stream }
+    const lines = new StreamLines(this.#pools, this.#stuckMs)
+    const groups = stream.groups()
+    for (const group of groups) {
+      const queues = this.#pools.queuesOf(at, group.name)
+      lines.add(this.#judge(at, group, queues, groups.length === 1 ? sinceS : Infinity, isRanked), queues)
+    }
+    this.#forget(db.index, key, name => stream.group(name) !== undefined)
+    return void slot.ledger!.write(ref, State.Current, isRanked ? groups.length : 0, lines.end(isRanked))
+  }
+
+  *#readPaged(db: Database, start: RecordRef, key: string, sinceS: number, groupsMax: number): Task<void> {
+    const { slot } = db
+    const ledger = slot.ledger!
+    const isRanked = this.isRanked(key)
+    const find = (): RecordRef => (db.slot === slot ? refOf(db, key) : NO_RECORD)
+    try {
+      const found = yield* this.#reader.open(db.index, key, 'unload', stream => {
+        const isLeft = isRanked && stream.groupCount > groupsMax
+        ledger.write(
+          start,
+          isLeft ? State.Changed : State.Visited,
+          isRanked ? stream.groupCount : 0,
+          ledger.linesOf(start),
+        )
+        return this.#readGroups(isLeft ? undefined : { db: db.index, key, stream }, sinceS)
+      })
+      const ref = find()
+      if (found === undefined || ref === NO_RECORD) return
+      // If it was used meanwhile, or read by another task, these lines may not be the latest.
+      const state = ledger.stateOf(ref) === State.Visited ? State.Current : State.Changed
+      ledger.write(ref, state, ledger.groupsOf(ref), found.end(isRanked))
+    } catch (error) {
+      if (find() !== NO_RECORD) this.#pass(db, find(), key, State.Dormant, Number(isRanked))
+      if (!(error instanceof CorruptionError)) throw error
+    }
+  }
+
+  *#readGroups(at: OpenStream | undefined, sinceS: number): Task<StreamLines | undefined> {
+    if (at === undefined) return undefined
+    const { stream } = at
+    const lines = new StreamLines(this.#pools, this.#stuckMs)
+    const unseen = new Set(this.#index.groupsOf(at.db, at.key)?.keys())
+    const groups = yield* stepwise(stream, () => stream.eachGroupLazily())
+    for (let next = groups.next(), visits = 0; next.done !== true; next = groups.next()) {
       const { name } = next.value
       if (visits++ > 0) yield
-      const diagnosis = yield* this.update(at, name, sinceS)
-      if (diagnosis === undefined) continue
+      const diagnosis = yield* this.update(at, name, stream.groupCount === 1 ? sinceS : Infinity)
+      if (diagnosis !== undefined) lines.add(diagnosis, this.#pools.queuesOf(at, name))
       unseen.delete(name)
-      const queues = this.#pools.queuesOf(at, name)
-      for (const queue of queues) {
-        const hasPool = this.#pools.isAlive(at.db, queue, stuckMs)
-        addLine(lines, this.#pools.enrol(at.db, queue, stuckMs), diagnosis, steadyForMs(diagnosis, stuckMs, hasPool))
-      }
-      if (queues.length > 0) continue
-      steadyMs = Math.min(steadyMs, steadyForMs(diagnosis, stuckMs))
-      if (worst === undefined || worstFirst(diagnosis, worst) < 0) worst = diagnosis
     }
-    if (worst !== undefined && this.isRanked(at.key)) addLine(lines, NO_QUEUE, worst, steadyMs)
+    this.#forget(at.db, at.key, name => !unseen.has(name))
     return lines
   }
+}
+
+/** NO_RECORD unless the key is a stream. */
+function refOf({ slot }: Database, key: string): RecordRef {
+  const ref = slot.directory.find(slot.keys.hashOf(key), key)
+  return ref !== NO_RECORD && slot.isStream(ref) ? ref : NO_RECORD
 }

@@ -2,6 +2,7 @@
 
 import { StoredWork } from '../../../storage/packed/block-format.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
+import { MEMBERSHIP, membershipBytes } from '../prefix/membership.js'
 import {
   GROUP,
   groupsOffset,
@@ -11,6 +12,7 @@ import {
   INDEX,
   nodesOffset,
   SECTION,
+  sectionBytes,
   sectionOffset,
 } from './layout.js'
 
@@ -18,6 +20,13 @@ const ID_BYTES = 16
 
 export function groupCountOf(record: PackedRecord): number {
   return headerField(record, HEADER.GROUPS)
+}
+
+/** Its policies have counters or hold entries. */
+export function hasPolicyState(record: PackedRecord): boolean {
+  if (!hasSection(record)) return false
+  const marks = record.view.getUint8(record.at + sectionOffset(record) + SECTION.MEMBERSHIP + MEMBERSHIP.MARKS)
+  return sectionBytes(record) > SECTION.MEMBERSHIP + membershipBytes(marks)
 }
 
 export function workOf(record: PackedRecord): StoredWork {
