@@ -139,6 +139,7 @@ export class GroupTracker {
     const number = ++this.#surveysBegun
     const survey = new Survey(this.#index, this.pools, this.#stuckSeconds * 1000, nowMs())
     for (const db of this.keyspace.databases) yield* survey.of(db, nowMs)
+    this.pools.marked(survey.turned)
     if (number < this.#surveyed) return
     this.#surveyed = number
     this.#survey = survey

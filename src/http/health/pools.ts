@@ -16,7 +16,9 @@ export class Pools {
   /** The queues that have lines: the short number in those, and whether they were written for a pool that reads. */
   readonly #known = new Map<ReadyQueue, Pool>()
   readonly #taken = new Set<number>()
-  #turned = new Set<number>()
+  /** By number: when its pool last started or stopped, counted in turns. */
+  readonly #turned = new Map<number, number>()
+  #turns = 0
   #lastNumber = NO_QUEUE
 
   constructor(reader: StreamReader) {
@@ -53,7 +55,7 @@ export class Pools {
     const known = this.#known.get(queue)
     const isAlive = this.#reader.nowMs() - this.lastReadMs(db, queue) < stuckMs
     if (known !== undefined) {
-      if (known.isAlive !== isAlive) this.#turned.add(known.number)
+      if (known.isAlive !== isAlive) this.#turned.set(known.number, ++this.#turns)
       known.db = db
       known.isAlive = isAlive
       return known
@@ -68,14 +70,17 @@ export class Pools {
     return pool
   }
 
-  /** Forgets deleted queues. Returns the numbers of those whose pool has started or stopped since the last call. */
-  takeTurned(stuckMs: number): ReadonlySet<number> {
+  /** Forgets deleted queues. Returns those whose lines are stale, since their pool has started or stopped. */
+  turned(stuckMs: number): ReadonlyMap<number, number> {
     for (const [queue, { db, number }] of this.#known) {
       if (this.#reader.keyspace.database(db).prefixBook.queues.get(queue.id) === queue) this.enrol(db, queue, stuckMs)
       else if (this.#known.delete(queue)) this.#taken.delete(number)
     }
-    const turned = this.#turned
-    this.#turned = new Set()
-    return turned
+    return new Map(this.#turned)
+  }
+
+  /** A survey that began with this result of turned() has ended, and marked all their lines. */
+  marked(turned: ReadonlyMap<number, number>): void {
+    for (const [number, turn] of turned) if (this.#turned.get(number) === turn) this.#turned.delete(number)
   }
 }

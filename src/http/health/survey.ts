@@ -62,14 +62,14 @@ export class Survey {
   /** Groups outside the index that rank above some in it. */
   readonly newcomers = new Shortlist(NEWCOMERS_MAX)
   readonly queues = new Map<number, QueueTrouble>()
+  readonly turned: ReadonlyMap<number, number>
   readonly #index: HealthIndex
   readonly #stuckMs: number
   readonly #nowMs: number
   readonly #worstMax: number
-  readonly #turned: ReadonlySet<number>
 
   constructor(index: HealthIndex, pools: Pools, stuckMs: number, nowMs: number) {
-    this.#turned = pools.takeTurned(stuckMs)
+    this.turned = pools.turned(stuckMs)
     this.#index = index
     this.#stuckMs = stuckMs
     this.#nowMs = nowMs
@@ -111,7 +111,7 @@ export class Survey {
       if (tag === 0) continue
       if (queueOf(tag) !== lastQueue) {
         trouble = this.#troubleOf((lastQueue = queueOf(tag)))
-        hasTurned = this.#turned.has(lastQueue)
+        hasTurned = this.turned.has(lastQueue)
       }
       if ((hasTurned || isDue(tag, nowS)) && (marks[i] & STATE_MASK) === State.Current)
         ledger!.setState(first + i, State.Due)
