@@ -68,6 +68,7 @@ t.test('one shard', needsEtcd, async t => {
     t.teardown(() => single.kill9())
     t.match(await create(`127.0.0.1:${single.port}`), refused(/is not in cluster mode/))
     await redisCli('-p', String(single.port), 'SET', 'k', 'v')
+    await redisCli('-p', String(single.port), 'XPREFIXSET', 'p:', 'GROUP', 'g')
     await single.stop()
     const used = await cluster.addNode(['--dir', usedDir])
     t.match(await create(used.address), refused(/is not empty/))
@@ -141,6 +142,11 @@ t.test('one shard', needsEtcd, async t => {
     t.match(await cluster.cli('create', ...args), { status: 0 })
     await second.call('READONLY')
     t.equal(await second.call('GET', 'k'), 'v')
+    await first.call('XPREFIXSET', 'q:', 'MAXLEN', 1)
+    t.match(await second.call('XPREFIXLIST'), [
+      ['prefix', 'p:', 'groups', ['g']],
+      ['prefix', 'q:'],
+    ])
   })
 })
 

@@ -56,16 +56,19 @@ for (const first of ['replicas', 'primaries']) {
       const stored = new Set((await cluster.call<[string][]>(key, 'XRANGE', key, '-', '+')).map(([id]) => id))
       t.ok(ids.length > 0 && ids.every(id => stored.has(id)), `${ids.length} entries of ${key}`)
     }
+    for (const shard of (await cluster.topology()).shards.values()) {
+      const [primary] = cluster.nodesOf(shard)
+      await until('small values are packed', async () => {
+        await primary.call('SAVE')
+        return Number((await primary.call<string>('INFO', 'storage')).match(/packed_keys:(\d+)/)![1]) > 0
+      })
+    }
     await cluster.call(KEYS[0], 'XPREFIXSET', 'inbox:', 'GROUP', 'all')
     const old = await cluster.addNode()
     t.match(await cluster.cli('add', old.address), { status: 1, err: /runs an earlier release/ })
     for (const shard of (await cluster.topology()).shards.values()) {
       const [primary] = cluster.nodesOf(shard)
       t.ok(await until('the prefix group delivers', () => primary.call('XREADPREFIX', 'inbox:', 'all', 'c')))
-      await until('small values are packed', async () => {
-        await primary.call('SAVE')
-        return Number((await primary.call<string>('INFO', 'storage')).match(/packed_keys:(\d+)/)![1]) > 0
-      })
     }
   })
 }

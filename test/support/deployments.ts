@@ -151,7 +151,7 @@ async function startCluster(binary: string): Promise<Server[]> {
   return nodes
 }
 
-async function startSentinel(binary: string, primaryPort: number, folder: string): Promise<Server> {
+export async function startSentinel(binary: string, primaryPort: number, folder: string): Promise<Server> {
   const port = await freePort()
   const file = join(folder, 'sentinel.conf')
   writeFileSync(file, `bind ${host}\nport ${port}\nsentinel monitor primary ${host} ${primaryPort} 1\n`)

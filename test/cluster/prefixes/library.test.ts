@@ -10,7 +10,8 @@ import type { PrefixEntry } from '../../../src/sdk/delivery/index.js'
 import { runProgramOf } from '../../support/document-program.js'
 import { ROOT } from '../../support/sources.js'
 import { needsEtcd, startCluster, until } from '../harness.js'
-import { LONG, must, PATIENT, setTimeouts } from '../recovery/support.js'
+import type { ClusterNode } from '../harness.js'
+import { LONG, must, PATIENT, setTimeouts, shows } from '../recovery/support.js'
 
 const USERS = Array.from({ length: 40 }, (_, i) => `user${i}`)
 
@@ -61,9 +62,17 @@ t.test('one queue over all shards', { ...needsEtcd, ...LONG }, async t => {
     const guide = await runProgramOf('docs/guides/prefix-groups-cluster.md', [String(added.port)])
     t.equal(guide.stdout, 'created\npaid\nshipped\n')
   })
-  await through('a primary that dies', async () => {
-    await second.kill()
-    await setTimeouts([first], 300)
-  })
+  const promoted = async (node: ClusterNode): Promise<void> => {
+    await setTimeouts([node], 300)
+    await shows(node, 'cluster_writable', 1)
+    await setTimeouts([node], 3_600_000)
+  }
+  second.pause()
+  await promoted(first)
+  await until('the producer knows', () => new Promise(resolve => redis.refreshSlotsCache(error => resolve(!error))))
+  await through('a primary that hangs', async () => undefined)
+  second.resume()
+  await cluster.healthy({ leases: false })
+  await through('a primary that dies', () => first.kill().then(() => promoted(second)))
   await through('a shard that is removed', () => must(cluster, 'remove', '--shard', added.address))
 })
