@@ -224,6 +224,7 @@ export class ClusterAgent implements LocalNode {
       journal: this.#journal,
       claim: guard.claim(guard.evidence?.shard),
       lostUpTo: guard.journal.lostUpTo,
+      prefixes: this.#parts.executor.keyspace.prefixes.spaces.get(0)?.catalog.definitions.length ?? 0,
       keys: keysBySlot(this.#parts),
     }
   }

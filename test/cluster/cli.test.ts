@@ -74,6 +74,12 @@ t.test('one shard', needsEtcd, async t => {
     t.match(await create(used.address), refused(/is not empty/))
     t.match(await create(used.address, '--keep-data'), refused(/is not empty/))
     await used.kill()
+    const definedDir = tempDir(t)
+    const alone = await startServer({ dir: definedDir })
+    await redisCli('-p', String(alone.port), 'XPREFIXSET', 'p:', 'GROUP', 'g').finally(() => alone.stop())
+    const defined = await cluster.addNode(['--dir', definedDir])
+    t.match(await create(defined.address), refused(/has prefix definitions/))
+    await defined.kill()
     t.match(await cluster.cli('status'), refused(/etcd holds no cluster named 'default'/))
   })
 

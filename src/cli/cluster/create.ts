@@ -35,7 +35,8 @@ export const createCommand: Subcommand = {
     const count = wholeNumber('--replicas', replicas, REPLICAS_MAX)
     const isDone = ({ shards }: Topology): boolean => ifMissing === true && shards.size > 0
     if (wait === true) await untilStarted(admin, command.args, isDone)
-    if (!isDone(await admin.store.refresh())) await createCluster(admin, command.args, count, keepData)
+    const exists = ifMissing === true && isDone(await admin.store.refresh())
+    if (!exists) await createCluster(admin, command.args, count, keepData)
     admin.output.out(formatStatus(await readStatus(admin)))
     return 0
   },
@@ -74,10 +75,9 @@ export async function createCluster(
   }
   refuseExisting(await admin.store.refresh())
   const nodes = await admin.emptySpares(addresses, keepData ? addresses[0] : undefined)
-  for (const [i, address] of addresses.entries()) {
+  for (const address of keepData ? [] : addresses.filter((_, i) => knowsPrefixes(nodes[i]))) {
     // A primary that has slots would give its definitions to the whole cluster.
-    if (keepData || !knowsPrefixes(nodes[i]) || (await admin.call<unknown[]>(address, ['XPREFIXLIST'])).length === 0)
-      continue
+    if (!(await admin.account(address)).prefixes) continue
     throw new UsageError(`${address} has prefix definitions; start it with a new data directory, or use --keep-data`)
   }
   const groups = placeNodes(nodes, count)
