@@ -192,6 +192,22 @@ t.test('present streams are adopted in the background, also across a crash', asy
   t.equal((await f.read()).split(' ').length, 299)
 })
 
+t.test('a reply is bounded, and a stream outgrows its record without losing its retries', async t => {
+  const f = await PrefixFixture.start(t, { packedMaxBytes: 4000 })
+  await f.run('XPREFIXSET h: GROUP g ACKWAIT 1000')
+  await f.repeat(30, 'XADD h:a #-0 n #')
+  const all = await f.read()
+  t.ok(f.isPacked('h:a'))
+  f.pass(1000)
+  t.notOk(f.isPacked('h:a'))
+  await f.replay()
+  t.equal(await f.read('ann NOACK'), all)
+  const long = 'h:'.padEnd(1 << 20, 'k')
+  await f.repeat(10, `XADD ${long}# 1-0 n #`)
+  const sizes = [await f.read(), await f.read()].map(text => text.split(' ').length)
+  t.same(sizes, [8, 2], 'keys count toward its 8 MiB')
+})
+
 t.test('a user needs rights to the whole prefix', async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: GROUP g; XPREFIXSET other: GROUP g')
@@ -223,6 +239,7 @@ t.test('bad input changes nothing', async t => {
     ['XPREFIXSET h:a GROUP more', /at most 16 prefix groups/],
     [`XPREFIXSET ${'x'.repeat(1025)}`, /a prefix has at most 1024 bytes/],
     [`XPREFIXSET a GROUP ${'x'.repeat(1025)}`, /at most 1024 bytes/],
+    [`XREADPREFIX h: g1 ${'x'.repeat(1025)}`, /at most 1024 bytes/],
     ['XPREFIXSET a GROUP', /syntax/],
     ['XPREFIXSET a MAXLEN -1', /MAXLEN must be an integer/],
     ['XPREFIXSET a ACKWAIT 5', /ACKWAIT is a group option/],

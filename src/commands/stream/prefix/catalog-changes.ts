@@ -12,7 +12,7 @@ import { withChanges } from '../stream-config.js'
 import type { StreamConfig } from '../stream-config.js'
 
 export const PREFIX_LIMITS = {
-  /** Of a prefix, and of a group's name. */
+  /** Of a prefix, and of the names of a group and a consumer, which every stream stores. */
   nameBytes: 1024,
   prefixes: 1024,
   groups: 1024,

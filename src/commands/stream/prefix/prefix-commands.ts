@@ -31,10 +31,10 @@ export const ADOPTED_AT_ONCE = 1000
 const COMMON = { categories: ['stream'], keys: [], group: 'stream', since: '8.8.0' } as const
 
 /** @throws ReplyError */
-export function takeName(a: Args, what: 'prefix' | 'group'): string {
+export function takeName(a: Args, what: 'prefix' | 'group' | 'consumer'): string {
   if (a.remaining === 0) throw new ReplyError(replyErrors.syntax)
   if (a.request.lengths[a.at] <= PREFIX_LIMITS.nameBytes) return a.text()
-  const name = what === 'prefix' ? 'a prefix' : 'the name of a prefix group'
+  const name = what === 'prefix' ? 'a prefix' : `the name of a prefix ${what}`
   throw new ReplyError(`ERR ${name} has at most ${PREFIX_LIMITS.nameBytes} bytes`)
 }
 

@@ -21,7 +21,7 @@ function parseRead(a: Args): PrefixRead {
   const prefix = takeName(a, 'prefix')
   const options: ReadOptions = {
     group: takeName(a, 'group'),
-    consumer: a.text(),
+    consumer: takeName(a, 'consumer'),
     count: COUNT_ALL,
     blockMs: BLOCK_NOT,
     noAck: false,

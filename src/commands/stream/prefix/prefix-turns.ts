@@ -27,7 +27,7 @@ const ENTRIES_MAX = 10_000
 const BYTES_MAX = 8 << 20
 /** Turns of streams that deliver nothing after all. */
 const IDLE_TURNS_MAX = 1000
-const PRELOADED_MAX = 256
+const TICKETS_AT_ONCE = 256
 const CORRUPT_RETRY_MS = 10_000
 
 const NOTHING: readonly WireSlice[] = []
@@ -54,19 +54,7 @@ export class PrefixTurns {
   /** False, and nothing is written, when there is nothing to deliver. @throws PageMiss, ReplyError, CorruptionError */
   serve(): boolean {
     const ctx = this.#ctx
-    while (this.#hasRoom) {
-      let tickets: Ticket[] = []
-      rebuildIfCorrupt(ctx.db, () => (tickets = this.#queue.next(ctx.nowMs, this.#entriesLeft)))
-      if (tickets.length === 0) break
-      const share = Math.floor(this.#entriesLeft / tickets.length)
-      this.#preload(tickets, share)
-      ctx.keyspace.rows.misses.disarm()
-      const queue = this.#queue
-      // Corruption replaces the queue.
-      const isCurrent = (): boolean => ctx.keyspace.prefixes.queues.get(queue.id) === queue
-      for (const ticket of tickets) if (this.#hasRoom && isCurrent()) this.#turn(ticket, share)
-      if (!isCurrent()) break
-    }
+    while (this.#hasRoom && this.#round());
     if (this.#replies.size === 0 && this.#failure !== undefined) throw this.#failure
     if (this.#replies.size === 0) return false
     writeStreamReplies(
@@ -77,13 +65,34 @@ export class PrefixTurns {
   }
 
   get #hasRoom(): boolean {
-    return this.#entriesLeft > 0 && this.#bytesLeft > 0 && this.#idleTurnsLeft > 0
+    // Corruption replaces the queue.
+    const isCurrent = this.#ctx.keyspace.prefixes.queues.has(this.#queue.id)
+    return this.#entriesLeft > 0 && this.#bytesLeft > 0 && this.#idleTurnsLeft > 0 && isCurrent
+  }
+
+  /** One turn for each stream that is ready now. False if there is none. */
+  #round(): boolean {
+    const { db, keyspace, nowMs } = this.#ctx
+    let turns = 0
+    rebuildIfCorrupt(db, () => (turns = Math.min(this.#queue.readyCount(nowMs), this.#entriesLeft)))
+    if (turns === 0) return false
+    const share = Math.floor(this.#entriesLeft / turns)
+    while (turns > 0 && this.#hasRoom) {
+      let tickets: Ticket[] = []
+      rebuildIfCorrupt(db, () => (tickets = this.#queue.next(nowMs, Math.min(turns, TICKETS_AT_ONCE))))
+      if (tickets.length === 0) return false
+      this.#preload(tickets, share)
+      keyspace.rows.misses.disarm()
+      for (const ticket of tickets) if (this.#hasRoom) this.#turn(ticket, share)
+      turns -= tickets.length
+    }
+    return true
   }
 
   #preload(tickets: readonly Ticket[], share: number): void {
     const { db, keyspace, nowMs } = this.#ctx
     const options = this.#options
-    keyspace.rows.misses.gather(Math.min(tickets.length, PRELOADED_MAX), i => {
+    keyspace.rows.misses.gather(tickets.length, i => {
       const entry = db.held(tickets[i].key)
       if (entry?.type !== 'stream' || entry.quarantined) return
       const stream = entry.value as StreamValue
@@ -105,6 +114,7 @@ export class PrefixTurns {
       rebuildIfCorrupt(ctx.db, () => queue.postpone(ticket, ctx.nowMs + CORRUPT_RETRY_MS))
     }
     if (this.#entriesLeft === before) this.#idleTurnsLeft--
+    this.#bytesLeft -= ticket.key.length
   }
 
   /** The key of the stream that has the ticket. A ticket that nobody has is removed. */

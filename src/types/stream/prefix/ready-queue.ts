@@ -15,6 +15,7 @@ export const PARKED = TIME_MS_MAX
 const SEPARATOR = '\u0100'
 const KEY = { DUE_MS: 0, TICKET: 6, BYTES: 12 } as const
 const SINCE_BYTES = 6
+const LISTED_KEY_BYTES_MAX = 1 << 20
 const NEWEST_MAX = 256
 const NEWEST_KEY_BYTES_MAX = 8192
 
@@ -124,11 +125,11 @@ export class ReadyQueue {
     this.#unparkedTo = this.#lastTicket
   }
 
-  /** The next `max` tickets to serve, the longest waiting first. @throws PageMiss, CorruptionError */
+  /** Up to `max` of the next tickets to serve, the longest waiting first. @throws PageMiss, CorruptionError */
   next(nowMs: number, max: number): Ticket[] {
     const ready = this.#ready.count === 0 ? [] : ticketsOf(this.#ready, 0, max, () => true)
     for (const ticket of this.#newest.values()) {
-      if (ready.length === max) break
+      if (ready.length === max || ready.length < this.#ready.count) break
       ready.push(ticket)
     }
     if (this.#waiting.count === 0) return ready
@@ -206,6 +207,7 @@ function keyOf(dueMs: number, ticket: number): Buffer {
 
 function ticketsOf(tree: ItemTree, fromMs: number, max: number, accepts: (ticket: Ticket) => boolean): Ticket[] {
   const tickets: Ticket[] = []
+  let bytes = 0
   for (const items = tree.cursor(keyOf(fromMs, 0)) as ItemCursor; items.page !== undefined; items.next()) {
     const { page, index } = items
     const [at, value] = [page.keyStart(index), page.valueAt(index)]
@@ -215,7 +217,7 @@ function ticketsOf(tree: ItemTree, fromMs: number, max: number, accepts: (ticket
       sinceMs: getU48(value, 0),
       key: value.latin1Slice(SINCE_BYTES),
     }
-    if (!accepts(ticket) || tickets.push(ticket) === max) break
+    if (!accepts(ticket) || tickets.push(ticket) === max || (bytes += value.length) > LISTED_KEY_BYTES_MAX) break
   }
   return tickets
 }
