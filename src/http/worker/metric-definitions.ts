@@ -13,7 +13,7 @@ export const INFO_METRICS: readonly (readonly [name: string, field: string, help
   ['network_sent_bytes_total', 'total_net_output_bytes', 'Bytes to clients.'],
   ['memory_used_bytes', 'used_memory_anon', 'Anonymous resident memory of the process.'],
   ['memory_budget_bytes', 'memory_budget_effective', 'The effective memory-budget.'],
-  ['memory_key_index_bytes', 'anon_key_directory', 'Memory of the key index.'],
+  ['memory_key_index_bytes', 'anon_key_directory', 'Memory of the key directory.'],
   ['memory_page_cache_bytes', 'cached_bytes', 'Memory of cached pages.'],
   ['open_keys', 'open_keys', 'Keys that are open in memory.'],
   ['disk_used_bytes', 'disk_used_bytes', 'Pages in use plus the journal.'],
