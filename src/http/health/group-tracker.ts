@@ -111,20 +111,25 @@ export class GroupTracker {
     )
   }
 
+  *takeCensus(): Task<void> {
+    for (const db of this.keyspace.databases) yield* this.#census(db)
+  }
+
   /** Reads the streams that may be in trouble though nobody has used them. */
   *readDue(): Task<void> {
     const slots = [...this.#slots]
-    for (const db of this.keyspace.databases) yield* this.#census(db)
+    const isCounted = slots.every(({ cursor }) => cursor === undefined)
+    const isReplayed = this.keyspace.databases.every(db => db.slot.deferred === undefined)
     yield* this.#each(1 << State.Due, (db, ref) =>
       db.slot.isDeferred(ref) ? undefined : this.visitor.visit(db, ref, GROUPS_MAX),
     )
-    if (this.complete || this.keyspace.databases.some(db => db.slot.deferred !== undefined)) return
+    if (this.complete || !isCounted || !isReplayed) return
     let visits = 0
     yield* this.readUsed()
     yield* this.readLarge()
     yield* this.#fill(1 << State.Idle, () => visits++ < HTTP_GROUPS_MAX)
     yield* this.takeSurvey()
-    if (slots.every((known, index) => known === this.#slots[index] && known.cursor === undefined)) this.complete = true
+    if (slots.every((known, index) => known === this.#slots[index])) this.complete = true
   }
 
   /** Reads the used streams that readUsed() leaves out. */

@@ -20,6 +20,7 @@ interface Schedule {
 
 const SCHEDULES: readonly Schedule[] = [
   { task: tracker => tracker.readUsed(), busyShare: 0.2, idleShare: 0.5, delayMs: 2000 },
+  { task: tracker => tracker.takeCensus(), busyShare: 0.4, idleShare: 0.5, delayMs: 500 },
   { task: tracker => tracker.readDue(), busyShare: 0.15, idleShare: 0.5, delayMs: 500 },
   { task: tracker => tracker.takeSurvey(), busyShare: 0.02, idleShare: 0.05, delayMs: 1000 },
   { task: tracker => tracker.readLarge(), busyShare: 0.02, idleShare: 0.1, delayMs: 2000 },
@@ -135,6 +136,7 @@ function keyCount({ keyspace }: GroupTracker): number {
 function* catchUp(tracker: GroupTracker): Task<void> {
   yield* tracker.refreshIndexed()
   yield* tracker.readUsed()
+  yield* tracker.takeCensus()
   yield* tracker.readDue()
   yield* tracker.readLarge()
   yield* tracker.refill()
