@@ -44,6 +44,8 @@ t.test('a mistake is found and undone', async t => {
   await node.say('XSCHEDULE jobs IN 3600000 n 4', 'SET plain 1', 'PEXPIRE jobs 3600000')
   await node.say('XPREFIXSET q: MAXLEN 77', 'SAVE', 'XPREFIXSET q: GROUP w MAXDELIVER 5')
   const prefixes = await node.say('XPREFIXLIST', 'XPREFIXGET q:', 'XPREFIXGET q: GROUP w')
+  const defined = await moment()
+  await node.say('XADD q:a 1 n 1', 'XADD q:a 2 n 2', 'XREADPREFIX q: w ann COUNT 1')
   const good = await moment()
   await node.say('XADD jobs MAXLEN 3 4 n 4', 'XADD jobs 5 MAXLEN 1', 'XDEL jobs 2', 'XTRIM jobs MAXLEN 1')
   await node.say('XADD other 1 jobs jobs', 'DEL plain', 'XTRIM other MAXLEN 9', 'XGROUP DESTROY jobs g')
@@ -62,7 +64,8 @@ t.test('a mistake is found and undone', async t => {
 
   await t.test('prefix definitions are restored', async t => {
     t.match(prefixes, /maxlen 77.*maxdeliver 5/)
-    t.equal(await askAt(t, archive, good, 'XPREFIXLIST', 'XPREFIXGET q:', 'XPREFIXGET q: GROUP w'), prefixes)
+    t.equal(await askAt(t, archive, defined, 'XPREFIXLIST', 'XPREFIXGET q:', 'XPREFIXGET q: GROUP w'), prefixes)
+    t.equal(await askAt(t, archive, good, 'XREADPREFIX q: w bob'), 'q:a 2-0 n 2')
   })
 
   await t.test('history', async t => {
@@ -117,6 +120,9 @@ t.test('a mistake is found and undone', async t => {
     t.match(await node.say('XCFGGET back GROUP g'), /maxdeliver 7/)
     t.match(await node.say('XSCHEDULED back'), /n 4/)
     await t.rejects(bring('jobs', '--as', 'back'), /has the key "back" already/)
+    await node.say('XPREFIXSET q: GROUP w MAXDELIVER 5')
+    await bring('q:a')
+    t.equal(await node.say('XPENDING q:a w'), '1 1-0 1-0 ann 1', 'with the group that its prefix gave it')
     await t.rejects(bring('plain'), /At that time: The key "plain" is not a stream/)
     await t.rejects(bring('never'), /At that time: Database 0 has no key "never"/)
     await t.rejects(bring('jobs', '--temp-dir', join(scratch, 'none')), /does not exist/)
