@@ -14,12 +14,14 @@ import { FOLDER_VERSION } from '../../src/storage/data-folder.js'
 import { Environment } from '../../src/storage/lmdb/environment.js'
 import { Table } from '../../src/storage/row.js'
 import { TimerFixture } from '../delivery/timer-fixture.js'
+import { PrefixFixture } from '../prefix/prefix-fixture.js'
 import { startInProcess } from '../support/in-process.js'
 import { tempDir } from '../support/temp-dir.js'
 import { unpack } from './archive.js'
 import { deltaValuesOf } from './delta-workload.js'
 import { FAIR_PAUSE_MS, FAIR_REST, restOf, scheduleOnce } from './fair-workload.js'
 import { policiesOf, POLICY_DELAY_MS, POLICY_KEYS } from './policy-workload.js'
+import { PREFIX_DELAY_MS, PREFIX_READY_STREAMS, PREFIXES } from './prefix-workload.js'
 import { run, stateOf, streamOf } from './workload.js'
 
 const QUIET = { out: () => undefined, err: () => undefined }
@@ -128,6 +130,25 @@ for (let version = 1; version <= FOLDER_VERSION; version++) {
       for (const key of [...POLICY_KEYS, 'loaded']) {
         t.same(restOf(await f.run(`XREADGROUP GROUP g c STREAMS ${key} >`)), FAIR_REST, key)
         t.equal(await f.run(scheduleOnce(key)), expected[`token of ${key}`] ?? expected['token of stored'])
+      }
+    })
+  }
+
+  if (version >= 7) {
+    t.test(`version ${version}: prefix groups open from the store and the journal`, async t => {
+      const f = new PrefixFixture(t, {}, {})
+      f.dir = copyOf(t, 'prefixes')
+      t.equal(await checkTool([f.dir], QUIET), 0)
+      f.clock.step(expected.nowMs - f.clock.nowMs())
+      await f.open()
+      for (const prefix of PREFIXES) {
+        t.same(await f.totals(prefix), [PREFIX_READY_STREAMS + 3, PREFIX_READY_STREAMS, PREFIX_READY_STREAMS, 3])
+        t.equal((await f.read('c NOACK', prefix)).split(' ').length, PREFIX_READY_STREAMS)
+        t.hasStrict(await f.config(`${prefix}paged GROUP g`), { maxpending: 1, maxdeliver: 9 })
+      }
+      f.pass(PREFIX_DELAY_MS)
+      for (const prefix of PREFIXES) {
+        t.same((await f.read('c', prefix)).match(/=\w+/g)?.sort(), ['=held', '=paged', '=pending'])
       }
     })
   }

@@ -12,6 +12,7 @@ import { pack } from './archive.js'
 import { deltaValuesOf, writeDeltas } from './delta-workload.js'
 import { scheduleOnce, writeFair } from './fair-workload.js'
 import { policiesOf, POLICY_KEYS, writePolicies } from './policy-workload.js'
+import { PREFIXES, writePrefix } from './prefix-workload.js'
 import { run, stateOf, streamOf, writeRound } from './workload.js'
 
 const main = process.env.MILLRACE_MAIN
@@ -87,6 +88,12 @@ await session('fair', async client => {
 await session('deltas', async client => {
   await writeDeltas(client)
   expected.deltas = await deltaValuesOf(client)
+})
+
+await session('prefixes', async client => {
+  await writePrefix(client, PREFIXES[0])
+  await client.save()
+  await writePrefix(client, PREFIXES[1])
 })
 
 writeFileSync(join(root, 'expected.json'), JSON.stringify({ ...expected, nowMs: Date.now() }))

@@ -208,6 +208,15 @@ t.test('a reply is bounded, and a stream outgrows its record without losing its 
   t.same(sizes, [8, 2], 'keys count toward its 8 MiB')
 })
 
+t.test('adoption packs a small stream that was in pages', async t => {
+  const f = await PrefixFixture.start(t, { packedMaxBytes: 0 })
+  await f.run('XADD h:a 1-0 n 1; SAVE')
+  await f.replay()
+  await f.run('MULTI; CONFIG SET packed-max-bytes 32768; XPREFIXSET h: GROUP g; EXEC')
+  t.same([f.isPacked('h:a'), await f.read()], [true, 'h:a=1'])
+  await f.replay()
+})
+
 t.test('a user needs rights to the whole prefix', async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: GROUP g; XPREFIXSET other: GROUP g')
@@ -242,7 +251,7 @@ t.test('bad input changes nothing', async t => {
     [`XREADPREFIX h: g1 ${'x'.repeat(1025)}`, /at most 1024 bytes/],
     ['XPREFIXSET a GROUP', /syntax/],
     ['XPREFIXSET a MAXLEN -1', /MAXLEN must be an integer/],
-    ['XPREFIXSET a ACKWAIT 5', /ACKWAIT is a group option/],
+    ['XPREFIXSET a ACKWAIT 5', /ACKWAIT is a group option: use XPREFIXSET prefix GROUP/],
     ['XPREFIXSET a IDMP-MAXSIZE 5', /no IDMP limits/],
     ['XPREFIXSET a GROUP g LOOKAHEAD 5', /LOOKAHEAD needs ORDERBY/],
     ['XPREFIXGET a', /no such prefix/],

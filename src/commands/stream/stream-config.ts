@@ -50,7 +50,8 @@ export function parseStreamConfig(a: Args): StreamConfig {
 
 function unknownOption(a: Args, { changes }: StreamConfig): string {
   const option = Object.values(GROUP_OPTIONS).find(({ keyword }) => a.peekIs(keyword))?.keyword
-  if (option !== undefined) return `ERR ${option} is a group option: use XCFGSET key GROUP group ${option}`
+  const command = a.request.is(0, 'XCFGSET') ? 'XCFGSET key' : 'XPREFIXSET prefix'
+  if (option !== undefined) return `ERR ${option} is a group option: use ${command} GROUP group ${option}`
   if (a.peekIs('GROUP')) return 'ERR stream options and group options need separate commands'
   // A command with nothing of a policy in it gets Redis' reply.
   return changes.size === 0 ? replyErrors.syntax : quoting`ERR unknown or incomplete stream option '${a.text()}'`

@@ -149,7 +149,12 @@ function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): voi
 
 /** A corrupt stream is adopted after its repair. */
 function adoptIfReadable(ctx: CommandContext, key: string): boolean {
-  return ctx.keyspace.rows.misses.suspended(() => unlessDamaged(() => adoptStream(ctx, key), true))
+  const adopt = (): boolean => {
+    // A stream in pages cannot be packed once it has a policy.
+    if (ctx.db.mayChange(key) && !needsPages(ctx.db.prefixes!.profileOf(key))) ctx.db.pack(key)
+    return adoptStream(ctx, key)
+  }
+  return ctx.keyspace.rows.misses.suspended(() => unlessDamaged(adopt, true))
 }
 
 /** Keys that could not be changed may be now: they are served and adopted again. */
