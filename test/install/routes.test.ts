@@ -132,6 +132,8 @@ route('tarball', 'the tarball of a fresh clone needs no compiler, script or root
   // As on a machine that the binaries do not fit.
   fs.writeFileSync(join(modules, 'millrace/native/build/Release/millrace.node'), '')
   t.throws(() => run(project, [join(modules, '.bin/millrace'), '--port', '0']), /run "node .*scripts\/install\.mjs"/)
+  // A second native build takes a minute, so it is left to test:long.
+  if (!ROUTES.includes('all')) return
   run(project, [NODES.at(-1)!, 'node_modules/millrace/scripts/install.mjs'])
   await checkServer(t, join(modules, '.bin/millrace'))
 })
