@@ -17,6 +17,8 @@ export class Timelines {
   readonly #parts: ArchiveParts
   /** The journal's end at the previous moment. */
   #lastEnd = 0
+  /** Kept for the last shipment, when the server no longer listens. */
+  #address = ''
   /** A role that was lost while the server was down says nothing about that time. */
   #hasFollowed = false
 
@@ -82,7 +84,8 @@ export class Timelines {
     const { history, writtenSequence: end } = this.#parts.dataset.store.sink.journal
     const throughMs = this.#throughMs(primaryMs > 0)
     this.#lastEnd = end
-    return { history, end, throughMs, primaryMs, address: this.#parts.address() }
+    this.#address = this.#parts.address() || this.#address
+    return { history, end, throughMs, primaryMs, address: this.#address }
   }
 
   #throughMs(isPrimary: boolean): number {

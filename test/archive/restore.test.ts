@@ -148,6 +148,7 @@ t.test('a mistake is found and undone', async t => {
       [[target, target, '--until', 'latest'], /does not exist/],
     ]
     for (const [args, message] of refusals) await t.rejects(runTool(restoreTool, ...args), message)
+    t.match((await runTool(historyTool, archive)).out, `127.0.0.1:${node.port}, last a primary`)
     t.same(readdirSync(dirname(target)), [])
     t.match(await restore(t, archive, '--until', await moment()), { err: /The server was shut down at/ })
     await t.rejects(startNode(t, { archiveDir: join(node.dir, 'journal') }, node.dir), /part of the data directory/)
