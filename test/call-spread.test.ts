@@ -14,6 +14,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'commands/keys/restore': ['replace'],
   'commands/server/latency-graph': ['shown', 'columns'],
   'commands/shared/help': ['sentences'],
+  'commands/stream/group-config': ['pair'],
   'commands/stream/stream-group': ['made', 'read'],
   'commands/stream/stream-readgroup': ['claimed'],
   'commands/stream/stream-write': ['exactTrimOptions'],
@@ -24,6 +25,8 @@ const BOUNDED: Record<string, readonly string[]> = {
   'storage/disk/disk-space': ['verdicts'],
   'storage/disk/space-policy': ['allowances'],
   'storage/watched-environment': ['range'],
+  'types/stream/policy/small-tree': ['inserted'],
+  'types/stream/prefix/prefix-space': ['chain'],
 }
 
 t.test('no list of unbounded length is spread into a call', async t => {

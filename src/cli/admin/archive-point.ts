@@ -122,9 +122,9 @@ export function reachText(timelines: readonly Timeline[], untilMs = Infinity, fa
   const earlier = spans.filter(({ toMs }) => toMs < untilMs).map(({ toMs }) => toMs)
   const later = spans.filter(({ fromMs }) => fromMs > untilMs).map(({ fromMs }) => fromMs)
   const named = (ms: number): string => `${timeText(ms)} (${ms})`
-  const next = later.length === 0 ? undefined : named(Math.min(...later))
+  const next = later.length === 0 ? undefined : named(later.reduce((a, b) => Math.min(a, b)))
   if (earlier.length > 0) {
-    return `The last reachable time is ${named(Math.max(...earlier))}${next ? `, and the next is ${next}` : ''}.`
+    return `The last reachable time is ${named(earlier.reduce((a, b) => Math.max(a, b)))}${next ? `, and the next is ${next}` : ''}.`
   }
   return next ? `The earliest reachable time is ${next}.` : 'No time is reachable: there is no intact base backup.'
 }
