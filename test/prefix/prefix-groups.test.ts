@@ -156,6 +156,7 @@ for (const packedMaxBytes of [32_768, 0]) {
     await f.run('XPREFIXSET h:fair: GROUP g FAIRBY k WEIGHT x 2 RATE 9 1 ORDERBY n; XPREFIXSET h:fair: MAXBACKLOG 9')
     for (const k of 'xxxyy') await f.run(`XADD h:fair:1 * k ${k}`)
     t.equal(await f.read('ann COUNT 3', 'h:fair:'), 'h:fair:1=x,x,y')
+    t.equal(f.isPacked('h:fair:1'), packedMaxBytes > 0)
     await f.replay()
   })
 

@@ -2,7 +2,7 @@
 
 import type { Reply } from '../../resp/reply.js'
 import { subtractCounts } from '../../types/stream/count.js'
-import type { ConsumerGroup, StreamGroup, Count } from '../../types/stream/stream-api.js'
+import type { StreamGroup, Count } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 
 /** Of a consumer that was never active. */
@@ -23,7 +23,7 @@ export function factsOf({ nowMs, server }: CommandContext): InfoFacts {
 export function writeProgress(reply: Reply, group: StreamGroup, { exactLag }: InfoFacts): void {
   reply.latin1('entries-read')
   const isIndexed = !group.dropped && group.delivery?.isIndexed === true
-  if (isIndexed) writeCount(reply, subtractCounts((group as ConsumerGroup).stream.entriesAdded, group.lag()))
+  if (isIndexed) writeCount(reply, subtractCounts(group.stream.entriesAdded, group.lag()))
   else writeCount(reply, exactLag ? group.position : group.entriesRead)
   reply.latin1('lag')
   if (group.dropped) reply.nullBulk()

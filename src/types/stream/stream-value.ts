@@ -1,5 +1,5 @@
-// What commands can do with a stream, whether it is packed or in pages. Settings of its own, indexed groups,
-// idempotence and long reads exist only in pages: see Stream.
+// What commands can do with a stream, whether it is packed or in pages. Settings of its own, idempotence and long reads
+// exist only in pages: see Stream.
 
 import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
@@ -132,6 +132,8 @@ export interface StreamGroup {
   /** An entry of the stream, or one that was redriven to this group. */
   entry(id: StreamId): WireSlice | undefined
   setId(id: StreamId, entriesRead: Count | undefined): void
+  /** As setId(), for an indexed group that has delivered everything up to `id`. */
+  passTo(id: StreamId, entriesRead: Count | undefined): void
   /** As setId(), of an ID that XCLAIM learns from a replica: what was counted stays. */
   raiseLastDeliveredId(id: StreamId): void
 

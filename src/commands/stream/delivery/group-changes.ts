@@ -21,7 +21,6 @@ export interface KeyedGroup {
   readonly group: StreamGroup
 }
 
-/** Of an indexed group. */
 export interface PagedGroup extends KeyedGroup {
   readonly stream: Stream
   readonly group: ConsumerGroup
@@ -50,11 +49,11 @@ export interface RoutedEntry {
   readonly route: Route
 }
 
-const PACKED_KINDS: ReadonlySet<string> = new Set(['hold', 'lane', 'ack', 'count', 'value', 'charge'])
+const PAGED_KINDS: ReadonlySet<string> = new Set(['policy', 'pause', 'weight', 'payload'])
 
 /** Whether a packed stream can take it. */
 export function fitsPacked([kind]: Change): boolean {
-  return PACKED_KINDS.has(kind)
+  return !PAGED_KINDS.has(kind)
 }
 
 const NO_ROUTE = (): Route => ''
@@ -117,7 +116,7 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
       for (const tenant of change[1]) scheduler.tenants.charge(tenant, 0, nowMs)
       return
     case 'pass':
-      return (group as ConsumerGroup).passTo(getId(change[1], 0), change[2] ?? undefined)
+      return group.passTo(getId(change[1], 0), change[2] ?? undefined)
     default:
       throw new ReplyError(replyErrors.syntax)
   }

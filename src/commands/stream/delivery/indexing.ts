@@ -2,7 +2,7 @@
 // gives turns to retries and tenants whose time has come. Timers, reads and XADD all take these steps.
 
 import { ReplyError, unlessDamaged } from '../../../base/errors.js'
-import { compareIds, formatId, ID_MIN, nextId } from '../../../base/stream-id.js'
+import { compareIds, formatId, ID_MAX, ID_MIN, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { REFRESH_FROM } from '../../../types/stream/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
@@ -10,11 +10,12 @@ import { needsIndex } from '../../../types/stream/delivery/group-policy.js'
 import { mayBeCold, preloadEntries, readBacklog } from '../../../types/stream/preload.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../../../types/stream/scheduler/backlog.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
-import type { ConsumerGroup, Stream, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
+import { Stream } from '../../../types/stream/stream-api.js'
+import type { StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { schedulingGroups } from './deleted-entries.js'
 import { lookAheadMax, SPACE_POLL_MS } from './disk-limits.js'
-import type { KeyedGroup, PagedGroup, RoutedEntry } from './group-changes.js'
+import type { KeyedGroup, RoutedEntry } from './group-changes.js'
 import { raiseLowWaterMark } from './low-water-mark.js'
 import { PolicyOutcome } from './policy-outcome.js'
 import { BATCH_BYTES } from './timer-batch.js'
@@ -58,8 +59,7 @@ export function nextAdvanceMs(ctx: CommandContext, group: StreamGroup): number {
 }
 
 /** As the last change of an XADD to a stream with indexed groups. */
-export function indexAdded(ctx: CommandContext, key: string, value: StreamValue): void {
-  const stream = value as Stream
+export function indexAdded(ctx: CommandContext, key: string, stream: StreamValue): void {
   if (ctx.replaying || Number(stream.entriesAdded) % GATHERED_ENTRIES !== 0) return
   ctx.journalRequest?.()
   try {
@@ -89,38 +89,56 @@ function indexRoom(ctx: CommandContext, { scheduler: { backlog } }: GroupDeliver
 
 /** A group whose policy no longer needs an index only empties it, unless that may take entries behind a busy lane. */
 function hasTail(group: StreamGroup): boolean {
-  const { stream, delivery } = group as ConsumerGroup
+  const { stream, delivery } = group
   const { policy, scheduler } = delivery!
   const start = needsIndex(policy) || policy.orderBy !== undefined ? nextId(scheduler.backlog.reach) : undefined
   if (start === undefined || compareIds(start, stream.lastId) > 0) return false
-  const [first] = stream.runsFrom(start, 1)
+  const [first] = stream.range(start, ID_MAX, 1)
   return first !== undefined && !delivery!.isShadowed(first.firstId, first)
 }
 
 function indexTail(outcome: PolicyOutcome, max: number): void {
   const { delivery, target } = outcome
-  const { stream, group } = target as PagedGroup
+  const { stream, group } = target
   const { router, scheduler } = delivery
   const lastPendingId = group.lastPendingId() ?? ID_MIN
   const entries: RoutedEntry[] = []
   let [lastId, filtered] = [scheduler.backlog.reach, 0]
   const count = Math.min(max, Math.ceil((BATCH_BYTES * stream.length) / stream.entryBytes))
-  runs: for (const { page, index, entries: length } of readBacklog(stream, nextId(lastId)!, count)) {
-    for (let i = index; i < index + length; i++) {
-      const id = page.keyAt(i)
-      // After XGROUP SETID, an entry that is still pending keeps its owner, its count and its place.
-      if (compareIds(id, lastPendingId) > 0 || group.pending(id) === undefined) {
-        const route = router.routeIfAccepted(page.bytes, page.offsetOf(i), page.endOf(i))
-        if (route === undefined) filtered++
-        else entries.push({ id, route })
-      } else if (delivery.isShadowed(id, stream.get(id)!)) break runs
-      lastId = id
-    }
+  const take = (id: StreamId, bytes: Buffer, from: number, to: number): boolean => {
+    // After XGROUP SETID, an entry that is still pending keeps its owner, its count and its place.
+    if (compareIds(id, lastPendingId) > 0 || group.pending(id) === undefined) {
+      const route = router.routeIfAccepted(bytes, from, to)
+      if (route === undefined) filtered++
+      else entries.push({ id, route })
+    } else if (delivery.isShadowed(id, stream.get(id)!)) return false
+    lastId = id
+    return true
   }
+  eachEntry(stream, nextId(lastId)!, count, take)
   preloadRoutes(target, entries)
   outcome.setValue(INDEXED_TO, formatId(lastId))
   outcome.addUnread(entries)
   outcome.count('filtered', filtered)
+}
+
+/** Until `visit` returns false. */
+function eachEntry(
+  stream: StreamValue,
+  start: StreamId,
+  count: number,
+  visit: (id: StreamId, bytes: Buffer, from: number, to: number) => boolean,
+): void {
+  if (stream instanceof Stream) {
+    for (const { page, index, entries } of readBacklog(stream, start, count)) {
+      for (let i = index; i < index + entries; i++)
+        if (!visit(page.keyAt(i), page.bytes, page.offsetOf(i), page.endOf(i))) return
+    }
+    return
+  }
+  for (const slice of stream.range(start, ID_MAX, count)) {
+    for (const { firstId, bytes, from, to } of slice.singly()) if (!visit(firstId, bytes, from, to)) return
+  }
 }
 
 function reroute(outcome: PolicyOutcome, from: StreamId, max: number): void {

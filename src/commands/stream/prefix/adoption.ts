@@ -5,7 +5,7 @@ import { ID_MIN } from '../../../base/stream-id.js'
 import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
 import { GROUP, SECTION } from '../../../types/stream/packed/layout.js'
 import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
-import { bindPaged, needsPages } from '../../../types/stream/prefix/binding.js'
+import { bindPaged } from '../../../types/stream/prefix/binding.js'
 import { enter, leave, recount } from '../../../types/stream/prefix/counting.js'
 import { membershipBytes, NO_PROFILE } from '../../../types/stream/prefix/membership.js'
 import type { Profile } from '../../../types/stream/prefix/membership.js'
@@ -82,7 +82,7 @@ export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry,
 
 function fits(stream: PackedStream, profile: Profile | undefined, groups: readonly string[]): boolean {
   if (profile === undefined) return true
-  if (needsPages(profile) || stream.groupCount + groups.length > PACKED_LIMITS.groups) return false
+  if (stream.groupCount + groups.length > PACKED_LIMITS.groups) return false
   const sectionBytes = SECTION.MEMBERSHIP + membershipBytes(profile.queues.length)
   return stream.hasRoom(groups.reduce((sum, name) => sum + GROUP.NAME + name.length, sectionBytes))
 }
@@ -151,7 +151,7 @@ function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): voi
 function adoptIfReadable(ctx: CommandContext, key: string): boolean {
   const adopt = (): boolean => {
     // A stream in pages cannot be packed once it has a policy.
-    if (ctx.db.mayChange(key) && !needsPages(ctx.db.prefixes!.profileOf(key))) ctx.db.pack(key)
+    if (ctx.db.mayChange(key)) ctx.db.pack(key)
     return adoptStream(ctx, key)
   }
   return ctx.keyspace.rows.misses.suspended(() => unlessDamaged(adopt, true))

@@ -4,6 +4,7 @@ import type { KeyEntry } from '../../../keyspace/keyspace.js'
 import type { Timer } from '../../../types/stream/policy/timer-index.js'
 import type { PackedStream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
+import { nextAdvanceMs } from '../delivery/indexing.js'
 import { runGroupTimer } from '../group-timer.js'
 import { runRetention } from '../stream-retention.js'
 import { settleMember } from './settling.js'
@@ -21,6 +22,10 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
       if (group.delivery !== undefined) timerMs = Math.min(timerMs, runGroupTimer(ctx, key, stream, group))
     }
     timerMs = Math.min(timerMs, runRetention(ctx, key, stream, stream.policy!))
+    // Retention may have left stale entries in an index.
+    for (const group of stream.groups()) {
+      if (group.delivery !== undefined) timerMs = Math.min(timerMs, nextAdvanceMs(ctx, group))
+    }
   } catch (error) {
     ctx.noteMember(key)
     throw error

@@ -202,7 +202,6 @@ export abstract class GroupHead extends Row {
     this.policyDelivery?.rewind()
   }
 
-  /** As setId(), for an indexed group that has delivered everything up to `id`. */
   passTo(id: StreamId, entriesRead: Count | undefined): void {
     this.touch()
     this.deliveredId = id

@@ -7,7 +7,6 @@ import { StreamIdList } from '../../../base/stream-id-list.js'
 import { eachAmong } from '../id-order.js'
 import type { Backlog } from '../scheduler/backlog.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
-import type { Stream } from '../stream.js'
 
 /** The last ID that the group has looked at. */
 export function reachOf(group: StreamGroup): StreamId {
@@ -41,9 +40,8 @@ export function neededAmong(group: StreamGroup, ids: readonly StreamId[]): Strea
 }
 
 /** The first rank from `rank` on that is not in a run of entries which one backlog holds. O(log² n) per backlog. */
-export function skipUnread(value: StreamValue, rank: number): number {
-  if (value.policy?.hasIndexedGroups !== true) return rank
-  const stream = value as Stream
+export function skipUnread(stream: StreamValue, rank: number): number {
+  if (stream.policy?.hasIndexedGroups !== true) return rank
   for (const { delivery } of stream.groups()) {
     const backlog = delivery?.scheduler.backlog
     if (backlog !== undefined && backlog.count > 0) rank += runLength(stream, backlog, rank)
@@ -51,7 +49,7 @@ export function skipUnread(value: StreamValue, rank: number): number {
   return rank
 }
 
-function runLength(stream: Stream, backlog: Backlog, rank: number): number {
+function runLength(stream: StreamValue, backlog: Backlog, rank: number): number {
   if (rank >= stream.length) return 0
   const first = stream.idAtRank(rank)
   if (!backlog.has(first)) return 0

@@ -103,15 +103,16 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   catchUp(): void {}
 
   estimatedLag(): Count | undefined {
+    if (this.#isIndexed) return this.lag()
     return lagOf(this.#stream, this.lastDeliveredId, this.entriesRead)
   }
 
   lag(): number {
-    return this.#stream.length - this.#deliveredRank
+    return this.#isIndexed ? this.delivery!.lag() : this.#stream.length - this.#deliveredRank
   }
 
   hasNew(): boolean {
-    return this.lag() > 0
+    return this.#deliveredRank < this.#stream.length
   }
 
   firstUndeliveredId(): StreamId | undefined {
@@ -119,6 +120,11 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   }
 
   setId(id: StreamId, entriesRead: Count | undefined): void {
+    this.passTo(id, entriesRead)
+    this.#stream.policies?.observer(this.name, this)?.rewind()
+  }
+
+  passTo(id: StreamId, entriesRead: Count | undefined): void {
     this.#setProgress(id, entriesRead, atMost(entriesRead, this.#stream.entriesAdded))
   }
 
@@ -184,6 +190,10 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     const from = this.#deliveredRank
     const to = Math.min(from + max, this.#stream.length)
     return to <= from ? [] : [sliceOf(this.record, from, to)]
+  }
+
+  get #isIndexed(): boolean {
+    return this.#stream.policies?.isIndexed(this.name, this) === true
   }
 
   get #deliveredRank(): number {

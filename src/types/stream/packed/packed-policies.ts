@@ -8,17 +8,20 @@ import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import { packedBound } from '../../key-value.js'
-import { GroupDelivery, REINDEX_FROM, TRIMMED_FROM } from '../delivery/group-delivery.js'
+import { GroupDelivery, REFRESH_FROM, REINDEX_FROM, TRIMMED_FROM } from '../delivery/group-delivery.js'
 import type { PolicyGroup } from '../delivery/group-delivery.js'
+import { needsIndex } from '../delivery/group-policy.js'
 import type { Scalars } from '../policy/policy-codec.js'
 import { PolicyRecord } from '../policy/policy-record.js'
 import type { PackedPolicy } from '../policy/policy-record.js'
 import type { SmallTree } from '../policy/small-tree.js'
 import { StreamPolicy } from '../policy/stream-policy.js'
+import { bindGroup } from '../prefix/binding.js'
 import { MEMBERSHIP, membershipBytes, readMembership, writeMembership } from '../prefix/membership.js'
 import type { Membership, Profile } from '../prefix/membership.js'
 import { PrefixBook } from '../prefix/prefix-book.js'
 import { HOLDS_LETTERS } from '../prefix/readiness.js'
+import { INDEXED_TO } from '../scheduler/backlog.js'
 import { HEADER, SECTION, sectionBytes, sectionOffset } from './layout.js'
 
 /** The name is the group's, or null for the stream. */
@@ -29,7 +32,7 @@ const NO_OBJECT = new StoreObject(0)
 const NO_TIMER = { streamId: 0, groupId: 0, groupName: '' }
 const NO_SETTINGS: Scalars = {}
 const NOTHING = Buffer.alloc(0)
-const BUSY_VALUES = [REINDEX_FROM, TRIMMED_FROM, HOLDS_LETTERS]
+const BUSY_VALUES = [REINDEX_FROM, TRIMMED_FROM, HOLDS_LETTERS, INDEXED_TO, REFRESH_FROM]
 
 interface PoliciesHome {
   readonly rows: Rows
@@ -104,11 +107,11 @@ export class PackedPolicies {
     record.view.setUint32(record.at + HEADER.SHARED_POLICY, membership.profile)
   }
 
-  /** The groups with pending entries must have been opened, since new settings can change their routes. */
+  /** The groups that are indexed or have pending entries must have been opened: new settings can change their routes. */
   bind(profile: Profile | undefined, nowMs: number): void {
     this.profile = profile
     this.#stream?.configure(profile?.settings ?? NO_SETTINGS)
-    for (const [name, delivery] of this.#groups ?? []) delivery.configure(profile?.groups.get(name) ?? {}, nowMs)
+    for (const [name, delivery] of this.#groups ?? []) bindGroup(delivery, profile?.groups.get(name) ?? {}, this, nowMs)
   }
 
   get policy(): StreamPolicy {
@@ -135,6 +138,12 @@ export class PackedPolicies {
   /** As delivery(), unless it would be told of nothing that matters. */
   observer(name: string, group: PolicyGroup): GroupDelivery | undefined {
     return this.#groups?.get(name) ?? (this.isQuiet || !this.has(name) ? undefined : this.delivery(name, group))
+  }
+
+  /** As GroupDelivery.isIndexed, mostly without opening that. */
+  isIndexed(name: string, group: PolicyGroup): boolean {
+    const settings = this.profile?.groups.get(name)
+    return (settings !== undefined && needsIndex(settings)) || this.observer(name, group)?.isIndexed === true
   }
 
   forget(name: string): void {

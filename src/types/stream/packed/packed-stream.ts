@@ -13,6 +13,7 @@ import { packedBound } from '../../key-value.js'
 import type { KeyValue } from '../../key-value.js'
 import { addCounts } from '../count.js'
 import type { Count } from '../count.js'
+import { needsIndex } from '../delivery/group-policy.js'
 import type { WireSlice } from '../entries/entry-run.js'
 import type { StreamPolicy, StreamSettings } from '../policy/stream-policy.js'
 import { NO_PROFILE, uncounted } from '../prefix/membership.js'
@@ -136,8 +137,10 @@ export class PackedStream implements StreamValue, GroupsHome {
     if (!this.isMember) PackedPolicies.addSection(this.record, NO_PROFILE)
     const policies = this.policies!
     for (const group of this.groups()) {
-      const hasPolicy = policies.has(group.name) || profile?.groups.has(group.name) === true
-      if (hasPolicy && group.pendingCount > 0) policies.delivery(group.name, group)
+      const settings = profile?.groups.get(group.name)
+      if (settings === undefined && !policies.has(group.name)) continue
+      const isIndexed = policies.isIndexed(group.name, group) || needsIndex(settings ?? {})
+      if (isIndexed || group.pendingCount > 0) policies.delivery(group.name, group)
     }
     policies.bind(profile, nowMs)
     policies.setMembership(uncounted(profile?.number ?? NO_PROFILE))

@@ -1,20 +1,15 @@
 // Gives a stream the settings of a profile. The result depends only on the stream, the profile and the time.
 
 import type { GroupDelivery } from '../delivery/group-delivery.js'
-import { needsIndex } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { Scalars } from '../policy/policy-codec.js'
 import { HAS_INDEXED_GROUPS } from '../policy/stream-policy.js'
+import type { StreamPolicy } from '../policy/stream-policy.js'
 import { valueKey } from '../scheduler/route.js'
 import type { Stream } from '../stream.js'
 import { sorted } from './catalog.js'
 import type { Profile } from './membership.js'
 import { inherit, ownSettings } from './resolve.js'
-
-export function needsPages(profile: Profile | undefined): boolean {
-  for (const settings of profile?.groups.values() ?? []) if (needsIndex(settings)) return true
-  return false
-}
 
 /** The stream must have a policy record. @param profile undefined outside all prefixes */
 export function bindPaged(stream: Stream, profile: Profile | undefined, nowMs: number): void {
@@ -26,12 +21,22 @@ export function bindPaged(stream: Stream, profile: Profile | undefined, nowMs: n
     if (defaults === undefined && group.policy === undefined) continue
     if (group.policy === undefined) group.createPolicy()
     const delivery = group.delivery!
-    const [before, after] = [delivery.policy, inherit(ownSettings(delivery.policy), defaults)]
-    if (!differ(before, after)) continue
-    delivery.configure(after, nowMs)
-    inheritWeights(delivery, before)
-    if (delivery.isIndexed && !policy.hasIndexedGroups) policy.setValue(HAS_INDEXED_GROUPS, '1')
+    bindGroup(delivery, inherit(ownSettings(delivery.policy), defaults), stream, nowMs)
   }
+}
+
+/** @param settings as they are in effect from now on */
+export function bindGroup(
+  delivery: GroupDelivery,
+  settings: GroupPolicy,
+  stream: { readonly policy: StreamPolicy | undefined },
+  nowMs: number,
+): void {
+  const before = delivery.policy
+  if (!differ(before, settings)) return
+  delivery.configure(settings, nowMs)
+  inheritWeights(delivery, before)
+  if (delivery.isIndexed && !stream.policy!.hasIndexedGroups) stream.policy!.setValue(HAS_INDEXED_GROUPS, '1')
 }
 
 export function weightsOf({ weights = '[]' }: GroupPolicy): Map<string, number> {

@@ -1,6 +1,9 @@
 // When a stream under a prefix next needs a reader or its timer. The answers read no entry, and err on the early side.
 
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
+import { REFRESH_FROM } from '../delivery/group-delivery.js'
+import type { GroupDelivery } from '../delivery/group-delivery.js'
+import { needsIndex } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { PackedStream } from '../packed/packed-stream.js'
 import { exceedsLimitsAtMs, hasRetention } from '../policy/retention.js'
@@ -17,7 +20,7 @@ export const DEAD_LETTER_RETRY_MS = 1000
 /** Whether the group has nothing but new entries to deliver, in ID order and limited by MAXPENDING alone. */
 export function isPlain(stream: StreamValue, group: StreamGroup, policy: GroupPolicy): boolean {
   if ((policy.orderBy ?? policy.rate ?? policy.pausedUntil) !== undefined || policy.maxDeliver === 1) return false
-  return stream.isQuiet && group.releasedCount === 0
+  return stream.isQuiet && group.releasedCount === 0 && !needsIndex(policy)
 }
 
 /** Unix ms from which a read may get an entry: 0 for now, Infinity for not until the stream changes. */
@@ -39,17 +42,29 @@ export function readyAtMs(stream: StreamValue, group: StreamGroup, policy: Group
 export function timerDueMs(stream: PackedStream, profile: Profile, nowMs: number): number {
   let dueMs = retentionDueMs(stream, profile.settings, nowMs)
   const { isQuiet } = stream
-  for (const [name, { ackWait, consumerTtl }] of profile.groups) {
+  for (const [name, settings] of profile.groups) {
+    const { ackWait, consumerTtl } = settings
     const group = stream.group(name)
     if (group === undefined) continue
     if (ackWait !== undefined) dueMs = Math.min(dueMs, group.oldestDeliveryMs + ackWait)
     if (consumerTtl !== undefined && group.consumerCount > 0) dueMs = Math.min(dueMs, nowMs + consumerTtl / 2)
-    if (isQuiet && group.releasedCount === 0) continue
+    if (isQuiet && group.releasedCount === 0 && !needsIndex(settings)) continue
+    if (group.delivery!.isIndexed) dueMs = Math.min(dueMs, indexDueMs(group.delivery!, nowMs))
     const { scheduler, reindexFrom, trimmedFrom } = group.delivery!
     if (group.releasedCount > scheduler.heldCount || (reindexFrom ?? trimmedFrom) !== undefined) return nowMs
     if (scheduler.length(Queue.Dead) > 0) dueMs = Math.min(dueMs, nowMs + DEAD_LETTER_RETRY_MS)
   }
   return dueMs
+}
+
+/** New entries wait a moment, in which a reader mostly takes them without the index. */
+function indexDueMs({ scheduler, record }: GroupDelivery, nowMs: number): number {
+  const { backlog, tenants } = scheduler
+  const isDrained = backlog.count === 0 && backlog.indexedTo !== undefined
+  if (isDrained || backlog.staleCount > 0 || (backlog.unroutedFrom ?? record.value(REFRESH_FROM)) !== undefined)
+    return nowMs
+  const tailMs = backlog.tailCount > 0 ? nowMs + RETENTION_DELAY_MS : Infinity
+  return Math.min(tailMs, scheduler.firstDueMs(Queue.Retry), tenants.firstRefillMs)
 }
 
 function retentionDueMs(stream: PackedStream, limits: StreamSettings, nowMs: number): number {

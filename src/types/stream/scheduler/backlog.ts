@@ -13,7 +13,10 @@ import type { Route } from './route.js'
 export const INDEXED_TO = 'indexed-to'
 export const UNROUTED_FROM = 'unrouted-from'
 
-export type ReadStream = Pick<GroupStream, 'length' | 'firstId' | 'lastId' | 'entryBytes' | 'countAfter' | 'range'>
+export type ReadStream = Pick<
+  GroupStream,
+  'length' | 'entriesAdded' | 'firstId' | 'lastId' | 'entryBytes' | 'countAfter' | 'range'
+>
 
 /** The group that a backlog belongs to. */
 export interface Reader {

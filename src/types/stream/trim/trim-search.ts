@@ -16,7 +16,6 @@ import { neededAmong, reachOf, skipUnread } from '../groups/unread.js'
 import { eachAmong } from '../id-order.js'
 import type { PelState } from '../pel/pel.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
-import type { Stream } from '../stream.js'
 import type { Trim } from './trim.js'
 
 /** Entries looked at in one go: the fewer are wanted the fewer; the more groups the more, since each costs a look. */
@@ -285,7 +284,7 @@ function pastUnread(stream: StreamValue, from: StreamId): StreamId {
   if (stream.policy?.hasIndexedGroups !== true) return from
   const rank = stream.rank(from)
   const next = skipUnread(stream, rank)
-  return next === rank ? from : (stream as Stream).idAtRank(next)
+  return next === rank ? from : stream.idAtRank(next)
 }
 
 function nextGroup(chunk: Chunk): StreamGroup | undefined {
