@@ -104,7 +104,7 @@ for (const [table, name] of [
     const replies = await node.client.lines(Array.from({ length: 100 }, (_, i) => `HGET h f${60 * i}`))
     t.ok(replies.filter(reply => reply.startsWith('-CORRUPT')).length > 30)
     t.same(
-      replies.filter(reply => !reply.startsWith('-CORRUPT') && !reply.endsWith('newer')),
+      replies.filter(reply => !reply.startsWith('-CORRUPT') && !reply.includes('newer')),
       [],
     )
     t.equal(await node.say('DEL h', 'SAVE', 'SAVE'), '1 OK OK')
