@@ -124,7 +124,8 @@ export function reachText(timelines: readonly Timeline[], untilMs = Infinity, fa
   const named = (ms: number): string => `${timeText(ms)} (${ms})`
   const next = later.length === 0 ? undefined : named(later.reduce((a, b) => Math.min(a, b)))
   if (earlier.length > 0) {
-    return `The last reachable time is ${named(earlier.reduce((a, b) => Math.max(a, b)))}${next ? `, and the next is ${next}` : ''}.`
+    const last = earlier.reduce((a, b) => Math.max(a, b))
+    return `The last reachable time is ${named(last)}${next ? `, and the next is ${next}` : ''}.`
   }
   return next ? `The earliest reachable time is ${next}.` : 'No time is reachable: there is no intact base backup.'
 }
