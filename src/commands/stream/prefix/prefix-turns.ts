@@ -57,10 +57,9 @@ export class PrefixTurns {
     while (this.#hasRoom && this.#round());
     if (this.#replies.size === 0 && this.#failure !== undefined) throw this.#failure
     if (this.#replies.size === 0) return false
-    writeStreamReplies(
-      ctx,
-      Array.from(this.#replies, ([key, slices]) => new EntriesReply(key, slices)),
-    )
+    const replies: EntriesReply[] = []
+    this.#replies.forEach((slices, key) => replies.push(new EntriesReply(key, slices)))
+    writeStreamReplies(ctx, replies)
     return true
   }
 

@@ -49,7 +49,8 @@ export function enter(home: StreamHome, stream: StreamValue, number: number): vo
   book.touch()
   profile.streams++
   for (const id of profile.queues) book.queues.get(id)!.count(1, 0, 0)
-  stream.setMembership({ ...uncounted(number), isCounted: true, marks: profile.queues.map(() => NO_MARK) })
+  const marks = profile.queues.map(() => NO_MARK)
+  stream.setMembership({ profile: number, isCounted: true, timer: 0, timerMs: 0, marks })
 }
 
 /** Takes the stream out of the queues and totals, without changing it. */
@@ -82,7 +83,7 @@ export function recount(home: StreamHome, key: string, stream: StreamValue, at: 
   for (let i = 0; i < marks.length; i++) {
     const queue = book.queues.get(profile.queues[i])
     if (queue === undefined) continue
-    const before = queue === found.served ? { ...marks[i], ticket: 0 } : marks[i]
+    const before = queue === found.served ? withoutTicket(marks[i]) : marks[i]
     let wanted = wantedMark(stream, profile, queue, before, at.nowMs)
     if (wanted === undefined) [wanted, isWhole] = [UNREADY, false]
     let { dueMs } = wanted
@@ -107,6 +108,10 @@ export function recount(home: StreamHome, key: string, stream: StreamValue, at: 
   }
   if (stream.record === undefined) home.noteSettled(key, isSettled(stream, marks))
   return isWhole
+}
+
+function withoutTicket({ dueMs, lag, pending }: Mark): Mark {
+  return { ticket: 0, dueMs, lag, pending }
 }
 
 /** False where it would take long to tell. */
