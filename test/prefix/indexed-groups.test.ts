@@ -19,7 +19,14 @@ const SETTINGS = [
   ['ORDERBY o', 'ORDERBY NONE', 'MAXPENDING 4', 'MAXPENDING NONE', 'ACKWAIT 3000', 'MAXDELIVER 3 DEADLETTER dead'],
 ]
 const ROUNDS = process.env.LONG === undefined ? 3 : 60
-const STATE = ['XINFO GROUPS h:s', 'XPENDING h:s g - + 1000', 'XCFGGET h:s GROUP g', 'XRANGE h:s - +', 'XLEN dead']
+const STATE = [
+  'XINFO GROUPS h:s',
+  'XPENDING h:s g - + 1000',
+  'XPENDING h:s g IDLE 500 - + 1000',
+  'XCFGGET h:s GROUP g',
+  'XRANGE h:s - +',
+  'XLEN dead',
+]
 
 function commandOf(random: Seeded, last: number, read: readonly string[]): string {
   const some = (): string =>
@@ -28,6 +35,7 @@ function commandOf(random: Seeded, last: number, read: readonly string[]): strin
   if (roll < 36)
     return `XADD h:s ${last + 1}-0 k ${random.pick(['a', 'a', 'b', 'c'])} p ${random.below(3)} o ${random.below(4)}`
   if (roll < 54) return `XREADPREFIX h: g ann COUNT ${random.between(1, 4)}${random.chance(0.1) ? ' NOACK' : ''}`
+  if (roll < 56) return `XAUTOCLAIM h:s g bob ${random.pick([0, 500, 5000])} 0 COUNT 3`
   if (roll < 58) return 'XREADGROUP GROUP g bob COUNT 2 STREAMS h:s >'
   if (roll < 78) return `XACK h:s g ${some()} ${some()}`
   if (roll < 84) return `XNACK h:s g FAIL IDS 1 ${some()}`
@@ -63,8 +71,9 @@ t.test('both forms give the same replies, also after replay', async t => {
       if (command.startsWith('XREAD')) for (const [id] of (reply as ReadReply)?.[0][1] ?? []) read.push(id)
       if (command.startsWith('XPREFIXSET h: MAXLEN')) {
         // Each form paces its retention in its own way.
-        for (let i = 0; i < 3; i++) for (const f of forms) f.pass(1000)
+        for (const ms of [1000, 1000, 200, 200, 200]) for (const f of forms) f.pass(ms)
         await both('XPREFIXSET h: MAXLEN NONE')
+        for (const f of forms) f.pass(400)
       }
       if (random.chance(0.2)) for (const f of forms) f.pass(1000)
       if (random.chance(0.15)) for (const query of STATE) await both(query)
@@ -89,4 +98,10 @@ t.test('a packed stream keeps its index when it outgrows its record', async t =>
   await f.run('XADD h:s * k b')
   t.same([f.isPacked('h:s'), textOf(await f.run('XREADPREFIX h: g ann')), await f.read()], [false, 'h:s=a,b,a', ''])
   await f.replay()
+})
+
+t.test('XAUTOCLAIM takes a due retry of a packed stream, whatever the idle time', async t => {
+  const f = await PrefixFixture.start(t)
+  await f.run('XPREFIXSET h: GROUP g MAXDELIVER 5; XADD h:s 1-0 k a; XREADPREFIX h: g ann; XNACK h:s g FAIL IDS 1 1-0')
+  t.same([await f.run('XAUTOCLAIM h:s g bob 3000 0 JUSTID'), f.isPacked('h:s')], [['0-0', ['1-0'], []], true])
 })

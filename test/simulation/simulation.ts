@@ -7,6 +7,7 @@ import { findingText } from '../../src/integrity/finding-text.js'
 import { checkFolder } from '../../src/cli/admin/folder-check.js'
 import type { ConfigValues } from '../../src/config/config-options.js'
 import type { PackedStore } from '../../src/storage/packed/packed-store.js'
+import { RETENTION_DELAY_MS } from '../../src/types/stream/policy/stream-policy.js'
 import type { StreamValue } from '../../src/types/stream/stream-api.js'
 import { randomBound } from '../support/packed-bound.js'
 import { Seeded } from '../support/seeded.js'
@@ -169,6 +170,11 @@ export class Simulation {
     this.#options.note('timers')
     this.#loop.advance(pauseMs)
     this.#alignIndexTimers()
+    for (const { server } of [this.#subject, this.#reference]) server.timers.runDue()
+    await this.#loop.turn()
+    if (this.#options.model !== undefined) return
+    // What a group's timer finishes, retention removes in this run or the next, depending on whose timer was first.
+    this.#loop.advance(RETENTION_DELAY_MS)
     for (const { server } of [this.#subject, this.#reference]) server.timers.runDue()
     await this.#loop.turn()
   }

@@ -18,6 +18,8 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
   if (membership?.timer !== timer.groupId) return undefined
   let timerMs = Infinity
   try {
+    // As in pages, entries that retention removes at once are never indexed.
+    if (stream.policy!.hasIndexedGroups) runRetention(ctx, key, stream, stream.policy!)
     for (const group of stream.groups()) {
       if (group.delivery !== undefined) timerMs = Math.min(timerMs, runGroupTimer(ctx, key, stream, group))
     }

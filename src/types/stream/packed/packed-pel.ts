@@ -117,8 +117,9 @@ export abstract class PackedPel extends GroupCursor {
       rank++
     ) {
       const id = this.#idAt(rank)
+      const isIdle = this.#timeAt(rank) === HELD || this.#isIdle(rank, deliveredMaxMs)
       if (findEntry(this.record, id) === ABSENT) deletedIds.push(id)
-      else if (this.#isIdle(rank, deliveredMaxMs) && accepts?.(this.#read([rank])[0]) !== false) idle.push(rank)
+      else if (isIdle && accepts?.(this.#read([rank])[0]) !== false) idle.push(rank)
     }
     const claims = this.#read(idle).map(row => ({ row, entry: this.entry(row.id)!, place: undefined }))
     return { claims, deletedIds, next: rank < count ? this.#idAt(rank) : undefined }

@@ -107,7 +107,7 @@ export class PackedPolicies {
     record.view.setUint32(record.at + HEADER.SHARED_POLICY, membership.profile)
   }
 
-  /** The groups that are indexed or have pending entries must have been opened: new settings can change their routes. */
+  /** Groups that are indexed or have pending entries must have been opened: new settings can change their routes. */
   bind(profile: Profile | undefined, nowMs: number): void {
     this.profile = profile
     this.#stream?.configure(profile?.settings ?? NO_SETTINGS)
