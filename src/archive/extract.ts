@@ -116,16 +116,20 @@ export function extractStore(folder: string, { path }: Base, onProgress: (bytes:
 
 /** What a cluster node knew of its shard at a time that the last of `segments` covers. @throws ArchiveFault */
 export function evidenceAt(segments: readonly Segment[], ms: number): ShardEvidence | undefined {
+  let earliest: ShardEvidence | undefined
   for (const { path, kind } of segments.toReversed()) {
     try {
       const { shards } = readSegmentHeader(path)
-      return (shards.findLast(({ atMs }) => atMs <= ms) ?? shards.at(0))?.evidence
+      const known = shards.findLast(({ atMs }) => atMs <= ms)
+      if (known !== undefined || shards.length === 0) return known?.evidence ?? earliest
+      // A replica covers a time seconds later, when its header may have only newer notes.
+      earliest = shards[0].evidence
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
       if (kind !== 'idle') throw new ArchiveFault(error.message, path)
     }
   }
-  return undefined
+  return earliest
 }
 
 class SegmentWriter {
