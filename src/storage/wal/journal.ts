@@ -372,7 +372,8 @@ export class Journal {
 
   /** Says that a durable checkpoint contains every record below `position`: segments with nothing else are deleted. */
   contained(position: number): void {
-    this.#segments.deleteBelow(position, this.nextSequence)
+    // After a fault, a segment may hold records that count as unwritten again.
+    this.#segments.deleteBelow(position, this.writeFault === undefined ? this.writtenSequence : this.nextSequence)
     if (position >= this.#containNeeded) this.#containNeeded = 0
     if (this.writeFault !== undefined && position === this.nextSequence && !this.#syncRunning) this.#startEmpty()
   }

@@ -93,3 +93,20 @@ t.test('a checkpoint keeps the segment that replaced an empty one of the same na
   await journal.close()
   t.same(recover(path).texts, ['acknowledged'])
 })
+
+t.test('a checkpoint deletes its segments while a later record waits to be written', async t => {
+  const folder = tempDir(t)
+  await run(folder, 1)
+  const path = join(folder, 'journal')
+  const journal = openJournal(
+    path,
+    recoverJournal(path, 1, silentLog(), () => undefined),
+  )
+  const position = journal.cut()
+  record(journal, 'later')
+  journal.contained(position)
+  t.equal(journal.segmentCount, 0)
+  await committed(journal)
+  t.equal(journal.segmentCount, 1)
+  await journal.close()
+})
