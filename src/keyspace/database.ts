@@ -275,7 +275,7 @@ export class Database {
     const count = this.#slot.directory.size
     if (count > 0) this.#slot = this.#keyspace.renewSlot(this.index, this.#slot)
     if (count > 0) this.prefixes?.flush()
-    this.prefixBook.dropIfUnused(this.index)
+    this.prefixBook.dropUnused()
     return count
   }
 

@@ -145,6 +145,9 @@ for (let version = 1; version <= FOLDER_VERSION; version++) {
         t.same(await f.totals(prefix), [PREFIX_READY_STREAMS + 3, PREFIX_READY_STREAMS, PREFIX_READY_STREAMS, 3])
         t.equal((await f.read('c NOACK', prefix)).split(' ').length, PREFIX_READY_STREAMS)
         t.hasStrict(await f.config(`${prefix}paged GROUP g`), { maxpending: 1, maxdeliver: 9 })
+        await f.run(`XPREFIXSET fair-${prefix} GROUP g WEIGHT a 5 WEIGHT b 6`)
+        t.same((await f.config(`fair-${prefix}packed GROUP g`)).weights, ['a', 5, 'b', 6])
+        t.same((await f.config(`fair-${prefix}paged GROUP g`)).weights, ['b', 4, 'a', 5])
       }
       f.pass(PREFIX_DELAY_MS)
       for (const prefix of PREFIXES) {

@@ -132,6 +132,10 @@ for (const packedBytes of ['32kb', '0']) {
     await first.redis.eval(`for i = 2, 300 do redis.call('XACK', 'hooks:' .. i, 'send', '1-0') end`, 0)
     await first.run(`XCLAIM hooks:1 send dead 0 1-0 IDLE ${HOUR_MS}`, 'XGROUP CREATE hooks:2 own 0')
     await first.run('XREADGROUP GROUP own c STREAMS hooks:2 >', `XCLAIM hooks:2 own dead 0 1-0 IDLE ${HOUR_MS / 2}`)
+    for (let i = 0; i < 20; i++) await first.run(`XGROUP CREATE hooks:3 g${i} $`, `XGROUP CREATE hooks:4 g${i} $`)
+    await first.http.get('/api/groups')
+    await first.run('XGROUP SETID hooks:4 g7 0', 'XREADGROUP GROUP g7 c STREAMS hooks:4 >')
+    await first.run(`XCLAIM hooks:4 g7 dead 0 1-0 IDLE ${HOUR_MS / 4}`)
     const packed = async (node: typeof first) => /packed_keys:(\d+)/.exec(await node.redis.info('storage'))![1]
     await first.run('SAVE')
     const before = await packed(first)
@@ -141,11 +145,15 @@ for (const packedBytes of ['32kb', '0']) {
     await eventually(async () => !(await second.http.get('/api/groups')).scanning)
     t.has((await second.http.get('/api/prefix', HOOKS)).queue, { streams: 300, pending: 1, stuckStreams: 1 })
     // A stream that had been read would be listed as healthy.
+    const { groups } = await second.http.get('/api/groups')
     t.same(
-      (await second.http.get('/api/groups')).groups.map(({ stream, group, severity }) => [stream, group, severity]),
+      groups
+        .filter(({ stream, severity }) => stream !== 'hooks:4' || severity !== 'ok')
+        .map(({ stream, group, severity }) => [stream, group, severity]),
       [
         ['hooks:1', 'send', 'stuck'],
         ['hooks:2', 'own', 'stuck'],
+        ['hooks:4', 'g7', 'stuck'],
         ['hooks:2', 'send', 'ok'],
       ],
     )

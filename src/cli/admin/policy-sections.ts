@@ -121,7 +121,7 @@ function* groupState(group: StreamGroup, delivery: GroupDelivery, lists: Pending
 
 function groupOptions({ name, delivery }: StreamGroup): Arguments[] {
   const options = Object.entries(optionsOf(delivery!.policy)).filter(([, value]) => value !== null)
-  const weights = Array.from(delivery!.scheduler.tenants.weights(), pair => ['GROUP', name, 'WEIGHT', ...pair])
+  const weights = Array.from(delivery!.scheduler.weights.all(), pair => ['GROUP', name, 'WEIGHT', ...pair])
   // A prefix group may have a policy without options.
   if (options.length === 0) return []
   return [['GROUP', name, ...policyArguments(GROUP_OPTIONS, Object.fromEntries(options))], ...weights]

@@ -22,6 +22,7 @@ import { ItemTree } from '../../types/stream/policy/item-tree.js'
 import type { TreeOwner } from '../../types/stream/policy/item-tree.js'
 import { decodePolicy, encodePolicy } from '../../types/stream/policy/policy-codec.js'
 import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
+import { loadSettings } from '../../types/stream/prefix/shared-settings.js'
 import { Producer } from '../../types/stream/producer.js'
 import type { GroupConsumer, PackedStream, StreamValue } from '../../types/stream/stream-api.js'
 import { decodeHead } from '../../types/stream/stream-head.js'
@@ -89,7 +90,7 @@ function* streamParts(stream: TreeOwner): Generator<Effect> {
   yield ['CREATE']
   for (const entries of pageBodies(stream, wireCodec, head.entriesRoot)) yield ['ENTRIES', entries]
   yield countersPart(head)
-  if (head.policy !== undefined) yield* policyParts(stream, [], head.policy)
+  if (head.policy !== undefined) yield* policyParts(stream, undefined, head.policy)
   for (const { key, value } of records(stream, 'group', head.groupCount)) {
     yield* groupParts(ownerOf(rows, getU48(key, PART_PREFIX_BYTES)), decodeGroupRow(value, `a group of ${what}`))
   }
@@ -108,12 +109,14 @@ function* groupParts(group: TreeOwner, row: GroupRow): Generator<Effect> {
     yield consumerPart(name, Consumer.decode(group, key, value))
   }
   for (const pending of pageBodies(group, pelCodec, row.pelRoot)) yield ['PENDING', name, pending]
-  if (row.policy !== undefined) yield* policyParts(group, ['GROUP', name], row.policy)
+  if (row.policy !== undefined) yield* policyParts(group, name, row.policy)
 }
 
-function* policyParts(owner: TreeOwner, selector: Effect, section: Buffer): Generator<Effect> {
+function* policyParts(owner: TreeOwner, group: string | undefined, section: Buffer): Generator<Effect> {
+  const selector = group === undefined ? [] : ['GROUP', group]
   const policy = decodePolicy(section, `object ${owner.object.id}`)
-  yield ['POLICY', ...selector, encodePolicy({ ...policy, roots: [], membership: undefined })]
+  const { settings } = loadSettings(owner.rows, policy.settings, group)
+  yield ['POLICY', ...selector, encodePolicy({ ...policy, settings, roots: [], membership: undefined })]
   for (const [number, root] of policy.roots.entries()) {
     yield* batched(['ITEMS', ...selector, number], treeItems(new ItemTree(owner, root)))
   }

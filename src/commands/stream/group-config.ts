@@ -6,7 +6,6 @@ import type { FieldValue, GroupOptions } from '../../base/policy-options.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
 import { LOOK_AHEAD_DEFAULT, needsIndex, optionsOf, policyOf } from '../../types/stream/delivery/group-policy.js'
 import type { GroupPolicy } from '../../types/stream/delivery/group-policy.js'
-import { weightChanges, weightsOf } from '../../types/stream/prefix/binding.js'
 import { inherit, letterTargetOf, ownSettings } from '../../types/stream/prefix/resolve.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
 import { Limit } from '../../types/stream/scheduler/tenant.js'
@@ -44,8 +43,8 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
     PolicyOutcome.record(ctx, target, outcome => {
       outcome.configure(policy)
       if (pauseMs !== undefined) outcome.pauseUntil(pauseMs === null ? 0 : ctx.nowMs + pauseMs)
-      if (policy.fairBy !== undefined) setWeights(outcome, before, config)
-      else if (outcome.delivery.scheduler.tenants.weightedCount > 0) outcome.setWeight(null, null)
+      if (policy.fairBy !== undefined) for (const [value, weight] of config.weights) outcome.setWeight(value, weight)
+      else if (outcome.delivery.scheduler.weights.count > 0) outcome.setWeight(null, null)
       // With few pending entries, deliveries do not pause at all.
       reindexPending(outcome)
     })
@@ -64,16 +63,6 @@ function ownAfter(before: GroupPolicy, config: GroupConfig): GroupPolicy {
     return [name, isOwn ? value : null]
   })
   return policyOf(Object.fromEntries(merged) as typeof own)
-}
-
-/** A weight that is cleared falls back to that of a prefix. */
-function setWeights(outcome: PolicyOutcome, before: GroupPolicy, { weights }: GroupConfig): void {
-  const inherited = weightsOf(outcome.delivery.policy)
-  for (const [value, weight] of weightChanges(outcome.delivery, before)) outcome.setWeight(value, weight ?? null)
-  for (const [value, weight] of weights) {
-    outcome.setWeight(value, value === null ? null : (weight ?? inherited.get(value) ?? null))
-    if (value === null) for (const pair of inherited) outcome.setWeight(...pair)
-  }
 }
 
 export function replyGroupConfig(ctx: CommandContext, key: string, name: string): void {
@@ -99,7 +88,7 @@ export function replyGroupConfig(ctx: CommandContext, key: string, name: string)
     [LAST_REFUSAL, refused === 0 ? undefined : record?.value(LAST_REFUSAL)],
     ...COUNTERS.map(counter => [counter, record?.counter(counter) ?? 0] as const),
     ...options.slice(LEADING_OPTIONS).flat(),
-    ['weighted-tenants', scheduler?.tenants.weightedCount ?? 0],
+    ['weighted-tenants', scheduler?.weights.count ?? 0],
     ['tenants', shown.fairBy === null ? 0 : scheduler!.tenants.count],
     ['indexed', scheduler === undefined ? 0 : scheduler.backlog.count - scheduler.backlog.unroutedCount],
     ['unindexed', unindexed],
@@ -116,9 +105,9 @@ function unindexedCount({ policy, scheduler: { backlog } }: GroupDelivery): numb
 
 function shownOptions(delivery: GroupDelivery | undefined, nowMs: number): GroupOptions {
   const policy = delivery?.policy ?? {}
-  const weights: [string, number][] = []
+  const weights: (readonly [string, number])[] = []
   let bytes = 0
-  for (const pair of delivery?.scheduler.tenants.weights() ?? []) {
+  for (const pair of delivery?.scheduler.weights.all() ?? []) {
     if (weights.push(pair) === WEIGHTS_LISTED_MAX || (bytes += pair[0].length) >= WEIGHT_BYTES_LISTED_MAX) break
   }
   return {

@@ -45,7 +45,7 @@ function fieldsOf(group: StreamGroup, ranked: RankedTenant): [string, FieldValue
     ['value', valueOf(group, ranked)],
     ['waiting', tenant.waiting],
     ['in-flight', limitsTenants ? tenant.inFlight : null],
-    ['weight', scheduler.tenants.weightOf(tenant.key)],
+    ['weight', scheduler.weights.of(tenant.key)],
     ['oldest-id', oldestId === undefined ? null : formatId(oldestId)],
     ['limited-by', LIMIT_NAMES[tenant.limit]],
   ]

@@ -5,23 +5,25 @@ import type { Stream } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
 import { wakeIndexedGroups } from './delivery/indexing.js'
 import { runGroupTimer } from './group-timer.js'
+import { adoptStream } from './prefix/adoption.js'
 import { runPackedTimer } from './prefix/packed-timer.js'
 import { runRetention } from './stream-retention.js'
 import { addDueEntries } from './stream-schedule.js'
 import { forgetReceipts } from './stream-schedule-receipts.js'
 
-/** How often a timer checks whether the move of its stream's slot has ended. */
-const MOVING_RETRY_MS = 250
+/** How often a timer checks whether the move of its stream's slot has ended, or the stream can be adopted. */
+const WAIT_MS = 250
 
 /**
  * Returns when the timer is due again, in Unix ms, or undefined when its stream or group no longer exists.
  * @throws PageMiss, ReplyError, CorruptionError
  */
 export function runTimer(ctx: CommandContext, key: string, timer: Timer): number | undefined {
-  if (!ctx.db.mayChange(key)) {
+  // Options that a prefix no longer has must not trim or drop anything.
+  if (!ctx.db.mayChange(key) || (ctx.db.prefixes?.isAdopting === true && !adoptStream(ctx, key))) {
     if (ctx.db.info(key)?.objectId !== timer.streamId) return undefined
-    ctx.keyspace.timers.move(timer, timer.dueMs, ctx.nowMs + MOVING_RETRY_MS)
-    return ctx.nowMs + MOVING_RETRY_MS
+    ctx.keyspace.timers.move(timer, timer.dueMs, ctx.nowMs + WAIT_MS)
+    return ctx.nowMs + WAIT_MS
   }
   const entry = ctx.db.peek(key)
   if (entry?.objectId !== timer.streamId) return undefined

@@ -8,6 +8,8 @@ import { addLine, NO_QUEUE } from './lines.js'
 import type { Pools } from './pools.js'
 
 export class StreamLines {
+  /** No group so far has an unread or a pending entry. */
+  isIdle = true
   readonly #pools: Pools
   readonly #stuckMs: number
   readonly #lines: number[] = []
@@ -21,6 +23,7 @@ export class StreamLines {
 
   add(diagnosis: Diagnosis, queues: readonly ReadyQueue[]): void {
     const stuckMs = this.#stuckMs
+    this.isIdle &&= diagnosis.observation.lag + diagnosis.observation.pending === 0
     for (const queue of queues) {
       const { number, isAlive } = this.#pools.enrol(diagnosis.observation.db, queue, stuckMs)
       addLine(this.#lines, number, diagnosis, steadyForMs(diagnosis, stuckMs, isAlive))

@@ -173,7 +173,7 @@ export class StreamVisitor {
           isRanked ? stream.groupCount : 0,
           ledger.linesOf(start),
         )
-        return this.#readGroups(isLeft ? undefined : { db: db.index, key, stream }, sinceS)
+        return this.#readGroups(db, isLeft ? undefined : { db: db.index, key, stream }, sinceS)
       })
       const ref = find()
       if (found === undefined || ref === NO_RECORD) return
@@ -186,10 +186,11 @@ export class StreamVisitor {
     }
   }
 
-  *#readGroups(at: OpenStream | undefined, sinceS: number): Task<StreamLines | undefined> {
+  *#readGroups(db: Database, at: OpenStream | undefined, sinceS: number): Task<StreamLines | undefined> {
     if (at === undefined) return undefined
     const { stream } = at
     const lines = new StreamLines(this.#pools, this.#stuckMs)
+    const writes = stream.policy?.writes
     const unseen = new Set(this.#index.groupsOf(at.db, at.key)?.keys())
     const groups = yield* stepwise(stream, () => stream.eachGroupLazily())
     for (let next = groups.next(), visits = 0; next.done !== true; next = groups.next()) {
@@ -200,6 +201,9 @@ export class StreamVisitor {
       unseen.delete(name)
     }
     this.#forget(at.db, at.key, name => !unseen.has(name))
+    // Commands do not tell this of a stream with many groups, but they do withdraw it.
+    const isIdle = lines.isIdle && stream.policy?.writes === writes
+    if (isIdle && stream.membership?.isCounted === true) db.noteSettled(at.key, true)
     return lines
   }
 }

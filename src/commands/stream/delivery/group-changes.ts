@@ -96,8 +96,8 @@ function applyTo(delivery: GroupDelivery, group: StreamGroup, change: Change, no
     case 'pause':
       return record.setCounter(PAUSED_UNTIL, change[1])
     case 'weight':
-      if (change[1] === null) return scheduler.tenants.clearWeights()
-      return scheduler.tenants.setWeight(change[1], change[2] ?? undefined)
+      if (change[1] === null) return scheduler.weights.clear()
+      return scheduler.weights.set(change[1], change[2] ?? undefined)
     case 'unread':
       return eachRouted(change[1], (id, route) => scheduler.addUnread(id, route))
     case 'drop':

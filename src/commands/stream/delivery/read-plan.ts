@@ -108,7 +108,7 @@ export class ReadPlan {
     this.#addQueue(Queue.New, nowMs)
     this.#room = Math.min(this.#room, newEntriesMax(ctx, group, options))
     this.#addNew(lookAheadMax(ctx))
-    if (delivery.isIndexed && this.count > 1) this.deliveries = inTurns(this.deliveries, delivery.scheduler.tenants)
+    if (delivery.isIndexed && this.count > 1) this.deliveries = inTurns(this.deliveries, delivery.scheduler.weights)
   }
 
   /** What a read would deliver first. */

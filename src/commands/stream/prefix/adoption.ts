@@ -122,7 +122,7 @@ export function adoptSome(ctx: CommandContext, max: number): void {
   }
   if (space.needsPass) continuePass(ctx, space, left)
   else space.isStalled = space.strays.size > 0 && ctx.keyspace.scope !== undefined
-  db.prefixBook.dropIfUnused(db.index)
+  db.prefixBook.dropUnused()
 }
 
 function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): void {

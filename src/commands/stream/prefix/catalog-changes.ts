@@ -1,9 +1,8 @@
 // What XPREFIXSET and XPREFIXDEL make of a catalog. These functions look at no data.
 
 import { ReplyError } from '../../../base/errors.js'
-import { optionsOf, policyOf } from '../../../types/stream/delivery/group-policy.js'
+import { optionsOf, policyOf, weightsOf } from '../../../types/stream/delivery/group-policy.js'
 import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
-import { weightsOf } from '../../../types/stream/prefix/binding.js'
 import { definitionOf, encodeDefinition } from '../../../types/stream/prefix/catalog.js'
 import type { Catalog, Definition } from '../../../types/stream/prefix/catalog.js'
 import { combine } from '../group-options.js'

@@ -16,7 +16,7 @@ export function loadCatalog(ctx: CommandContext, catalog: Catalog): void {
   const gone = space.setCatalog(catalog)
   if (db.size === 0) space.endPass(true)
   for (const { waitKey } of [...gone, ...space.queues]) ctx.wake(waitKey)
-  db.prefixBook.dropIfUnused(db.index)
+  db.prefixBook.dropUnused()
 }
 
 const INTERNAL = { flags: Flag.Write | Flag.Internal, categories: [], group: 'stream', since: '8.8.0' } as const
@@ -41,7 +41,7 @@ const apply = defineCommand({
   run(ctx, { key, groups }) {
     const entry = ctx.db.held(key)
     if (entry?.type === 'stream') applyProfile(ctx, ctx.db, entry, groups)
-    ctx.db.prefixBook.dropIfUnused(ctx.db.index)
+    ctx.db.prefixBook.dropUnused()
   },
 })
 
@@ -54,7 +54,7 @@ const adopted = defineCommand({
   parse: () => undefined,
   run({ db }) {
     db.prefixes?.endPass(false)
-    db.prefixBook.dropIfUnused(db.index)
+    db.prefixBook.dropUnused()
   },
 })
 

@@ -29,7 +29,7 @@ export function settlePrefixes(ctx: CommandContext, members: readonly string[], 
         db.prefixBook.needsSync = true
       }
     }
-    db.prefixBook.dropIfUnused(index)
+    db.prefixBook.dropUnused()
   }
 }
 

@@ -95,6 +95,7 @@ export class GroupDelivery implements PelObserver {
     const { policy: before, isIndexed: wasIndexed, limitsTenants: limitedTenants } = this
     const differsIn = (names: readonly (keyof GroupPolicy)[]): boolean => names.some(at => policy[at] !== before[at])
     this.record.configure(policy)
+    this.scheduler.weights.reconfigured(before)
     if (differsIn(ROUTING_SETTINGS)) {
       if (wasIndexed || this.isIndexed) this.#reroute()
       else this.#reindexPending()

@@ -51,6 +51,11 @@ export function tenantRate({ ratePer, ratePerMs }: GroupPolicy): Rate | undefine
   return ratePer === undefined ? undefined : { count: ratePer, periodMs: ratePerMs! }
 }
 
+/** Those of a prefix, by value. */
+export function weightsOf({ weights = '[]' }: GroupPolicy): Map<string, number> {
+  return new Map(JSON.parse(weights) as [string, number][])
+}
+
 export function optionsOf(policy: GroupPolicy): SettingOptions {
   const { backoffMin, backoffMax, filter, filterValues } = policy
   return {

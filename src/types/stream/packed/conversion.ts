@@ -42,6 +42,7 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
   target.setId(source.lastId, source.entriesAdded, source.maxDeletedId)
   if (source.policy !== undefined) {
     target.createPolicy().copyFrom(source.policy)
+    target.policy!.share(source.policies!.profile)
     target.setMembership(source.membership!)
   }
   for (const group of source.groups()) {
@@ -53,7 +54,9 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
       if (activeMs !== undefined) consumer.setActive(activeMs)
     }
     if (group.pendingCount > 0) contents.restorePending(group.pendingRecords())
-    if (group.policy !== undefined) copy.createPolicy().copyFrom(group.policy)
+    if (group.policy === undefined) continue
+    copy.createPolicy().copyFrom(group.policy)
+    copy.policy!.share(source.policies!.profile)
   }
   return target
 }

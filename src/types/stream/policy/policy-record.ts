@@ -6,6 +6,8 @@ import { parseId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import type { Row } from '../../../storage/row.js'
+import type { Profile } from '../prefix/membership.js'
+import { loadSettings, storedSettings } from '../prefix/shared-settings.js'
 import { ItemTree } from './item-tree.js'
 import type { TreeOwner } from './item-tree.js'
 import { decodePolicy, encodePolicy, TREES_MAX } from './policy-codec.js'
@@ -38,6 +40,9 @@ export class PolicyRecord {
   readonly #isPacked: boolean
   readonly #target: TimerTarget
   #settings: Scalars = {}
+  #profile: Profile | undefined
+  /** What encode() makes of these two. */
+  #storedSettings: Scalars | undefined
   #state: Record<string, number | string> = {}
   #trees: ItemTree[] = []
   /** Parsed values, by name. */
@@ -61,7 +66,10 @@ export class PolicyRecord {
     if (stored === undefined) owner.touch()
     else {
       const { settings, state, roots, dueMs, membership } = decodePolicy(stored, `object ${owner.object.id}`)
-      this.#settings = settings
+      const loaded = loadSettings(owner.rows, settings, this.#groupName)
+      this.#settings = loaded.settings
+      this.#profile = loaded.profile
+      this.#storedSettings = settings
       this.#state = state
       this.#trees = roots.map(root => new ItemTree(owner, root))
       this.#dueMs = dueMs
@@ -78,6 +86,19 @@ export class PolicyRecord {
   configure(settings: Scalars): void {
     this.#owner.touch()
     this.#settings = { ...settings }
+    this.#storedSettings = undefined
+  }
+
+  /** Names the profile that has its inherited settings, so that it need not store them. Only in pages. */
+  share(profile: Profile | undefined): void {
+    if (profile === this.#profile) return
+    this.#owner.touch()
+    this.#profile = profile
+    this.#storedSettings = undefined
+  }
+
+  get #groupName(): string | undefined {
+    return this.#target.groupId === 0 ? undefined : this.#target.groupName
   }
 
   /** Counters and values, which share one namespace. */
@@ -167,7 +188,7 @@ export class PolicyRecord {
     while (roots.at(-1)?.length === 0) roots.pop()
     const dueMs = this.#isPacked ? 0 : this.#dueMs
     return encodePolicy({
-      settings: this.#settings,
+      settings: (this.#storedSettings ??= storedSettings(this.#settings, this.#profile, this.#groupName)),
       state: this.#state,
       roots,
       dueMs,

@@ -44,6 +44,11 @@ export function sorted(settings: Scalars): Scalars {
   return Object.fromEntries(Object.entries(settings).sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
+export function differ(a: Scalars, b: Scalars): boolean {
+  const names = Object.keys(a)
+  return names.length !== Object.keys(b).length || names.some(name => a[name] !== b[name])
+}
+
 /** JSON. */
 export function encodeCatalog({ stamp, definitions }: Catalog): string {
   return `{"stamp":${stamp},"definitions":[${definitions.map(encodeDefinition).join()}]}`

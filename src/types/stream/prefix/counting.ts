@@ -114,7 +114,7 @@ function withoutTicket({ dueMs, lag, pending }: Mark): Mark {
   return { ticket: 0, dueMs, lag, pending }
 }
 
-/** False where it would take long to tell. */
+/** False where it would take long to tell; a background read of all groups may then note it. */
 function isSettled(stream: StreamValue, marks: readonly Mark[]): boolean {
   if (stream.groupCount > SETTLED_GROUPS_MAX || marks.some(({ lag, pending }) => lag + pending > 0)) return false
   return unlessDamaged(() => stream.groups().every(group => group.pendingCount === 0 && !group.hasNew()), false)

@@ -79,12 +79,19 @@ export class PrefixBook extends Row implements SpaceOwner {
     return space
   }
 
+  get hasUncounted(): boolean {
+    for (const space of this.spaces.values()) if (space.hasUncounted) return true
+    return false
+  }
+
   /** A database without prefixes then pays for none. */
-  dropIfUnused(database: number): void {
-    const space = this.spaces.get(database)
-    if (space?.isUnused !== true) return
-    space.endPass(true)
-    this.spaces.delete(database)
+  dropUnused(): void {
+    if (this.hasUncounted) return
+    for (const [database, space] of this.spaces) {
+      if (!space.isUnused) continue
+      space.endPass(true)
+      this.spaces.delete(database)
+    }
   }
 
   /** SWAPDB. */

@@ -20,6 +20,8 @@ export interface SpaceOwner extends TreeOwner {
   /** Of all databases, by id. */
   readonly queues: Map<number, ReadyQueue>
   readonly profiles: Map<number, CountedProfile>
+  /** Whether a stream may refer to a profile that does not count it, also one of another database. */
+  readonly hasUncounted: boolean
   newNumber(): number
 }
 
@@ -93,6 +95,10 @@ export class PrefixSpace {
 
   get needsPass(): boolean {
     return this.#changed.length > 0 || this.#hasLostTrack
+  }
+
+  get hasUncounted(): boolean {
+    return this.strays.size > 0 || this.#hasLostTrack
   }
 
   get isAdopting(): boolean {
@@ -306,6 +312,7 @@ export class PrefixSpace {
 
   #forgetProfiles(): void {
     this.#branches.clear()
+    if (this.#owner.hasUncounted) return
     for (const [content, { number, streams, queues }] of this.#profiles) {
       // Streams that were lost to corruption are still counted.
       const isOutdated = !this.isAdopting && (this.isUnused || queues.some(id => !this.#owner.queues.has(id)))

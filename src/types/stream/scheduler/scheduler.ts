@@ -21,6 +21,7 @@ import { laneOf, subQueueOf, tenantOf } from './route.js'
 import type { Route } from './route.js'
 import { SubQueues } from './sub-queues.js'
 import { Tenants } from './tenants.js'
+import { Weights } from './weights.js'
 
 /** The sections of a lane, and of a tenant's sub-queue. Stored. */
 const LaneSection = { InFlight: 0, Waiting: 1 } as const
@@ -38,6 +39,7 @@ const UNKNOWN: EntryState = { hold: undefined, isUnread: false, route: '' }
 export class Scheduler {
   readonly backlog: Backlog
   readonly tenants: Tenants
+  readonly weights: Weights
   readonly subQueues: SubQueues
   readonly #record: PolicyRecord
   readonly #holds: ItemTree
@@ -53,7 +55,8 @@ export class Scheduler {
     this.#lanes = new SubQueues(record.tree(TREE.LANES))
     this.subQueues = new SubQueues(record.tree(TREE.SUB_QUEUES))
     this.backlog = new Backlog(record, reader)
-    this.tenants = new Tenants(record)
+    this.weights = new Weights(record)
+    this.tenants = new Tenants(record, this.weights)
   }
 
   get heldCount(): number {

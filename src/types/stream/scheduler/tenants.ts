@@ -1,20 +1,19 @@
-// The tenants of a group, their weights, and the ready set: the sub-queues in the order of their turns.
+// The tenants of a group, and the ready set: the sub-queues in the order of their turns.
 //
 // Invariant, after flush(): a sub-queue is in the ready set exactly when it has members and its tenant was within its
 // limits when it last changed. Everything here follows from journaled changes and their time alone.
 
 import type { Rate } from '../../../base/policy-options.js'
-import { ByteReader } from '../../../storage/pages/byte-reader.js'
-import { ByteWriter } from '../../../storage/pages/byte-writer.js'
 import { tenantRate } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { ItemTree } from '../policy/item-tree.js'
 import type { PolicyRecord } from '../policy/policy-record.js'
 import { keyOf, NUMBER_BYTES, numberKey, TREE } from './keys.js'
-import { tenantOf, valueKey } from './route.js'
+import { tenantOf } from './route.js'
 import { Limit, Tenant } from './tenant.js'
 import type { Level } from './tenant.js'
 import { refilledAtMs, tokensLeft, usedAt } from './token-bucket.js'
+import type { Weights } from './weights.js'
 
 /** Counters in the policy's state. */
 const TURNS = 'turns'
@@ -26,16 +25,16 @@ export class Tenants {
   readonly #states: ItemTree
   readonly #ready: ItemTree
   readonly #refills: ItemTree
-  readonly #weights: ItemTree
+  readonly #weights: Weights
   /** Since the last flush(), in the order of their first change. */
   #changed: Map<string, Tenant> | undefined
 
-  constructor(record: PolicyRecord) {
+  constructor(record: PolicyRecord, weights: Weights) {
     this.#record = record
     this.#states = record.tree(TREE.TENANTS)
     this.#ready = record.tree(TREE.READY)
     this.#refills = record.tree(TREE.REFILLS)
-    this.#weights = record.tree(TREE.WEIGHTS)
+    this.#weights = weights
   }
 
   get #policy(): GroupPolicy {
@@ -90,37 +89,6 @@ export class Tenants {
     return keys
   }
 
-  get weightedCount(): number {
-    return this.#weights.count
-  }
-
-  weightOf(key: string): number {
-    const bytes = this.#weights.count === 0 ? undefined : this.#weights.get(keyOf(key))
-    return bytes === undefined ? 1 : new ByteReader(bytes, 'a weight').varint()
-  }
-
-  *weights(): Generator<[value: string, weight: number], undefined> {
-    for (const { value } of this.#weights.from()) {
-      const reader = new ByteReader(value, 'a weight')
-      const weight = reader.varint()
-      yield [reader.sizedText(), weight]
-    }
-  }
-
-  /** @param value latin1 */
-  setWeight(value: string, weight: number | undefined): void {
-    const key = keyOf(valueKey(Buffer.from(value, 'latin1')))
-    if (weight === undefined) return void this.#weights.delete(key)
-    const writer = new ByteWriter(8 + value.length)
-    writer.varint(weight)
-    writer.sizedText(value)
-    this.#weights.set(key, writer.done())
-  }
-
-  clearWeights(): void {
-    this.#weights.clear()
-  }
-
   /** The tenant as flush() will store it. */
   change(key: string): Tenant {
     const changed = (this.#changed ??= new Map())
@@ -133,7 +101,7 @@ export class Tenants {
   served(subQueue: string): void {
     const tenant = this.change(tenantOf(subQueue))
     const level = tenant.level(subQueue[0])
-    if (++level.served < this.weightOf(tenant.key) && level.count > 0) return
+    if (++level.served < this.#weights.of(tenant.key) && level.count > 0) return
     level.served = 0
     this.#record.count(TURNS)
     level.place = numberKey(this.#record.counter(TURNS)) + numberKey(0)
@@ -203,7 +171,6 @@ export class Tenants {
     this.#record.wakeAt(unixMs)
   }
 
-  /** Forgets all but the weights. */
   clear(): void {
     for (const tree of [this.#states, this.#ready, this.#refills]) tree.clear()
     for (const name of Object.values(LIMITED)) this.#record.count(name, -this.#record.counter(name))

@@ -10,7 +10,7 @@ import type { Route } from './route.js'
 import { Section } from './scheduler.js'
 import type { Scheduler } from './scheduler.js'
 import type { SubQueueCursor } from './sub-queues.js'
-import type { Tenants } from './tenants.js'
+import type { Weights } from './weights.js'
 
 /** Ready sub-queues that give nothing: they lack room, or the timer has yet to catch up with a trim or lower limits. */
 const FRUITLESS_MAX = 1000
@@ -52,14 +52,14 @@ export class Turns {
   }
 
   #takeAll(): void {
-    const { tenants, subQueues } = this.scheduler
+    const { tenants, weights, subQueues } = this.scheduler
     let rotated: OpenQueue[] = []
     let fruitless = 0
     for (const name of tenants.ready()) {
       if (rotated.length > 0 && rotated[0].name[0] !== name[0]) rotated = this.#takeRounds(rotated)
       if (this.#isOver || fruitless > FRUITLESS_MAX) break
       const share = this.allowance.shareOf(tenantOf(name))
-      const queue = { name, share, weight: tenants.weightOf(tenantOf(name)), members: subQueues.open(name) }
+      const queue = { name, share, weight: weights.of(tenantOf(name)), members: subQueues.open(name) }
       const before = this.taken.length
       if (this.#takeTurn(queue, Math.max(queue.weight - share.tenant.level(name[0]).served, 1))) rotated.push(queue)
       if (this.taken.length === before) fruitless++
@@ -100,12 +100,12 @@ export class Turns {
 }
 
 /** The same order for entries that are delivered all at once, and so need no index. */
-export function inTurns<T extends { readonly route: Route }>(entries: readonly T[], tenants: Tenants): T[] {
+export function inTurns<T extends { readonly route: Route }>(entries: readonly T[], weights: Weights): T[] {
   const queues = new Map<string, { readonly weight: number; taken: number }>()
   const placed = entries.map(entry => {
     const name = subQueueOf(entry.route)
     let queue = queues.get(name)
-    if (queue === undefined) queues.set(name, (queue = { weight: tenants.weightOf(tenantOf(name)), taken: 0 }))
+    if (queue === undefined) queues.set(name, (queue = { weight: weights.of(tenantOf(name)), taken: 0 }))
     return { entry, name, level: name.charCodeAt(0), round: Math.floor(queue.taken++ / queue.weight) }
   })
   const arrivals = new Map(Array.from(queues.keys(), (name, i) => [name, i]))
