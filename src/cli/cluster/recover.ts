@@ -68,6 +68,7 @@ async function readCopies(admin: ClusterAdmin, named: readonly string[]): Promis
   }
   // A node gives its account once it has loaded its data and registered.
   for (const address of named) await admin.answered(address, add)
+  const namedCount = copies.size
   const topology = await admin.store.refresh()
   const isWanted = ({ id }: NodeRecord): boolean =>
     topology.shardOfNode(id) !== undefined || topology.presence.get(id)?.conflict !== undefined
@@ -85,7 +86,16 @@ async function readCopies(admin: ClusterAdmin, named: readonly string[]): Promis
     throw new UsageError('no node answered; give the addresses of running nodes, and their password')
   // A shard may still be serving, so every journal is read after all the claims that it is compared with.
   const again = async (copy: Copy): Promise<Copy> => ({ ...copy, journal: (await admin.account(copy.address)).journal })
-  return Promise.all([...copies.values()].map(again))
+  return Promise.all(inStableOrder([...copies.values()], namedCount).map(again))
+}
+
+/**
+ * The order breaks ties, so it must not depend on which node answered first: `--yes` is to carry out the plan that was
+ * shown. The named nodes come first and keep their order, in which the empty ones are dealt to the shards.
+ */
+export function inStableOrder(copies: readonly Copy[], namedCount: number): Copy[] {
+  const found = copies.slice(namedCount).sort((a, b) => (a.address < b.address ? -1 : 1))
+  return [...copies.slice(0, namedCount), ...found]
 }
 
 async function commit(admin: ClusterAdmin, basis: Topology, { writes }: RecoveryPlan): Promise<void> {

@@ -1,6 +1,7 @@
 // The plan of `cluster recover`, from accounts of nodes that do not exist.
 
 import t from 'tap'
+import { inStableOrder } from '../../../src/cli/cluster/recover.js'
 import { formatPlan, planRecovery } from '../../../src/cli/cluster/recovery-plan.js'
 import type { Copy } from '../../../src/cli/cluster/recovery-shards.js'
 import type { Span } from '../../../src/cluster/reshard/plan.js'
@@ -53,6 +54,21 @@ t.test('the longest sound journal continues, in a new epoch and generation', asy
   const { shards, risks, writes } = plan(copy('a'), copy('b', { sequence: 12 }), corrupt, copy('x'))
   t.has(shards[0].record, { primary: 'b', epoch: 5, forcedEpoch: undefined })
   t.same([shards[0].record.inSync, risks, writes.at(-1)], [{ b: 'b.0' }, [], ['generation', { number: 1 }]])
+})
+
+t.test('the plan does not depend on which of two equal nodes answered first', async t => {
+  const shown = (ids: string, namedCount = 0) =>
+    formatPlan(
+      plan(
+        ...inStableOrder(
+          Array.from(ids, id => copy(id)),
+          namedCount,
+        ),
+      ),
+    )
+  t.equal(shown('xcba'), shown('abcx'))
+  t.equal(shown('cxba', 1), shown('cabx', 1))
+  t.match(shown('cxba', 1), /c +primary/)
 })
 
 t.test('a silent node keeps its place, unless the silent ones could have taken writes', async t => {
