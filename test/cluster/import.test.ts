@@ -41,7 +41,7 @@ t.test('import', { skip: needsEtcd.skip || REDIS7.skip }, async t => {
   await t.test('one file for each shard', async t => {
     const out = /^Read 2 keys and 1 function libraries.*Compared 2 keys: no differences\n$/s
     t.match(await run(first, second), { status: 0, out })
-    t.match(await run(first, second), { status: 1, err: /not empty; --replace/ })
+    t.match(await run(first, second), { status: 1, err: /has keys and function libraries; --replace/ })
   })
 
   await t.test('a single dump with every type is added', async t => {

@@ -81,8 +81,14 @@ async function refuseData({ nodes }: Endpoint): Promise<void> {
   const infos = await Promise.all(nodes.map(node => node.info('keyspace', 'memory'))).catch((error: Error) => {
     throw new UsageError(error.message)
   })
-  if (!infos.some(info => /^(db\d+:keys=|number_of_libraries:)[1-9]/m.test(info))) return
-  throw new UsageError('the cluster is not empty; --replace adds to its data, and replaces keys of the same name')
+  const held = [
+    ...(infos.some(info => /^db\d+:keys=[1-9]/m.test(info)) ? ['keys'] : []),
+    ...(infos.some(info => /^number_of_libraries:[1-9]/m.test(info)) ? ['function libraries'] : []),
+  ]
+  if (held.length === 0) return
+  throw new UsageError(
+    `the cluster has ${held.join(' and ')}; --replace adds to them, and replaces those of the same name`,
+  )
 }
 
 function scratchIn(parent: string): string {
