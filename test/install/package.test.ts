@@ -1,6 +1,7 @@
 import { cpSync, readFileSync, symlinkSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import t from 'tap'
+import { filesIn, textOf } from '../support/sources.js'
 import { startServer } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import { checkLibraries, ROOT, run } from './project.js'
@@ -11,6 +12,16 @@ t.test('the package installs on any system, from any registry, without a script'
   const { os, cpu, scripts } = manifest
   t.same([os, cpu, scripts.preinstall, scripts.install, scripts.postinstall].filter(Boolean), [])
   t.notMatch(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'), /"resolved": "(?!https:\/\/registry\.npmjs\.org\/)/)
+})
+
+t.test('the package holds the files that its guides link to', async t => {
+  const missing = ['docs/guides', 'docs/operations']
+    .flatMap(directory => filesIn(directory, ['.md']))
+    .flatMap(page =>
+      Array.from(textOf(page).matchAll(/\]\((\.\.\/[^)#]+)/g), ([, target]) => join(dirname(page), target)),
+    )
+    .filter(path => path !== 'README.md' && !manifest.files.includes(path.split('/')[0]))
+  t.same(missing, [])
 })
 
 t.test('every dependency is pinned to the version that is tested', async t => {
