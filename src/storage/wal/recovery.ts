@@ -357,7 +357,7 @@ function holdsRecordAbove(bytes: Buffer, from: number, above: number): boolean {
 
 /** After a power cut later writes may be there and earlier ones not; only of what no sync had covered. */
 function notSynced(what: string): string {
-  return `The last writes to the journal did not all reach the device: ${what}. No sync had covered them.`
+  return `The last writes to the journal did not all reach the device: ${what}. No sync is known to have covered them.`
 }
 
 function missing(folder: string, first: number, last: number): CorruptionError {

@@ -222,7 +222,9 @@ t.test('damage to records that no sync has covered is what a power cut does: cut
     writeFileSync(join(folder, SYNC_MARK_NAME), encodeSyncMark(syncedTo))
     const result = recover(folder)
     t.same(result.texts, texts)
-    t.match(result.warnings, [/did not all reach the device: .* is cut at byte \d+, .* No sync had covered them\.$/])
+    t.match(result.warnings, [
+      /did not all reach the device: .* is cut at byte \d+, .* No sync is known to have covered them\.$/,
+    ])
     t.same(recover(folder).warnings, [], 'mended')
     t.equal(readSyncMark(folder), 2, 'what was found is on the device now')
   }
