@@ -318,6 +318,8 @@ export class Simulation {
 
   /** Sends the commands as one pipeline, or one by one with background work in between. */
   async #request(commands: readonly Command[]): Promise<void> {
+    // As in Redis, it lists a hash whose fields have all expired until the expire cycle gets there.
+    if (commands.some(words => words.includes('KEYS'))) await this.#exchange([['PING'], ...this.#hashLookups()], false)
     const needsOneConnection = commands.some(([name]) => name === 'MULTI' || name === 'SELECT')
     if (needsOneConnection || (!this.#options.unload && this.#rng.chance(0.25))) return this.#exchange(commands)
     for (const [i, command] of commands.entries()) {
@@ -398,8 +400,13 @@ export class Simulation {
   }
 
   async #compare(): Promise<void> {
-    // Looking a key up removes what has expired of it.
-    const lookups = [this.#subject, this.#reference].flatMap(({ server }) =>
+    await this.#exchange([['FUNCTION', 'LIST', 'WITHCODE'], ...this.#hashLookups()], false)
+    assertSameState(this.#subject.server, this.#reference.server)
+  }
+
+  /** Looking a key up removes what has expired of it. */
+  #hashLookups(): Command[] {
+    return [this.#subject, this.#reference].flatMap(({ server }) =>
       server.keyspace.databases.flatMap(db => {
         const hashes = Array.from(db.keys()).filter(entry => entry.type === 'hash')
         return hashes.flatMap(({ name }) => [
@@ -408,8 +415,6 @@ export class Simulation {
         ])
       }),
     )
-    await this.#exchange([['FUNCTION', 'LIST', 'WITHCODE'], ...lookups], false)
-    assertSameState(this.#subject.server, this.#reference.server)
   }
 }
 
