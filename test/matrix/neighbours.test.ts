@@ -49,15 +49,15 @@ interface Waiter {
   readonly id: string
 }
 
+/** They block in order, because a command and its stand-in share a key. */
 async function waitersOn(port: number, batches: readonly Batch[], wait: (key: string) => Words): Promise<Waiter[]> {
-  return Promise.all(
-    batches.map(async ({ name }) => {
-      const client = await RespClient.connect(port)
-      const id = (await client.text('CLIENT', 'ID')).slice(1, -2)
-      client.send(encodeCommand(wait(keyOf(name, 0))))
-      return { client, id }
-    }),
-  )
+  const waiters: Waiter[] = []
+  for (const { name } of batches) {
+    const client = await RespClient.connect(port)
+    client.send(Buffer.concat([['CLIENT', 'ID'], wait(keyOf(name, 0))].map(encodeCommand)))
+    waiters.push({ client, id: String(await client.reply()).slice(1, -2) })
+  }
+  return waiters
 }
 
 /** Everything that the commands and the waiters of one server were answered. */

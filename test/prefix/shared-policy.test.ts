@@ -97,7 +97,7 @@ for (const packedMaxBytes of [32 << 10, 0]) {
     t.equal((await f.fields('XPREFIXGET h:')).adopting, 1)
     f.clock.step(10_000)
     f.pass(1000)
-    const sum = `local n = 0 for _, key in ipairs(redis.call('KEYS', '*')) do n = n + redis.call('XLEN', key) end return n`
+    const sum = `local n = 0 for _, k in ipairs(redis.call('KEYS', '*')) do n = n + redis.call('XLEN', k) end return n`
     t.same([await f.client.eval(sum, 0), (await f.fields('XPREFIXGET h:')).adopting], [3000, 0])
   })
 }
