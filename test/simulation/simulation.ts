@@ -169,7 +169,7 @@ export class Simulation {
     if (this.#waiting.length > 0) return
     this.#options.note('timers')
     this.#loop.advance(pauseMs)
-    this.#alignIndexTimers()
+    this.#alignTimers()
     for (const { server } of [this.#subject, this.#reference]) server.timers.runDue()
     await this.#loop.turn()
     if (this.#options.model !== undefined) return
@@ -180,17 +180,20 @@ export class Simulation {
   }
 
   /**
-   * A timer may fire early on one server. Whether a group indexes entries before or after retention removes them may
-   * change its last delivered ID and its turns, so where that can happen, both run all of a stream's timers.
+   * A timer may fire early on one server. Whether retention removes entries before or after a group indexes them or
+   * lets them time out changes its turns and its dead letters. Where that can happen, both run all of a stream's
+   * timers, in the order that a packed stream has.
    */
-  #alignIndexTimers(): void {
+  #alignTimers(): void {
     for (const db of this.#reference.server.keyspace.databases) {
       for (const { name, type, value } of db.keys()) {
-        if (type !== 'stream' || !mayTrimUnindexed(value as StreamValue)) continue
+        if (type !== 'stream' || !mayTrimUnfinished(value as StreamValue)) continue
         const twin = this.#subject.server.keyspace.databases[db.index].held(name)?.value
         for (const stream of [value, twin] as (StreamValue | undefined)[]) {
-          stream?.policy?.wakeAt(0)
-          for (const { delivery } of stream?.groups() ?? []) delivery?.record.wakeAt(0)
+          if (stream?.policy === undefined || stream.record !== undefined) continue
+          // Unlike wakeAt(), this can also postpone the timer.
+          stream.policy.fire(Infinity, stream.policy.hasIndexedGroups ? 0 : 1, () => 0)
+          for (const { delivery } of stream.groups()) delivery?.record.wakeAt(0)
         }
       }
     }
@@ -418,11 +421,10 @@ export class Simulation {
   }
 }
 
-function mayTrimUnindexed(stream: StreamValue): boolean {
-  if (stream.policy?.hasIndexedGroups !== true) return false
-  return (
-    stream.policy.limits.drop === 'any' || stream.groups().some(({ delivery }) => delivery?.policy.filter !== undefined)
-  )
+function mayTrimUnfinished(stream: StreamValue): boolean {
+  if (stream.limits?.drop === 'any') return true
+  const isIndexed = stream.policy?.hasIndexedGroups === true
+  return isIndexed && stream.groups().some(({ delivery }) => delivery?.policy.filter !== undefined)
 }
 
 function randomConfig(rng: Seeded): Partial<ConfigValues> {
