@@ -40,11 +40,10 @@ export interface ReadOptions {
   ids: StreamId[]
 }
 
-/** @param grouped the command is XREADGROUP. @throws ReplyError */
-export function parseRead(a: Args, grouped: boolean): ReadOptions {
-  const options: ReadOptions = {
-    group: '',
-    consumer: '',
+export function defaultReadOptions(group: string, consumer: string): ReadOptions {
+  return {
+    group,
+    consumer,
     count: COUNT_ALL,
     blockMs: BLOCK_NOT,
     noAck: false,
@@ -54,6 +53,11 @@ export function parseRead(a: Args, grouped: boolean): ReadOptions {
     keys: [],
     ids: [],
   }
+}
+
+/** @param grouped the command is XREADGROUP. @throws ReplyError */
+export function parseRead(a: Args, grouped: boolean): ReadOptions {
+  const options = defaultReadOptions('', '')
   let groupGiven = false
   while (a.remaining > 0) {
     const hasValue = a.remaining > 1

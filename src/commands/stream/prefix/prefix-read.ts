@@ -7,7 +7,7 @@ import type { Args } from '../../table/args.js'
 import type { CommandContext, Wait } from '../../table/context.js'
 import { defineCommand, Flag } from '../../table/spec.js'
 import { COUNT_ALL, takeCount } from '../stream-arguments.js'
-import { BLOCK_NOT, takeTimeoutMs } from '../stream-read-options.js'
+import { BLOCK_NOT, defaultReadOptions, takeTimeoutMs } from '../stream-read-options.js'
 import type { ReadOptions } from '../stream-read-options.js'
 import { queueNeeded, settingsOf, takeName } from './prefix-commands.js'
 import { PrefixTurns } from './prefix-turns.js'
@@ -19,18 +19,7 @@ interface PrefixRead {
 
 function parseRead(a: Args): PrefixRead {
   const prefix = takeName(a, 'prefix')
-  const options: ReadOptions = {
-    group: takeName(a, 'group'),
-    consumer: takeName(a, 'consumer'),
-    count: COUNT_ALL,
-    blockMs: BLOCK_NOT,
-    noAck: false,
-    claimIdleMs: undefined,
-    countMax: undefined,
-    sizeMax: undefined,
-    keys: [],
-    ids: [],
-  }
+  const options = defaultReadOptions(takeName(a, 'group'), takeName(a, 'consumer'))
   while (a.remaining > 0) {
     if (a.remaining > 1 && a.take('COUNT')) options.count = takeCount(a) || COUNT_ALL
     else if (a.remaining > 1 && a.take('BLOCK')) options.blockMs = takeTimeoutMs(a)
