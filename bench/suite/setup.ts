@@ -72,7 +72,7 @@ export function describeConditions(dir: string): Conditions {
   if (!builtWith.includes(JSON.stringify(process.versions))) {
     console.error(`Warning: Millrace starts slowly without bytecode for Node ${process.version}; run npm run build.`)
   }
-  const mount = outputOf('findmnt', '--noheadings', '--nofsroot', '--output', 'FSTYPE,SOURCE', '--target', dir)
+  const mount = outputOf('findmnt', '--noheadings', '--output', 'FSTYPE', '--target', dir)
   return {
     date: new Date().toISOString().slice(0, 10),
     revision: outputOf('git', '-C', dirname(MAIN), 'describe', '--always', '--dirty') || 'unknown',
@@ -81,6 +81,6 @@ export function describeConditions(dir: string): Conditions {
       .digest('hex')
       .slice(0, 16),
     machine: `${machine()}, ${Math.round(totalmem() / 2 ** 30)} GiB of memory, Linux ${versionIn(release())}`,
-    storage: mount.split('\n').at(-1)!.replace(/\s+/, ' on ') || 'an unknown file system',
+    storage: mount.split('\n').at(-1) || 'an unknown file system',
   }
 }
