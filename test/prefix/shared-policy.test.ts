@@ -87,6 +87,46 @@ t.test("a stream's own weight wins, also when it equals the inherited one", asyn
   t.same([await weights(f, 'h:1'), await weights(f, 'h:2')], [{}, {}])
 })
 
+t.test('own options outlast the inherited ones that they depend on', async t => {
+  const f = await PrefixFixture.start(t)
+  const shown = async () => {
+    const { maxpendingper, lookahead } = await f.config('h:1 GROUP g')
+    return [maxpendingper, lookahead, await weights(f, 'h:1')]
+  }
+  await f.run('XPREFIXSET h: GROUP g ORDERBY o; XADD h:1 1 k a; XCFGSET h:1 GROUP g LOOKAHEAD 5')
+  await f.run('XPREFIXSET h: GROUP g FAIRBY k; XCFGSET h:1 GROUP g WEIGHT a 7 MAXPENDINGPER 2')
+  await f.run('XCFGSET h:1 GROUP g FAIRBY NONE; RENAME h:1 out; XCFGSET out GROUP g MAXDELIVER 3; SAVE; RENAME out h:1')
+  await f.replay()
+  t.same(await shown(), [2, null, { a: 7 }])
+  await f.run('XPREFIXSET h: GROUP g FAIRBY NONE; SAVE')
+  await f.replay()
+  t.same(await shown(), [null, 5, {}])
+  await f.run('XCFGSET h:1 GROUP g MAXPENDINGPER NONE; XPREFIXSET h: GROUP g FAIRBY k')
+  t.same(await shown(), [null, null, { a: 7 }])
+})
+
+t.test('a nested prefix builds on the options and weights of the shorter ones', async t => {
+  const f = await PrefixFixture.start(t)
+  t.match(await f.error('XPREFIXSET h:x: GROUP g WEIGHT c 9'), /WEIGHT needs FAIRBY/)
+  await f.run('XPREFIXSET h: GROUP g FAIRBY k WEIGHT a 3 WEIGHT b 2; XADD h:x:1 1 k a')
+  await f.run('XPREFIXSET h:x: GROUP g MAXPENDINGPER 1 WEIGHT b 4 WEIGHT c 9')
+  t.same(await weights(f, 'h:x:1'), { a: 3, b: 4, c: 9 })
+  await f.run('XPREFIXSET h: GROUP g FAIRBY NONE; XPREFIXSET h:x: GROUP g MAXDELIVER 2')
+  t.hasStrict(await f.config('h:x:1 GROUP g'), { maxpendingper: null, weights: null })
+  await f.run('XPREFIXSET h: GROUP g FAIRBY k')
+  await f.replay()
+  t.same([(await f.config('h:x:1 GROUP g')).maxpendingper, await weights(f, 'h:x:1')], [1, { b: 4, c: 9 }])
+})
+
+t.test('nested prefixes cannot multiply a large definition without bound', async t => {
+  const f = await PrefixFixture.start(t)
+  await f.run(`XPREFIXSET h: GROUP g FAIRBY k ${WEIGHTS.replaceAll('tenant', 't'.repeat(500))}`)
+  const replies = []
+  for (let i = 0; i < 40; i++) replies.push(await f.error(`XPREFIXSET h:${i}: MAXLEN 1`))
+  t.equal(replies[0], 'OK')
+  t.match(replies.at(-1), /^ERR with what nested prefixes inherit, the definitions take at most 16777216 bytes/)
+})
+
 for (const packedMaxBytes of [32 << 10, 0]) {
   t.test(`a timer does not apply options that the prefix has lost, packing up to ${packedMaxBytes}`, async t => {
     const f = await PrefixFixture.start(t, { packedMaxBytes })

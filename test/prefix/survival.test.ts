@@ -141,6 +141,7 @@ t.test('a replica has the definitions and the ready set when it is promoted', as
   await primary.say(...Array.from({ length: 1100 }, (_, i) => `XADD late:${i} 1 n 1`), 'XPREFIXSET late: GROUP g')
   await primary.say('XADD h:b 1 n b1', 'XADD h:c 1 n c1', 'XREADPREFIX h: g ann', 'XNACK h:a g FAIL IDS 1 1')
   await primary.say('XACK h:b g 1', 'XADD h:b 2 n b2', 'RENAME h:b h:d')
+  await primary.say('XPREFIXSET gone: MAXLEN 1', 'MULTI', 'XPREFIXDEL gone:', 'XADD gone:1 1 n 1', 'EXEC')
   await until('adoption has ended', async () => (await primary.say('XPREFIXGET late:')).endsWith('adopting 0'))
   await caughtUp(primary.client, replica.client)
   t.equal(await replica.say('DEBUG DIGEST'), await primary.say('DEBUG DIGEST'))

@@ -4,7 +4,7 @@ import { ReplyError } from '../../base/errors.js'
 import { fieldsOfOption, GROUP_OPTIONS, optionsIn } from '../../base/policy-options.js'
 import type { FieldValue, GroupOptions } from '../../base/policy-options.js'
 import type { GroupDelivery } from '../../types/stream/delivery/group-delivery.js'
-import { LOOK_AHEAD_DEFAULT, needsIndex, optionsOf, policyOf } from '../../types/stream/delivery/group-policy.js'
+import { LOOK_AHEAD_DEFAULT, needsIndex, optionsOf } from '../../types/stream/delivery/group-policy.js'
 import type { GroupPolicy } from '../../types/stream/delivery/group-policy.js'
 import { inherit, letterTargetOf, ownSettings } from '../../types/stream/prefix/resolve.js'
 import { Queue } from '../../types/stream/scheduler/hold.js'
@@ -14,7 +14,7 @@ import type { CommandContext } from '../table/context.js'
 import { LAST_REFUSAL } from './delivery/dead-letters.js'
 import { advanceIndex, GATHERED_ENTRIES, STEP_ENTRIES } from './delivery/indexing.js'
 import { COUNTERS, PolicyOutcome } from './delivery/policy-outcome.js'
-import { combine } from './group-options.js'
+import { ownAfter } from './group-options.js'
 import type { GroupConfig } from './group-options.js'
 import { reindexPending } from './group-timer.js'
 import { profileOf } from './prefix/adoption.js'
@@ -35,16 +35,17 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
   if (deadLetter !== null) requireKeyAccess(ctx, 'XCFGSET', key, 'R')
   const target = { key, ...pagedGroup(ctx, key, config.group) }
   if (deadLetter === key) throw new ReplyError('ERR DEADLETTER must name another stream')
-  const before = target.group.delivery?.policy ?? {}
-  const policy: GroupPolicy = inherit(ownAfter(before, config), profileOf(ctx, target.stream)?.groups.get(config.group))
+  const defaults = profileOf(ctx, target.stream)?.groups.get(config.group)
+  const policy: GroupPolicy = inherit(ownAfter(ownSettings(target.group.delivery?.policy), defaults, config), defaults)
+  const hadWeights = (target.group.delivery?.scheduler.weights.count ?? 0) > 0
   if (Object.keys(policy).length > 0 || target.group.delivery !== undefined || (pauseMs ?? 0) > 0) {
     // What lag has counted as done must stay so under another filter.
     if (target.group.delivery?.policy.filter !== undefined) advanceIndex(ctx, target, STEP_ENTRIES)
     PolicyOutcome.record(ctx, target, outcome => {
       outcome.configure(policy)
       if (pauseMs !== undefined) outcome.pauseUntil(pauseMs === null ? 0 : ctx.nowMs + pauseMs)
-      if (policy.fairBy !== undefined) for (const [value, weight] of config.weights) outcome.setWeight(value, weight)
-      else if (outcome.delivery.scheduler.weights.count > 0) outcome.setWeight(null, null)
+      for (const [value, weight] of config.weights) outcome.setWeight(value, weight)
+      if (hadWeights && policy.fairBy === undefined) outcome.setWeight(null, null)
       // With few pending entries, deliveries do not pause at all.
       reindexPending(outcome)
     })
@@ -53,16 +54,6 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
     ctx.notify('t', 'xcfgset', key)
   }
   ctx.reply.ok()
-}
-
-/** The settings that the group has itself afterwards. They may depend on inherited ones. @throws ReplyError */
-function ownAfter(before: GroupPolicy, config: GroupConfig): GroupPolicy {
-  const own = optionsOf(ownSettings(before))
-  const merged = Object.entries(combine(optionsOf(before), config)).map(([name, value]) => {
-    const isOwn = name in config.changes || own[name as keyof typeof own] !== null
-    return [name, isOwn ? value : null]
-  })
-  return policyOf(Object.fromEntries(merged) as typeof own)
 }
 
 export function replyGroupConfig(ctx: CommandContext, key: string, name: string): void {

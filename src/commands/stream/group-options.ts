@@ -4,7 +4,9 @@ import { quoting, ReplyError } from '../../base/errors.js'
 import { GROUP_OPTIONS, optionsIn } from '../../base/policy-options.js'
 import type { GroupOptions, PolicyOption } from '../../base/policy-options.js'
 import type { Request } from '../../resp/request.js'
-import type { SettingOptions } from '../../types/stream/delivery/group-policy.js'
+import { optionsOf, policyOf } from '../../types/stream/delivery/group-policy.js'
+import type { GroupPolicy, SettingOptions } from '../../types/stream/delivery/group-policy.js'
+import { inherit } from '../../types/stream/prefix/resolve.js'
 import { Args } from '../table/args.js'
 import type { KeySpec } from '../table/spec.js'
 import { attempt } from './stream-arguments.js'
@@ -107,7 +109,7 @@ function takeFilter(a: Args): GroupOptions['filter'] {
 }
 
 /** The settings after the changes. @throws ReplyError when they do not combine */
-export function combine(present: SettingOptions, { changes, weights }: GroupConfig): SettingOptions {
+function combine(present: SettingOptions, { changes, weights }: GroupConfig): SettingOptions {
   const { pauseMs: _pause, ...settings } = changes
   const merged = { ...present, ...settings }
   for (const [name, { keyword, needs }] of OPTIONS) {
@@ -120,6 +122,24 @@ export function combine(present: SettingOptions, { changes, weights }: GroupConf
     throw new ReplyError('ERR FAIRBY, PRIORITYBY and FILTER index the whole backlog, so they need LOOKAHEAD NONE')
   }
   return merged
+}
+
+/**
+ * The settings that a group, or a prefix group, has itself afterwards. They may depend on inherited ones.
+ * @param defaults those in effect without any of its own
+ * @throws ReplyError
+ */
+export function ownAfter(own: GroupPolicy, defaults: GroupPolicy | undefined, config: GroupConfig): GroupPolicy {
+  const { pauseMs: _pause, ...changes } = config.changes
+  const [before, inherited] = [optionsOf(inherit(own, defaults)), optionsOf(defaults ?? {})]
+  // NONE returns to the inherited value, which other options may need. An inherited LOOKAHEAD gives way to an index.
+  const names = Object.keys(changes).filter(name => name !== 'lookAhead') as (keyof SettingOptions)[]
+  const inEffect = Object.fromEntries(names.map(name => [name, changes[name] ?? inherited[name]]))
+  const after = combine(before, { ...config, changes: { ...changes, ...inEffect } })
+  const cleared = (Object.keys(after) as (keyof SettingOptions)[])
+    .filter(name => before[name] !== null && after[name] === null)
+    .map(name => [name, null])
+  return policyOf({ ...optionsOf(own), ...(Object.fromEntries(cleared) as Partial<SettingOptions>), ...changes })
 }
 
 /** Found by parsing, since a group or a field may be named DEADLETTER too. */

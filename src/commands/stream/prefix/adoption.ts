@@ -40,7 +40,8 @@ export function adoptStream(ctx: CommandContext, key: string, db: Database = ctx
   const stream = entry.value as StreamValue
   const profile = space.profileOf(key)
   const missing = [...(profile?.groups.keys() ?? [])].filter(name => stream.group(name) === undefined)
-  if (missing.length === 0 && isBound(stream, profile)) return true
+  // A replica has the same strays, and needs the effect even if it changes nothing.
+  if (missing.length === 0 && isBound(stream, profile) && !space.strays.has(key)) return true
   const bytes = missing.reduce((sum, name) => sum + FRAMING_BYTES + name.length, FRAMING_BYTES + key.length)
   if (!db.mayChange(key) || !ctx.reserveSideEffect(bytes)) return false
   // Corruption shows here, before the first change.

@@ -1,11 +1,12 @@
 // What XPREFIXSET and XPREFIXDEL make of a catalog. These functions look at no data.
 
 import { ReplyError } from '../../../base/errors.js'
-import { optionsOf, policyOf, weightsOf } from '../../../types/stream/delivery/group-policy.js'
+import { weightsOf } from '../../../types/stream/delivery/group-policy.js'
 import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
 import { definitionOf, encodeDefinition } from '../../../types/stream/prefix/catalog.js'
 import type { Catalog, Definition } from '../../../types/stream/prefix/catalog.js'
-import { combine } from '../group-options.js'
+import { inherit, overlay } from '../../../types/stream/prefix/resolve.js'
+import { ownAfter } from '../group-options.js'
 import type { GroupConfig } from '../group-options.js'
 import { withChanges } from '../stream-config.js'
 import type { StreamConfig } from '../stream-config.js'
@@ -18,6 +19,8 @@ export const PREFIX_LIMITS = {
   groupsPerStream: 16,
   weights: 1000,
   catalogBytes: 1 << 20,
+  /** The same, if each prefix counts the shorter ones that it inherits from. */
+  resolvedBytes: 16 << 20,
 } as const
 
 /** @throws ReplyError */
@@ -30,7 +33,9 @@ export function setStreamOptions(catalog: Catalog, prefix: string, changes: Stre
 export function setGroupOptions(catalog: Catalog, prefix: string, config: GroupConfig, nowMs: number): Catalog {
   const present = definitionOf(catalog, prefix) ?? { prefix, settings: {}, groups: [] }
   const name = config.group
-  const settings = groupSettings(present.groups.find(group => group.name === name)?.settings ?? {}, config, nowMs)
+  const settingsIn = (one: Definition): GroupPolicy => one.groups.find(group => group.name === name)?.settings ?? {}
+  const outer = catalog.definitions.filter(one => one !== present && prefix.startsWith(one.prefix)).map(settingsIn)
+  const settings = groupSettings(settingsIn(present), inherit({}, outer.reduce(overlay, {})), config, nowMs)
   const groups = [...present.groups.filter(group => group.name !== name), { name, settings }]
   return withDefinition(catalog, { ...present, groups: groups.sort((a, b) => (a.name < b.name ? -1 : 1)) })
 }
@@ -47,9 +52,10 @@ export function deleteDefinition(catalog: Catalog, prefix: string, group: string
   return { ...catalog, definitions }
 }
 
-function groupSettings(before: GroupPolicy, config: GroupConfig, nowMs: number): GroupPolicy {
-  const settings = policyOf(combine(optionsOf(before), config))
-  const weights = weightsOf(before)
+function groupSettings(before: GroupPolicy, outer: GroupPolicy, config: GroupConfig, nowMs: number): GroupPolicy {
+  const settings = ownAfter(before, outer, config)
+  const losesTenants = before.fairBy !== undefined && (settings.fairBy ?? outer.fairBy) === undefined
+  const weights = weightsOf(losesTenants ? {} : before)
   for (const [value, weight] of config.weights) {
     if (value === null) weights.clear()
     else if (weight === null) weights.delete(value)
@@ -62,7 +68,7 @@ function groupSettings(before: GroupPolicy, config: GroupConfig, nowMs: number):
   const pausedUntil = pauseMs === undefined ? before.pausedUntil : pauseMs ? nowMs + pauseMs : undefined
   return {
     ...settings,
-    ...(settings.fairBy !== undefined && weights.size > 0 && { weights: JSON.stringify([...weights]) }),
+    ...(weights.size > 0 && { weights: JSON.stringify([...weights]) }),
     ...(pausedUntil !== undefined && { pausedUntil }),
   }
 }
@@ -80,7 +86,7 @@ function checkLimits(definitions: readonly Definition[]): void {
   }
   const limits = PREFIX_LIMITS
   if (definitions.length > limits.prefixes) refuse(`a database has at most ${limits.prefixes} prefixes`)
-  let [groups, bytes] = [0, 0]
+  let [groups, bytes, resolvedBytes] = [0, 0, 0]
   // In their order, a prefix comes right before those that begin with it.
   const chain: Definition[] = []
   for (const definition of definitions) {
@@ -91,8 +97,12 @@ function checkLimits(definitions: readonly Definition[]): void {
     }
     groups += definition.groups.length
     bytes += encodeDefinition(definition).length
+    for (const one of chain) resolvedBytes += encodeDefinition(one).length - one.prefix.length
   }
   if (groups > limits.groups) refuse(`a database has at most ${limits.groups} prefix groups`)
   if (bytes > limits.catalogBytes)
     refuse(`the prefix definitions of a database take at most ${limits.catalogBytes} bytes`)
+  if (resolvedBytes > limits.resolvedBytes) {
+    refuse(`with what nested prefixes inherit, the definitions take at most ${limits.resolvedBytes} bytes`)
+  }
 }

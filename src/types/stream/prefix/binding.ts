@@ -34,7 +34,6 @@ export function bindGroup(
 ): void {
   if (!differ(delivery.policy, settings)) return
   delivery.configure(settings, nowMs)
-  if (settings.fairBy === undefined) delivery.scheduler.weights.clear()
   delivery.scheduler.tenants.flush()
   if (delivery.isIndexed && !stream.policy!.hasIndexedGroups) stream.policy!.setValue(HAS_INDEXED_GROUPS, '1')
 }

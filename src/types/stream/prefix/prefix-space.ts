@@ -10,7 +10,7 @@ import type { Catalog, Definition, GroupDefinition } from './catalog.js'
 import type { Profile } from './membership.js'
 import { queueKey, ReadyQueue } from './ready-queue.js'
 import type { StoredQueue } from './ready-queue.js'
-import { inherit, isLetterTarget } from './resolve.js'
+import { inherit, isLetterTarget, overlay } from './resolve.js'
 
 /** With more, a pass over all keys finds them. */
 const STRAYS_MAX = 1024
@@ -291,7 +291,7 @@ export class PrefixSpace {
     const queues: number[] = []
     for (const definition of chain) {
       for (const { name, settings } of definition.groups.filter(group => !excluded.includes(group.name))) {
-        groups.set(name, { ...groups.get(name), ...settings })
+        groups.set(name, overlay(groups.get(name), settings))
         queues.push(this.queue(definition.prefix, name)!.id)
       }
     }

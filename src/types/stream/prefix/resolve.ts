@@ -1,7 +1,7 @@
 // Which settings a stream gets: for each option its own, or else that of the longest prefix.
 
 import { deadLetterKey, isDeadLetterKey } from '../../../base/dead-letter-key.js'
-import { needsIndex } from '../delivery/group-policy.js'
+import { needsIndex, weightsOf } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { Scalars } from '../policy/policy-codec.js'
 import type { Catalog } from './catalog.js'
@@ -11,10 +11,13 @@ import type { Catalog } from './catalog.js'
  * options still retries what is nacked.
  */
 export const INHERITED = 'inherited'
+/** The setting that keeps, as JSON, the own ones that inheritance has left without effect for now. */
+const DORMANT = 'dormant'
 
 export function ownSettings(settings: Scalars = {}): Scalars {
-  const inherited = [INHERITED, ...String(settings[INHERITED] ?? '').split(' ')]
-  return Object.fromEntries(Object.entries(settings).filter(([name]) => !inherited.includes(name)))
+  const inherited = [INHERITED, DORMANT, ...String(settings[INHERITED] ?? '').split(' ')]
+  const own = Object.fromEntries(Object.entries(settings).filter(([name]) => !inherited.includes(name)))
+  return DORMANT in settings ? { ...own, ...(JSON.parse(String(settings[DORMANT])) as Scalars) } : own
 }
 
 export function hasOwnSettings(settings: Scalars): boolean {
@@ -31,9 +34,16 @@ export function inherit(own: Scalars, defaults: Scalars | undefined): Scalars {
     INHERITED,
   ]
   for (const name of unusable) delete settings[name]
-  if (defaults === undefined) return settings
   const names = Object.keys(settings).filter(name => !(name in own))
-  return { ...settings, [INHERITED]: names.sort().join(' ') }
+  const dormant = unusable.filter(name => name in own).map(name => [name, own[name]])
+  if (dormant.length > 0) settings[DORMANT] = JSON.stringify(Object.fromEntries(dormant))
+  return defaults === undefined ? settings : { ...settings, [INHERITED]: names.sort().join(' ') }
+}
+
+/** What nested prefixes give a group: the longer one wins, for each option and each weight. */
+export function overlay(outer: GroupPolicy = {}, inner: GroupPolicy): GroupPolicy {
+  if (outer.weights === undefined || inner.weights === undefined) return { ...outer, ...inner }
+  return { ...outer, ...inner, weights: JSON.stringify([...new Map([...weightsOf(outer), ...weightsOf(inner)])]) }
 }
 
 /** Whether a prefix group with these settings writes dead letters to `key`. */

@@ -1,4 +1,5 @@
 // The weights of a group's tenants: its own, which are in a tree, and else those that its settings inherit.
+// Its own stay while an inherited FAIRBY is gone, but do not show.
 
 import { ByteReader } from '../../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../../storage/pages/byte-writer.js'
@@ -49,7 +50,7 @@ export class Weights {
   }
 
   get count(): number {
-    return this.#own.count + this.#notOverridden().length
+    return this.#hasTenants ? this.#own.count + this.#notOverridden().length : 0
   }
 
   /** @param key of a tenant */
@@ -58,6 +59,7 @@ export class Weights {
   }
 
   *all(): Generator<Weight, undefined> {
+    if (!this.#hasTenants) return
     for (const { value } of this.#own.from()) {
       const reader = new ByteReader(value, 'a weight')
       const weight = reader.varint()
@@ -89,6 +91,10 @@ export class Weights {
       if (this.#ownOf(key) === weight) this.#own.delete(keyOf(key))
     }
     if (this.#own.count > 0) this.#markOwn()
+  }
+
+  get #hasTenants(): boolean {
+    return 'fairBy' in this.#record.settings
   }
 
   #markOwn(): void {
