@@ -180,14 +180,14 @@ export class Simulation {
   }
 
   /**
-   * A timer may fire early on one server. Whether retention removes entries before or after a group indexes them or
-   * lets them time out changes its turns and its dead letters. Where that can happen, both run all of a stream's
+   * A timer may fire early on one server. Whether entries are trimmed or come due before or after a group indexes them
+   * or lets others time out changes its turns and its dead letters. Where that can happen, both run all of a stream's
    * timers, in the order that a packed stream has.
    */
   #alignTimers(): void {
     for (const db of this.#reference.server.keyspace.databases) {
       for (const { name, type, value } of db.keys()) {
-        if (type !== 'stream' || !mayTrimUnfinished(value as StreamValue)) continue
+        if (type !== 'stream' || !dependsOnTimerOrder(value as StreamValue)) continue
         const twin = this.#subject.server.keyspace.databases[db.index].held(name)?.value
         for (const stream of [value, twin] as (StreamValue | undefined)[]) {
           if (stream?.policy === undefined || stream.record !== undefined) continue
@@ -421,10 +421,10 @@ export class Simulation {
   }
 }
 
-function mayTrimUnfinished(stream: StreamValue): boolean {
+function dependsOnTimerOrder(stream: StreamValue): boolean {
   if (stream.limits?.drop === 'any') return true
-  const isIndexed = stream.policy?.hasIndexedGroups === true
-  return isIndexed && stream.groups().some(({ delivery }) => delivery?.policy.filter !== undefined)
+  if (stream.policy?.hasIndexedGroups !== true) return false
+  return stream.policy.schedule.count > 0 || stream.groups().some(({ policy }) => policy?.settings.filter !== undefined)
 }
 
 function randomConfig(rng: Seeded): Partial<ConfigValues> {
