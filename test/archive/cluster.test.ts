@@ -42,6 +42,11 @@ t.test('a cluster', { ...needsEtcd, ...LONG }, async t => {
   await until('the deletion is archived', async () =>
     (await history(archive, '--key', 'q')).some(one => one.command === 'DEL q'),
   )
+  // The nodes are about to be killed, and each shard archives at its own pace.
+  await until('both primaries have archived the last moment', async () => {
+    const primaries = (await Promise.all(nodes.map(node => node.info()))).filter(({ role }) => role === 'master')
+    return primaries.length === 2 && primaries.every(one => Number(one.archive_through_ms) >= after.ms)
+  })
   const writes = await history(archive, '--key', 'q', '--all')
   const timeOf = (start: string) => writes.find(({ command }) => command.startsWith(start))!.timeMs
   const moments = {
