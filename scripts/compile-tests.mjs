@@ -5,8 +5,10 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { dirname, join, relative } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build, transform } from 'esbuild'
+import { bundleSources } from './bundle-sources.mjs'
 
 const FOLDERS = ['bench', 'console', 'examples', 'scripts', 'src', 'test']
+const MAINS = ['src/millrace.ts', 'src/cli/main.ts']
 /** These modules start threads and processes from files beside them. Others find files from their source's place. */
 const STARTS_PROGRAMS = /\/runtime\/(worker-thread|child-process)\b/
 const PROGRAM_NAME = /'(\.[^']*\.js)', import\.meta\.url/g
@@ -34,6 +36,14 @@ export async function compileTests(root, folder) {
   )
   await Promise.all(sources.filter(path => /\.(ts|mjs)$/.test(path)).map(compile))
   await bundlePrograms([...programs], folder)
+  const isLibrary = path => /^src\/.*(?<!\.d)\.ts$/.test(path) && !programs.has(moduleOf(path)) && !MAINS.includes(path)
+  await bundleSources(
+    sources
+      .map(path => relative(root, path))
+      .filter(isLibrary)
+      .map(moduleOf),
+    folder,
+  )
   await bundleTap(root, join(folder, 'node_modules/tap'))
   return moduleOf
 }
