@@ -1,4 +1,4 @@
-// Finds test files: all in a folder, and those that use something, themselves or through the helpers they import.
+// Finds test files: all in a folder, the slow ones, and those that use something, themselves or through their helpers.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -12,6 +12,10 @@ export function testFiles(root, folder) {
     .filter(path => path.endsWith('.test.ts'))
     .map(path => join(folder, path))
     .sort()
+}
+
+export function slowFiles(root) {
+  return readFileSync(join(root, 'test/slow-files.txt'), 'utf8').match(/^[^#\n].*/gm) ?? []
 }
 
 export function isRandomized(root, file) {

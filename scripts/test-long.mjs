@@ -112,8 +112,8 @@ async function part(name, args, sizes = LONG) {
 }
 
 await requirePackages(CONFORMANCE_TOOLS, 'to run the Redis suite').catch(exitOnInstallError)
-await part('tests, long forms', ['scripts/test.mjs'])
-await part('randomized tests at normal size, 20 seeds each', ['scripts/test.mjs', '--seeds', '20'], {})
+await part('tests, long forms', ['scripts/test.mjs', '--all'])
+await part('randomized tests at normal size, 20 seeds each', ['scripts/test.mjs', '--all', '--seeds', '20'], {})
 await part('cluster history checker', ['--import', 'tsx', 'test/cluster/checker/run.ts'])
 await part('conformance', ['test/conformance/run.mjs', ...CONFORMANCE])
 for (const PACKED_BOUND of ['0', String(SEED % 2000)]) {

@@ -1,6 +1,7 @@
-// npm test [-- [--redis8] [--seeds N] file-or-folder …]: builds the server and runs the test files, each in a process
-// of its own. Ends with the number of test cases: 'N passed, N failed, N skipped'. Named files run from source, so that
-// failures point at their lines; other runs use precompiled modules. See docs/internals/testing.md.
+// npm test [-- [--slow | --all] [--redis8] [--seeds N] file-or-folder …]: builds the server and runs the test files,
+// each in a process of its own. Ends with the number of test cases: 'N passed, N failed, N skipped'. Named files run
+// from source, so that failures point at their lines; other runs use precompiled modules.
+// See docs/internals/testing.md.
 
 import { spawn, spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
@@ -15,7 +16,7 @@ import { countCases } from './count-cases.mjs'
 import { programTarget } from './install/program.mjs'
 import { exitOnInstallError } from './install/steps.mjs'
 import { OPTIONAL_TEST_TOOLS, requirePackages, TEST_TOOLS } from './install/system-packages.mjs'
-import { isRandomized, testFiles, usesRedis8 } from './test-files.mjs'
+import { isRandomized, slowFiles, testFiles, usesRedis8 } from './test-files.mjs'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 300) * 1000
@@ -29,23 +30,33 @@ function refuse(message) {
 
 function commandLine() {
   try {
-    return parseArgs({ allowPositionals: true, options: { redis8: { type: 'boolean' }, seeds: { type: 'string' } } })
+    const flag = { type: 'boolean' }
+    const options = { slow: flag, all: flag, redis8: flag, seeds: { type: 'string' } }
+    return parseArgs({ allowPositionals: true, options })
   } catch (error) {
     return refuse(error.message)
   }
 }
 
-/** The runs that the command line asks for: a file, the name it is reported under, and its own variables. */
-function plan({ positionals, values: { redis8, seeds } }) {
-  if (redis8 && !process.env.REDIS8_SERVER) refuse('--redis8 needs REDIS8_SERVER, the path of a redis-server 8.8')
-  if (seeds !== undefined && !/^[1-9]\d{0,3}$/.test(seeds)) refuse('--seeds takes a count from 1 to 9999')
-  const files = (positionals.length > 0 ? positionals : ['test'])
+function selectedFiles({ positionals, values: { slow, all } }) {
+  if ([slow, all, positionals.length > 0].filter(Boolean).length > 1) refuse('give --slow, --all or paths, not several')
+  const slowOnes = slowFiles(root)
+  const quickOnes = testFiles(root, 'test').filter(file => !slowOnes.includes(file))
+  const paths = all ? [...slowOnes, ...quickOnes] : slow ? slowOnes : positionals.length > 0 ? positionals : quickOnes
+  return paths
     .map(path => relative(root, resolvePath(root, path)))
     .flatMap(path => {
       if (!existsSync(join(root, path))) refuse(`${path} does not exist`)
       return path.endsWith('.ts') ? path : testFiles(root, path)
     })
-    .filter(file => !redis8 || usesRedis8(root, file))
+}
+
+/** The runs that the command line asks for: a file, the name it is reported under, and its own variables. */
+function plan(asked) {
+  const { redis8, seeds } = asked.values
+  if (redis8 && !process.env.REDIS8_SERVER) refuse('--redis8 needs REDIS8_SERVER, the path of a redis-server 8.8')
+  if (seeds !== undefined && !/^[1-9]\d{0,3}$/.test(seeds)) refuse('--seeds takes a count from 1 to 9999')
+  const files = selectedFiles(asked).filter(file => !redis8 || usesRedis8(root, file))
   const peers = process.env.VALKEY_SERVER ? 'redis8,valkey' : 'redis8'
   const variables = redis8 ? { SDK_DEPLOYMENTS: process.env.SDK_DEPLOYMENTS ?? peers } : {}
   if (seeds === undefined) return files.map(file => ({ file, name: file, variables }))
@@ -70,6 +81,8 @@ async function run({ file, name, variables }, total) {
   const began = performance.now()
   // The tap library's own time limit is off: the one here covers the whole file.
   const env = { MILLRACE_VERIFY_CHECKPOINTS: '1', ...process.env, ...variables, TAP_TIMEOUT: '0' }
+  // Reading these takes longer than all the rest of Node's startup, and only the installs leave the machine.
+  if (!file.startsWith('test/install/')) delete env.NODE_EXTRA_CA_CERTS
   const child = spawn(process.execPath, argumentsFor(file), {
     cwd: root,
     env,
@@ -125,5 +138,6 @@ const lane = async () => {
 await Promise.all(Array.from({ length: JOBS }, lane))
 if (total.skips.length > 0) console.log(`\nskipped:\n  ${total.skips.join('\n  ')}`)
 if (total.failures.length > 0) console.log(`\nfailed:\n  ${total.failures.join('\n  ')}`)
+if (process.argv.length === 2) console.log(`\nnpm test -- --slow runs the ${slowFiles(root).length} slow files.`)
 console.log(summary(total))
 process.exit(total.failures.length === 0 && total.passed > 0 ? 0 : 1)

@@ -1,9 +1,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { tempDir } from '../support/temp-dir.js'
 
-const { isRandomized, testFiles, usesRedis8 } = await import(
+const { isRandomized, slowFiles, testFiles, usesRedis8 } = await import(
   new URL('../../scripts/test-files.mjs', import.meta.url).href
 )
 
@@ -31,4 +32,14 @@ t.test('files are selected by what they import, however indirectly', async t => 
   t.same(testFiles(root, 'test/b'), ['test/b/constant.test.ts', 'test/b/dynamic.test.ts'])
   t.same(those(isRandomized), ['test/a/direct.test.ts', 'test/a/indirect.test.ts'])
   t.same(those(usesRedis8), ['test/a/indirect.test.ts', 'test/b/dynamic.test.ts'])
+})
+
+t.test('the list of slow files names test files, each once', async t => {
+  const root = fileURLToPath(new URL('../..', import.meta.url))
+  const slow: string[] = slowFiles(root)
+  t.ok(slow.length > 0)
+  t.same(
+    slow.toSorted(),
+    testFiles(root, 'test').filter((file: string) => slow.includes(file)),
+  )
 })
