@@ -46,8 +46,9 @@ export interface JournalOptions {
 }
 
 const EVERYSEC_MS = 1000
-/** In `always` the file SYNCED may lag behind by so many. */
+/** In `always` the file SYNCED lags by at most so many syncs, and at most so long. */
 const SYNCS_PER_MARK = 32
+const MARK_DELAY_MS = 100
 const RETRY_MS_MIN = 100
 const RETRY_MS_MAX = 1000
 
@@ -86,6 +87,9 @@ export class Journal {
   #syncRunning = false
   #syncAgain = false
   #everysecTimer: NodeJS.Timeout | undefined
+  /** The records below it are on the device. */
+  #syncedSequence = 0
+  #markTimer: NodeJS.Timeout | undefined
   #retryTimer: NodeJS.Timeout | undefined
   #retryMs = RETRY_MS_MIN
   #closing = false
@@ -251,14 +255,22 @@ export class Journal {
       this.#syncRunning = false
       if (error === null) {
         // Of what was lost a later sync has brought nothing to the device.
-        const known = this.#containNeeded === 0
-        const due = this.policy !== 'always' || this.syncs % SYNCS_PER_MARK === 0
-        if (known && due) this.#segments.mark(covered)
+        if (this.#containNeeded === 0) this.#mark(covered)
         return this.#syncSucceeded()
       }
       this.#unretained ||= unretained
       this.#syncFailed(error)
     })
+  }
+
+  #mark(sequence: number): void {
+    this.#syncedSequence = sequence
+    if (this.policy !== 'always' || this.syncs % SYNCS_PER_MARK === 0) return this.#segments.mark(sequence)
+    if (this.#closing) return
+    this.#markTimer ??= setTimeout(() => {
+      this.#markTimer = undefined
+      this.#segments.mark(this.#syncedSequence)
+    }, MARK_DELAY_MS).unref()
   }
 
   #swapBuffers(): void {
@@ -418,6 +430,7 @@ export class Journal {
     if (this.#closing) return
     this.#closing = true
     clearTimeout(this.#everysecTimer)
+    clearTimeout(this.#markTimer)
     clearTimeout(this.#retryTimer)
     this.#group.close()
     const fault = this.writeFault

@@ -1,5 +1,8 @@
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
 import { FakeClock } from '../../../src/base/clock.js'
+import { CorruptionError } from '../../../src/base/errors.js'
 import { LIGHT_BYTES_MAX, QUICK_US_MAX } from '../../../src/storage/wal/sync-group.js'
 import { readSyncMark } from '../../../src/storage/wal/sync-mark.js'
 import {
@@ -426,4 +429,20 @@ t.test('closing tells those who still wait why', async t => {
   const synced = journal.synced()
   await Promise.all([journal.close(), t.rejects(synced, /MISCONF/)])
   t.match(await held, /^MISCONF Errors writing to the journal: i\/o error \(EIO\)$/)
+})
+
+t.test('always: once the journal is idle, corruption of its last syncs is not taken for a power loss', async t => {
+  const folder = temporaryFolder(t)
+  const journal = openJournal(folder)
+  for (const text of ['first', 'second', 'third']) {
+    record(journal, text)
+    await committed(journal)
+  }
+  await until(() => readSyncMark(folder) === 4)
+  const killed = temporaryFolder(t)
+  cpSync(folder, killed, { recursive: true })
+  await journal.close()
+  const path = join(killed, segmentsIn(killed)[0])
+  writeFileSync(path, readFileSync(path, 'latin1').replace('second', 'secant'), 'latin1')
+  t.throws(() => recover(killed), CorruptionError)
 })
