@@ -36,14 +36,9 @@ export async function compileTests(root, folder) {
   )
   await Promise.all(sources.filter(path => /\.(ts|mjs)$/.test(path)).map(compile))
   await bundlePrograms([...programs], folder)
-  const isLibrary = path => /^src\/.*(?<!\.d)\.ts$/.test(path) && !programs.has(moduleOf(path)) && !MAINS.includes(path)
-  await bundleSources(
-    sources
-      .map(path => relative(root, path))
-      .filter(isLibrary)
-      .map(moduleOf),
-    folder,
-  )
+  const inSrc = sources.map(path => relative(root, path)).filter(path => /^src\/.*(?<!\.d)\.ts$/.test(path))
+  const modules = inSrc.filter(path => !MAINS.includes(path) && !programs.has(moduleOf(path))).map(moduleOf)
+  await bundleSources(modules, folder)
   await bundleTap(root, join(folder, 'node_modules/tap'))
   return moduleOf
 }
