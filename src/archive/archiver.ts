@@ -221,12 +221,15 @@ export class Archiver {
     const moment = last ?? this.#timelines.moment(timeline)
     const [held, basesBefore] = [[...timeline.held.keys()], this.#bases.taken]
     const job = { origin, moment, shards, isStop: isStop && last === undefined, held: timeline.folder }
-    const { broken, lastBaseMs = 0 } = await this.#writer.run('ship', { ...this.#placeOf(timeline), ...job })
+    const result = await this.#writer.run('ship', { ...this.#placeOf(timeline), ...job })
+    const { broken, lastBaseMs = 0, foundNoBase } = result
     if (this.#writer.isClosed) return false
     if (last !== undefined) outbox.remove(timeline)
     if (timeline !== outbox.current) return false
-    if (broken !== undefined) {
-      this.#giveUp(broken)
+    const isEmptied = foundNoBase === true && basesBefore === this.#bases.taken && (this.#bases.lastMs ?? 0) > 0
+    const why = isEmptied ? `The bases of timeline ${timeline.name} have disappeared. Is its disk mounted?` : broken
+    if (why !== undefined) {
+      this.#giveUp(why)
       return false
     }
     timeline.release(held)

@@ -46,7 +46,7 @@ export interface Jobs {
       readonly held: string
     }
     /** `broken` says why the timeline cannot go on. */
-    readonly result: { readonly broken?: string; readonly lastBaseMs?: number }
+    readonly result: { readonly broken?: string; readonly lastBaseMs?: number; readonly foundNoBase?: boolean }
   }
   /** Copies a store whose pages the server holds in place. The copy stays hidden. */
   readonly copy: {

@@ -1,4 +1,4 @@
-// The times that a timeline can restore.
+// The times that timelines can restore, and the records that lie between them.
 
 import type { Base, Segment, Timeline } from './catalog.js'
 
@@ -36,4 +36,28 @@ function reachOf(base: Base, segments: readonly Segment[], faults: Faults): numb
 /** The index of the segment in which the node's clock first passes `ms`, or -1. */
 export function segmentAt({ segments }: Timeline, ms: number): number {
   return segments.findIndex(({ maxMs, throughMs }) => maxMs > ms || throughMs >= ms)
+}
+
+/** Without the files that begin after the state before record `sequence`. */
+export function upToRecord(timeline: Timeline, sequence: number): Timeline {
+  const bases = timeline.bases.filter(base => base.sequence <= sequence)
+  return {
+    ...timeline,
+    bases,
+    segments: timeline.segments.filter(({ first, end }) => first < sequence || end <= sequence),
+  }
+}
+
+/** Where a timeline begins after all earlier ones of its history have ended: records were given up, or not archived. */
+export function gapsBetween(timelines: readonly Timeline[]): { earlier: Timeline; later: Timeline }[] {
+  const written = timelines.filter(({ segments }) => segments.length > 0)
+  const furthest = new Map<string, Timeline>()
+  const endOf = ({ segments }: Timeline): number => segments.at(-1)!.end
+  return written
+    .sort((a, b) => a.segments[0].first - b.segments[0].first)
+    .flatMap(later => {
+      const earlier = furthest.get(later.history)
+      if (earlier === undefined || endOf(later) > endOf(earlier)) furthest.set(later.history, later)
+      return earlier !== undefined && endOf(earlier) < later.segments[0].first ? { earlier, later } : []
+    })
 }

@@ -42,7 +42,8 @@ export class Shipper {
       const known = this.#tail
       const isThere = [known?.path, known?.base?.path].every(path => path === undefined || existsSync(path))
       const tail = (this.#tail = known?.timeline === job.timeline && isThere ? known : readTail(job))
-      return { broken: await this.#extend(tail, job, onProgress), lastBaseMs: tail.base?.atMs }
+      const foundNoBase = tail.base === undefined
+      return { broken: await this.#extend(tail, job, onProgress), lastBaseMs: tail.base?.atMs, foundNoBase }
     } catch (error) {
       this.forget()
       if (error instanceof CorruptionError) return { broken: error.message }
@@ -63,7 +64,7 @@ export class Shipper {
     const hadNews = tail.end < moment.end
     while (tail.end < moment.end) {
       const run = this.#reader.find([job.journal, job.held], moment.history, tail.end, moment.end)
-      if (run === undefined) return `Record ${tail.end} left the journal before it was archived, or is corrupt there.`
+      if (run === undefined) return `It lacks record ${tail.end}, which has left the journal or is corrupt there.`
       try {
         await this.#append(tail, job, 'data', onProgress, run)
       } finally {

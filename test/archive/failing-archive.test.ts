@@ -1,6 +1,6 @@
 // An archive that hangs, is full, cannot be written or is emptied. The server says so and goes on.
 
-import { cpSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { readCatalog } from '../../src/archive/catalog.js'
@@ -15,7 +15,18 @@ import { startServer } from '../support/start-server.js'
 import type { StartOptions } from '../support/start-server.js'
 import { tempDir } from '../support/temp-dir.js'
 import type { Teardown } from '../support/temp-dir.js'
-import { archived, askAt, info, lastReachable, moment, onlyTimeline, restore, shows, writerOf } from './support.js'
+import {
+  archived,
+  askAt,
+  history,
+  info,
+  lastReachable,
+  moment,
+  onlyTimeline,
+  restore,
+  shows,
+  writerOf,
+} from './support.js'
 
 const MIB = 1 << 20
 
@@ -69,6 +80,15 @@ t.test('one that cannot be written is reported, and nothing is lost over a crash
     await (await start(t, archive, { dir })).server.stop()
     t.equal(await askAt(t, archive, await lastReachable(restore(t, archive, '--until', unknown)), 'GET k'), '4')
     t.equal(await askAt(t, archive, await moment(), 'GET k'), '5', 'the shutdown waited for the first base')
+    const sought = (...period: string[]) => history(archive, '--key', 'k', ...period)
+    const reachable = await lastReachable(sought())
+    t.equal(await askAt(t, archive, reachable, 'GET k'), '4')
+    await t.rejects(
+      sought('--since', `${unknown}`),
+      /may be incomplete\. The archive lacks the records \d+ to \d+, before/,
+    )
+    t.equal((await sought('--until', `${early}`)).length, 1)
+    t.same(await sought('--since', `${await moment()}`), [])
   })
 })
 
@@ -98,9 +118,11 @@ t.test('one that hangs delays no command, and takes bounded space', async t => {
   t.match(await info(client), { archive_status: 'behind', archive_alert: '1', archive_gaps: /^[1-9]/ })
   await until('it is logged', () => /s behind/.test(lines.join('')))
   process.kill(writer, 'SIGCONT')
+  // With a backlog left, the next write could pass the limit again.
   await until('it has recovered', async () => {
-    clock.advance(1000)
-    return (await info(client)).archive_status === 'ok'
+    clock.advance(200)
+    const fields = await info(client)
+    return fields.archive_status === 'ok' && fields.archive_backlog_bytes === '0'
   })
   const late = await write(10)
   await shows(client, 'archive_through_ms', String(late))
@@ -116,10 +138,12 @@ t.test('one that hangs delays no command, and takes bounded space', async t => {
 
 t.test('one that is emptied begins again', async t => {
   const archive = tempDir(t)
-  const { client } = await start(t, archive)
+  const { server, client } = await start(t, archive)
   await client.lines(['SET k 1', 'SAVE'])
   await archived(client)
-  rmSync(archive, { recursive: true, maxRetries: 5 })
+  const moved = join(tempDir(t), 'moved')
+  renameSync(archive, moved)
+  await until('it is logged', () => /has a gap .* The bases of timeline \S+ have disappeared/.test(server.output()))
   await shows(client, 'archive_gaps', '1')
   t.equal(await askAt(t, archive, await archived(client), 'GET k'), '1')
 })

@@ -205,6 +205,12 @@ t.test('files that are corrupt or missing', async t => {
       t.ok(reachable >= times[0] && reachable < times[2])
       t.match(await askAt(t, archive, reachable, 'GET n'), /^[01]$/)
       t.equal(await askAt(t, archive, times[4], 'GET n'), '4', 'a later base does without it')
+      const third = (await history(original, '--key', 'n', '--all'))[2].record
+      t.equal(
+        await lastReachable(restore(t, archive, '--before-record', third)),
+        reachable,
+        'not a time after the record',
+      )
       await t.rejects(history(archive, '--key', 'n'), /may be incomplete.*last reachable time/)
     })
   }

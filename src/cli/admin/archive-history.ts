@@ -4,7 +4,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { lastHeaderOf } from '../../archive/catalog.js'
 import type { Segment, Timeline } from '../../archive/catalog.js'
 import { ArchiveFault, missingRecords, recordsOf } from '../../archive/extract.js'
-import { spansOf } from '../../archive/reach.js'
+import { gapsBetween, spansOf } from '../../archive/reach.js'
+import { LATEST } from '../../archive/routes.js'
 import { systemClock } from '../../base/clock.js'
 import { CorruptionError } from '../../base/errors.js'
 import { parseTime, timeText } from '../../base/time-text.js'
@@ -70,7 +71,8 @@ class KeyHistory {
   readonly #untilMs: number
   /** The runs of records that were read, by epoch: several nodes archive the same ones. */
   readonly #seen = new Map<string, { first: number; end: number }[]>()
-  readonly #faults: { readonly fault: ArchiveFault; readonly timeline: Timeline; readonly segment: Segment }[] = []
+  /** Each with a time that it keeps its timeline from reaching. */
+  readonly #faults: { readonly fault: ArchiveFault; readonly timeline: Timeline; readonly untilMs: number }[] = []
   #listed = 0
 
   constructor(timelines: readonly Timeline[], key: string, options: Options, output: ToolOutput) {
@@ -87,6 +89,7 @@ class KeyHistory {
   /** Prints all that can be read. @throws CorruptionError after that, if anything could not */
   async print(): Promise<void> {
     const wanted = this.#timelines.flatMap(timeline => this.#segmentsOf(timeline)).sort((a, b) => a.orderMs - b.orderMs)
+    this.#noteGapsBetweenTimelines()
     const total = wanted.reduce((sum, { segment }) => sum + segment.end - segment.first, 0)
     const progress = new Progress(this.#output, systemClock, 'read % journal records', total)
     const effects = new DestructiveEffects(this.#key, this.#database, this.#options.all === true)
@@ -95,7 +98,7 @@ class KeyHistory {
         this.#printSegment(timeline, segment, effects, progress)
       } catch (fault) {
         if (!(fault instanceof ArchiveFault)) throw fault
-        this.#faults.push({ fault, timeline, segment })
+        this.#faults.push({ fault, timeline, untilMs: Math.max(segment.maxMs, segment.throughMs) })
       }
       // Lets the output drain.
       await nextTurn()
@@ -106,7 +109,7 @@ class KeyHistory {
     const [first] = this.#faults
     if (first === undefined) return
     const faults = new Map(this.#faults.map(({ fault }) => [fault.path ?? '', fault.goodMs]))
-    const reach = reachText([first.timeline], Math.max(first.segment.maxMs, first.segment.throughMs), faults)
+    const reach = reachText([first.timeline], { ...LATEST, untilMs: first.untilMs }, faults)
     const messages = this.#faults.slice(0, 10).map(({ fault }) => fault.message)
     throw new CorruptionError(`The list may be incomplete. ${messages.join(' ')} ${reach}`)
   }
@@ -117,14 +120,25 @@ class KeyHistory {
     let [orderMs, lastMs] = [0, 0]
     return timeline.segments.flatMap(segment => {
       const { first, minMs, maxMs, throughMs, kind } = segment
-      if (first > end && Math.max(maxMs, throughMs) >= this.#sinceMs && lastMs < this.#untilMs) {
-        this.#faults.push({ fault: new ArchiveFault(missingRecords(end, segment)), timeline, segment })
+      const untilMs = Math.max(maxMs, throughMs)
+      if (first > end && untilMs >= this.#sinceMs && lastMs < this.#untilMs) {
+        this.#faults.push({ fault: new ArchiveFault(missingRecords(end, segment)), timeline, untilMs })
       }
       end = end === Infinity ? segment.end : Math.max(end, segment.end)
       lastMs = throughMs
       orderMs = Math.max(orderMs, minMs)
       return kind === 'data' && maxMs >= this.#sinceMs && minMs <= this.#untilMs ? { timeline, segment, orderMs } : []
     })
+  }
+
+  #noteGapsBetweenTimelines(): void {
+    for (const { earlier, later } of gapsBetween(this.#timelines)) {
+      const [{ end, throughMs }, next] = [earlier.segments.at(-1)!, later.segments[0]]
+      const untilMs = later.segments.map(one => one.minMs || one.throughMs).find(ms => ms > 0) ?? Infinity
+      if (untilMs < this.#sinceMs || throughMs >= this.#untilMs) continue
+      const message = `The archive lacks the records ${end} to ${next.first - 1}, before timeline ${later.name}.`
+      this.#faults.push({ fault: new ArchiveFault(message), timeline: earlier, untilMs })
+    }
   }
 
   #printSegment(timeline: Timeline, segment: Segment, effects: DestructiveEffects, progress: Progress): void {

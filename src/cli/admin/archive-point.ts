@@ -8,7 +8,7 @@ import { lastMsOf, namesIn, readCatalog, shardOf } from '../../archive/catalog.j
 import type { Timeline } from '../../archive/catalog.js'
 import { evidenceAt } from '../../archive/extract.js'
 import { parseTimelineName } from '../../archive/names.js'
-import { segmentAt, spansOf } from '../../archive/reach.js'
+import { segmentAt, spansOf, upToRecord } from '../../archive/reach.js'
 import type { Faults } from '../../archive/reach.js'
 import { LATEST, routesTo } from '../../archive/routes.js'
 import type { Point, Route } from '../../archive/routes.js'
@@ -97,7 +97,7 @@ export async function findPoint(
   const point = pointOf(flags)
   for (let waitedMs = 0; ; waitedMs += ARRIVAL_POLL_MS) {
     const timelines = selected(openArchive(archive), flags, point ?? LATEST, slot)
-    const refuse = (why: string): UsageError => new UsageError(`${why} ${reachText(timelines, point?.untilMs)}`)
+    const refuse = (why: string): UsageError => new UsageError(`${why} ${reachText(timelines, point)}`)
     if (point === undefined) throw refuse(`${archive} is an archive: say which time to restore with --until.`)
     const { untilMs, before } = point
     const nowMs = systemClock.nowMs()
@@ -116,9 +116,13 @@ export async function findPoint(
   }
 }
 
-/** Names the last time before `untilMs` that can be restored, and the next one after it. */
-export function reachText(timelines: readonly Timeline[], untilMs = Infinity, faults?: Faults): string {
-  const spans = timelines.flatMap(timeline => spansOf(timeline, faults))
+/** Names the last time before the point that can be restored, and the next one after a time. */
+export function reachText(
+  timelines: readonly Timeline[],
+  { untilMs, before }: Point = LATEST,
+  faults?: Faults,
+): string {
+  const spans = timelines.flatMap(timeline => spansOf(upToRecord(timeline, before), faults))
   const earlier = spans.filter(({ toMs }) => toMs < untilMs).map(({ toMs }) => toMs)
   const later = spans.filter(({ fromMs }) => fromMs > untilMs).map(({ fromMs }) => fromMs)
   const named = (ms: number): string => `${timeText(ms)} (${ms})`
@@ -127,6 +131,7 @@ export function reachText(timelines: readonly Timeline[], untilMs = Infinity, fa
     const last = earlier.reduce((a, b) => Math.max(a, b))
     return `The last reachable time is ${named(last)}${next ? `, and the next is ${next}` : ''}.`
   }
+  if (before < Infinity) return 'No earlier time is reachable.'
   return next ? `The earliest reachable time is ${next}.` : 'No time is reachable: there is no intact base backup.'
 }
 

@@ -60,7 +60,7 @@ class Restore {
     const faults = new Map(this.#faults.map(({ path = '', goodMs }) => [path, goodMs]))
     const why = [...new Set(this.#faults.map(({ message }) => message))].join(' ')
     if (why === '') throw new UsageError(`The clock was set back, and no base backup is from before that time.`)
-    throw new CorruptionError(`${why} ${reachText(timelines, untilMs, faults)}`)
+    throw new CorruptionError(`${why} ${reachText(timelines, this.#point, faults)}`)
   }
 
   async #follow(route: Route, bases: readonly Base[]): Promise<string | undefined> {
