@@ -79,7 +79,7 @@ async function connect() {
   const node = new Redis(port, '127.0.0.1')
   if (!(await node.info('cluster')).includes('cluster_enabled:1')) return node
   node.disconnect()
-  return new Cluster([{ host: '127.0.0.1', port }], { maxRedirections: 100 })
+  return new Cluster([{ host: '127.0.0.1', port }], { maxRedirections: 100, slotsRefreshInterval: 2000 })
 }
 
 async function until(isDone) {

@@ -11,7 +11,7 @@ import { Bell, doubledMs, pause } from '../client/waiting.js'
 import { checkWhole } from './arguments.js'
 import { PrefixEntry } from './prefix-entry.js'
 import type { EntryOrigin } from './prefix-entry.js'
-import { findPrimaries, RenewedConnection } from './primaries.js'
+import { findPrimaries, refuseClusterNode, RenewedConnection } from './primaries.js'
 
 export interface ReaderOptions {
   /** The reader opens its own connections with these settings. */
@@ -155,8 +155,11 @@ export class PrefixReader extends Events<ReaderEvents> implements AsyncIterable<
 
   async #readFrom(address: string, connection: RenewedConnection): Promise<void> {
     const { signal } = this.#stopping
+    let isSuitable = this.#origin.commands.current.isCluster
     for (let failures = 0; !signal.aborted && this.#primaries.has(address);) {
       try {
+        if (!isSuitable) await connection.request(refuseClusterNode)
+        isSuitable = true
         await this.#offer(await this.#read(connection))
         failures = 0
       } catch (error) {

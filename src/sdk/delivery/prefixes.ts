@@ -9,7 +9,7 @@ import type { RedisClient } from '../client/redis-client.js'
 import { pairsOf } from '../client/replies.js'
 import { inCamelCase, statusOf } from './policies.js'
 import type { GroupPolicy, StreamPolicy } from './policies.js'
-import { findPrimaries } from './primaries.js'
+import { findPrimaries, refuseClusterNode } from './primaries.js'
 
 export interface PrefixListing {
   prefix: string
@@ -106,6 +106,7 @@ function change(redis: RedisClient, name: Uppercase<string>, prefix: string, arg
 
 /** The XPREFIXGET replies of the primaries that have the definition. */
 async function askPrimaries(connection: Connection, prefix: string, ...args: string[]): Promise<string[][]> {
+  if (!connection.isCluster) await refuseClusterNode(connection)
   const found = connection.isCluster ? await findPrimaries(connection) : undefined
   const nodes = found === undefined ? [connection] : Array.from(found.values(), node => Connection.borrow(node))
   const ask = (node: Connection): Promise<string[][]> =>

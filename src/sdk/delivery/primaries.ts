@@ -1,10 +1,12 @@
 // Connections to the primaries of a deployment that get past nodes which fail without a word.
 
 import type { Cluster, Redis } from 'ioredis'
+import { UsageError } from '../../base/errors.js'
 import { Connection } from '../client/connection.js'
 import { HandlerTimeoutError, withTimeout } from '../client/handler-timeout.js'
 import { CLOSED, selectedDb } from '../client/open-client.js'
 import type { RedisTarget } from '../client/redis-client.js'
+import { pairsOf } from '../client/replies.js'
 
 /** Beyond its BLOCK. It is long, because a reply that is given up on may hold deliveries. */
 const PATIENCE_MS = 30_000
@@ -48,6 +50,12 @@ export class RenewedConnection {
     this.#isClosed = true
     this.#connection.close()
   }
+}
+
+/** A cluster node knows only its own streams. HELLO needs no permission. @throws UsageError */
+export async function refuseClusterNode(connection: Connection): Promise<void> {
+  if (new Map(pairsOf(await connection.text<unknown[]>('HELLO'))).get('mode') !== 'cluster') return
+  throw new UsageError('the server is a node of a cluster; pass an ioredis Cluster, which reaches all shards')
 }
 
 /** Asks a node for the slot map. The result has the primaries that own slots, by address. */

@@ -3,9 +3,15 @@
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { Cluster } from 'ioredis'
+import { Cluster, Redis } from 'ioredis'
 import t from 'tap'
-import { getPrefixGroup, PartitionedProducer, PrefixWorker, setPrefixGroup } from '../../../src/sdk/delivery/index.js'
+import {
+  getPrefixGroup,
+  PartitionedProducer,
+  PrefixReader,
+  PrefixWorker,
+  setPrefixGroup,
+} from '../../../src/sdk/delivery/index.js'
 import type { PrefixEntry } from '../../../src/sdk/delivery/index.js'
 import { runProgramOf } from '../../support/document-program.js'
 import { ROOT } from '../../support/sources.js'
@@ -19,7 +25,8 @@ t.test('one queue over all shards', { ...needsEtcd, ...LONG }, async t => {
   const cluster = await startCluster(t, { replicas: 1, spares: 1, args: PATIENT })
   const [[first, second], [added]] = [cluster.nodes, cluster.spares]
   const seeds = cluster.nodes.map(({ port }) => ({ host: '127.0.0.1', port }))
-  const redis = new Cluster(seeds, { keyPrefix: 'app:', maxRedirections: 1000 }).on('error', () => undefined)
+  const options = { keyPrefix: 'app:', maxRedirections: 1000, slotsRefreshInterval: 2000 }
+  const redis = new Cluster(seeds, options).on('error', () => undefined)
   t.teardown(() => redis.disconnect())
   await setPrefixGroup(redis, 'q:', 'g', { maxPending: 1, ackWaitMs: 1000 })
   const producer = new PartitionedProducer({ redis, prefix: 'q:', partitions: 16 })
@@ -55,6 +62,17 @@ t.test('one queue over all shards', { ...needsEtcd, ...LONG }, async t => {
     await until('all is acknowledged', async () => (await getPrefixGroup(redis, 'q:', 'g'))?.backlog === 0)
     t.has(await getPrefixGroup(redis, 'q:', 'g'), { streams, maxPending: 1 })
   })
+  await t.test('a client of one node is refused, since it would miss the other shards', async t => {
+    const [url, refusal] = [`redis://${added.address}`, /is a node of a cluster; pass an ioredis Cluster/]
+    await t.rejects(PrefixWorker.start({ redis: url, prefix: 'app:q:', group: 'g', handler }), refusal)
+    const plain = new Redis(url)
+    t.teardown(() => plain.disconnect())
+    await t.rejects(getPrefixGroup(plain, 'app:q:', 'g'), refusal)
+    const reader = new PrefixReader({ redis: plain, prefix: 'app:q:', group: 'g' })
+    void reader.next()
+    t.match((await new Promise<Error>(resolve => reader.on('error', resolve))).message, refusal)
+    await reader.close()
+  })
   await t.test('the example and the guide run', async t => {
     const script = join(ROOT, 'examples/webhooks/run.mjs')
     const { stdout } = await promisify(execFile)(process.execPath, [script, String(first.port), '10', '2'])
@@ -68,9 +86,7 @@ t.test('one queue over all shards', { ...needsEtcd, ...LONG }, async t => {
     await setTimeouts([node], 3_600_000)
   }
   second.pause()
-  await promoted(first)
-  await until('the producer knows', () => new Promise(resolve => redis.refreshSlotsCache(error => resolve(!error))))
-  await through('a primary that hangs', async () => undefined)
+  await through('a primary that hangs', () => promoted(first))
   second.resume()
   await cluster.healthy({ leases: false })
   await through('a primary that dies', () => first.kill().then(() => promoted(second)))
