@@ -175,7 +175,16 @@ export class Peer {
 
   /** Since the last start, including child processes. */
   writtenBytes(): number {
-    return [this.pid, ...childrenOf(this.pid)].reduce((sum, pid) => sum + procField(pid, 'io', 'write_bytes'), 0)
+    return this.#ioBytes('write_bytes')
+  }
+
+  /** From the device since the last start, including child processes. */
+  readBytes(): number {
+    return this.#ioBytes('read_bytes')
+  }
+
+  #ioBytes(field: string): number {
+    return [this.pid, ...childrenOf(this.pid)].reduce((sum, pid) => sum + procField(pid, 'io', field), 0)
   }
 
   diskBytes(): number {

@@ -15,6 +15,7 @@ import { PEERS } from './suite/setup.js'
 /** Each parses its own options. */
 const BENCHMARKS: readonly [name: string, summary: string, file?: string][] = [
   ['commands', 'single commands, growth curves and the regression check'],
+  ['beyond-ram', 'data several times larger than memory, beside Kvrocks and the limit of the device'],
   ['mailbox', 'mailbox delivery at rising rates', 'mailbox-ladder'],
   ['queue', 'millrace/queue, end to end'],
   ['worker', 'millrace/worker, end to end'],

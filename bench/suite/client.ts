@@ -44,6 +44,10 @@ export class Client {
     return new Promise<Reply>((resolve, reject) => this.#pending.set(this.#sent++, { resolve, reject }))
   }
 
+  close(): void {
+    this.#socket.destroy()
+  }
+
   #flush(): void {
     this.#socket.write(this.#output, 'latin1')
     this.#output = ''
