@@ -1,6 +1,9 @@
 // The life of a blocking command after its first run: it waits for keys, then is served, times out or is unblocked.
 
 import { assert } from '../base/assert.js'
+import { logDenial } from '../commands/acl/acl-log.js'
+import type { Denial } from '../commands/acl/acl-selector.js'
+import { describeDenial } from '../commands/shared/denial-text.js'
 import type { Wait } from '../commands/table/context.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
@@ -100,8 +103,11 @@ export class BlockedCommands {
     waiter.postponed = host.writesWait && (waiter.command.row.flags & Flag.Write) !== 0
     if (waiter.postponed) return false
     if (host.server.cluster?.router.defersWakeup(key)) return 'later'
+    const { session, command } = waiter
+    // The user's rules may have changed during the wait.
+    const denial = session.account.check(command.row, command.request)
+    if (denial !== undefined) return this.#refuse(waiter, key, denial)
     if (!host.wakeups.begin(waiter, key)) return 'later'
-    const { session } = waiter
     const { context, clock } = host
     host.bind(session, waiter.database)
     context.request = NO_REQUEST
@@ -123,8 +129,7 @@ export class BlockedCommands {
         host.wakeups.missed(waiter.database, key, error)
       } else {
         failed = true
-        const { row, request } = waiter.command
-        host.failures.answer(error, session, position, row.name, request)
+        host.failures.answer(error, session, position, command.row.name, command.request)
       }
     }
     host.keyspace.rows.misses.disarm()
@@ -133,11 +138,25 @@ export class BlockedCommands {
     const us = clock.read() - startUs
     if (served === true) {
       const failedCall = this.#stats.totalErrorReplies > errors
-      host.accounting.served(session, waiter.command, us, failedCall, context.nowMs)
+      host.accounting.served(session, command, us, failedCall, context.nowMs)
       this.#resume(session, position)
     }
     session.endSpeaking()
     return served
+  }
+
+  /** As in Redis, only a key of the awaited type ends the wait, or any change to the key of a group's reader. */
+  #refuse({ session, wait, database, command }: Waiter<ClientSession>, key: string, denial: Denial): boolean {
+    const { server, keyspace } = this.#host
+    if (wait.reader === undefined && keyspace.database(database).info(key)?.type !== wait.kind) return false
+    const { row, request } = command
+    const username = session.account.name
+    logDenial(server, session, 'toplevel', { denial, row, request, username })
+    this.#stats.of(row.index, row.name).rejectedCalls++
+    const position = session.reply.position
+    session.reply.error(`NOPERM ${describeDenial(denial, row, username)}`)
+    this.#resume(session, position)
+    return true
   }
 
   #timeOut(waiter: Waiter<ClientSession>): void {

@@ -102,12 +102,8 @@ function end({ session: me }: CommandContext, session: Session): void {
 
 function deleteUsers(ctx: CommandContext, names: readonly string[]): void {
   const { users } = ctx.server
-  const gone: AclUser[] = []
-  for (const name of names) {
-    if (name === 'default') throw new ReplyError("ERR The 'default' user cannot be removed")
-    const user = users.delete(name)
-    if (user !== undefined) gone.push(user)
-  }
+  if (names.includes('default')) throw new ReplyError("ERR The 'default' user cannot be removed")
+  const gone = names.flatMap(name => users.delete(name) ?? [])
   ctx.reply.integer(gone.length)
   endClientsOf(ctx, gone)
 }

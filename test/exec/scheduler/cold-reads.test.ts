@@ -49,6 +49,16 @@ t.test('a command that misses is run again when the row is there; others go on, 
   t.equal(harness.stats.commands.get('get')!.calls, 4)
 })
 
+t.test('a command gets nothing if its user loses access while it waits for a row', async t => {
+  const { harness, fetches, client } = setUp(t)
+  client.send('GET', 'k1')
+  harness.endTick()
+  client.session.account.apply('resetkeys')
+  await fetches[0].arrive()
+  harness.endTick()
+  t.equal(client.transport.sent, '-NOPERM No permissions to access a key\r\n')
+})
+
 t.test('a command that needs several rows comes back for each, and answers once', async t => {
   const { harness, fetches, client } = setUp(t)
   client.send('MGET', 'k1', 'k2', 'k3')
