@@ -108,16 +108,6 @@ export class FunctionLibraries {
     for (const { name, code } of fresh) this.#kept!.set(name, code)
   }
 
-  /** The other libraries that have a function of the same name as one in `code`. @throws ReplyError */
-  conflictsOf(code: Buffer): string[] {
-    const library = this.#compile(code, true)
-    const names = new Set(library.functions.map(({ name }) => name.toLowerCase()))
-    this.#drop(library)
-    return this.all
-      .filter(other => other.name !== library.name && other.functions.some(({ name }) => names.has(name.toLowerCase())))
-      .map(({ name }) => name)
-  }
-
   delete(name: string): void {
     const known = this.#loaded.get(name)
     if (known === undefined) throw new ReplyError('ERR Library not found')

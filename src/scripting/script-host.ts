@@ -14,7 +14,6 @@ import type { Library, RunningScript, Scripts } from '../commands/table/scripts.
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandTable, TableRow } from '../commands/table/table.js'
-import type { Libraries } from '../keyspace/libraries.js'
 import { LuaState, Verdict } from '../native/lua.js'
 import type { LuaFailure } from '../native/lua.js'
 import { BY_REFERENCE_BYTES } from '../resp/output-pieces.js'
@@ -212,12 +211,6 @@ export class ScriptHost implements Scripts {
   loadLibrary(ctx: CommandContext, code: Buffer, replace: boolean): string {
     this.#libraries.adopt(ctx.keyspace.libraries, this.#open())
     return this.#libraries.load(code, replace, ctx.replaying)
-  }
-
-  conflictingLibraries(kept: Libraries, code: Buffer): string[] {
-    if (kept.codes.size === 0) return []
-    this.#libraries.adopt(kept, this.#open())
-    return this.#libraries.conflictsOf(code)
   }
 
   deleteLibrary(ctx: CommandContext, name: string): void {

@@ -93,7 +93,12 @@ export class Resharding implements SlotMoves, KeyScope {
     const writer = new SlotWriter(this.#parts, slotsIn(plan.moves[0].slots), abort.signal)
     this.#importedRevision = revision
     this.#import = { client, revision, writer, abort }
-    await this.#importing(client, () => writer.deleteAll())
+    const hasSlots = node.topology.rangesOf(plan.moves[0].target).length > 0
+    await this.#importing(client, async () => {
+      // Clients send FUNCTION commands only to shards with slots, so any library here may have been deleted elsewhere.
+      if (!hasSlots) await writer.deleteLibraries()
+      await writer.deleteAll()
+    })
   }
 
   data(client: number, chunk: Buffer): Promise<void> {

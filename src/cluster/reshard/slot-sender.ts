@@ -38,6 +38,7 @@ export class SlotSender {
   readonly #move: Move
   readonly #slots: ReadonlySet<number>
   readonly #link: PeerLink
+  readonly #sentLibraries = new Map<string, Buffer>()
   #snapshot: StoreSnapshot | undefined
   /** The reply to the last chunk. */
   #sent: Promise<void> = Promise.resolve()
@@ -205,10 +206,17 @@ export class SlotSender {
     return this.#parts.node.topology.shardOfSlot(slot)?.id === this.#move.target
   }
 
-  /** Clients load functions on the shards that have slots, so a new shard lacks them. */
+  /** A target without slots has deleted its libraries when the attempt began, and gets exactly those of the source. */
   #addFunctions(backlog: ChangeBacklog): void {
     if (this.#attempt.start.rangesOf(this.#move.target).length > 0) return
-    for (const code of this.#parts.executor.keyspace.libraries.codes.values()) {
+    const { codes } = this.#parts.executor.keyspace.libraries
+    for (const [name, code] of this.#sentLibraries) {
+      // Only a new attempt can take back what an earlier handover has sent.
+      if (codes.get(name)?.equals(code) !== true) throw new Error('a function library changed during the handover')
+    }
+    for (const [name, code] of codes) {
+      if (this.#sentLibraries.has(name)) continue
+      this.#sentLibraries.set(name, code)
       backlog.add(this.#parts.clock.nowMs(), requestOf(['FUNCTION', 'LOAD', 'REPLACE', code]))
     }
   }

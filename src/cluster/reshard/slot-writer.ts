@@ -2,6 +2,7 @@
 // it reaches the replicas, and waits for checkpoints like a client's write.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { printable } from '../../base/printable.js'
 import { NODE_LIMITS_COMMAND } from '../../commands/stream/node-limits.js'
 import { NO_TRANSPORT } from '../../exec/clients/no-transport.js'
 import { ClientSession } from '../../exec/clients/session.js'
@@ -59,6 +60,17 @@ export class SlotWriter {
     }
   }
 
+  async deleteLibraries(): Promise<void> {
+    const { executor, clock, log } = this.#parts
+    await this.#run(() => {
+      const names = [...executor.keyspace.libraries.codes.keys()]
+      if (names.length === 0) return false
+      log.notice(`Deleting function libraries, which those of the source will replace: ${printable(names.join(', '))}`)
+      this.#write(clock.nowMs(), requestOf(['FUNCTION', 'FLUSH']))
+      return false
+    })
+  }
+
   /** Takes the next bytes of a move's stream. */
   async import(chunk: Buffer): Promise<void> {
     const { dataset, executor } = this.#parts
@@ -70,7 +82,6 @@ export class SlotWriter {
       const frame = this.#frames.next()
       if (frame === undefined) return false
       this.#admit(frame.effect)
-      if (frame.effect.is(0, 'FUNCTION')) this.#deleteStaleLibraries(frame.nowMs, frame.effect)
       this.#write(frame.nowMs, frame.effect)
       return true
     })
@@ -117,16 +128,6 @@ export class SlotWriter {
     }
     const refusal = newKeyRefusal(keyspace, 0, row, effect)
     if (refusal !== undefined) throw new Error(refusal)
-  }
-
-  /** A shard without slots misses clients' FUNCTION commands, so its libraries yield to those of the source. */
-  #deleteStaleLibraries(nowMs: number, load: Request): void {
-    const { executor, log } = this.#parts
-    const code = Buffer.from(load.bytes(load.argc - 1))
-    for (const name of executor.server.scripts.conflictingLibraries(executor.keyspace.libraries, code)) {
-      log.notice(`Deleting the function library ${name}: a library that comes with the slots has one of its functions`)
-      this.#write(nowMs, requestOf(['FUNCTION', 'DELETE', name]))
-    }
   }
 
   #write(nowMs: number, effect: Request): void {

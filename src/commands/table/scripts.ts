@@ -1,7 +1,6 @@
 // The script host as commands see it; implemented by exec/script-host.
 
 import type { ReplyError } from '../../base/errors.js'
-import type { Libraries } from '../../keyspace/libraries.js'
 import type { Request } from '../../resp/request.js'
 import type { CommandContext } from './context.js'
 import type { TableRow } from './table.js'
@@ -64,8 +63,6 @@ export interface Scripts {
   call(ctx: CommandContext, keys: number | ReplyError, readOnly: boolean): void
   /** Loads a library (shebang line and code) and returns its name. Changes nothing when it throws. */
   loadLibrary(ctx: CommandContext, code: Buffer, replace: boolean): string
-  /** The libraries whose function names keep `code` from being loaded, even with REPLACE. */
-  conflictingLibraries(kept: Libraries, code: Buffer): string[]
   deleteLibrary(ctx: CommandContext, name: string): void
   flushLibraries(ctx: CommandContext): void
   /** Loads several at once, or none. */

@@ -77,7 +77,7 @@ t.test('resharding', needsEtcd, async t => {
     t.equal(await c.call(KEY, 'FCALL', 'length', 1, KEY), ids.length)
     for (const node of [second, third]) {
       const names = (await node.call<string[][]>('FUNCTION', 'LIST')).map(([, name]) => name)
-      t.same(names.sort(), ['lib', 'unrelated'], 'only the library in the way is deleted')
+      t.same(names.sort(), ['lib'], "it has exactly the source's libraries")
     }
     t.ok(await isEmpty(first))
   })
