@@ -6,6 +6,7 @@ import { RECOVER_ADVICE } from '../../cluster/evidence/guard.js'
 import { SLOT_COUNT } from '../../cluster/records.js'
 import type { Topology } from '../../cluster/topology.js'
 import type { ClusterAdmin, Subcommand } from './admin.js'
+import { corruptPrimaryAdvice } from './corrupt-primary.js'
 import { formatResharding, readResharding } from './slot-moves.js'
 import type { ReshardingStatus } from './slot-moves.js'
 
@@ -42,6 +43,8 @@ export interface ShardStatus {
   readonly slots: readonly (readonly [from: number, to: number])[]
   /** The primary is first. */
   readonly nodes: readonly NodeStatus[]
+  /** What to run, if the shard will not recover by itself. */
+  readonly advice?: string
 }
 
 export interface ClusterStatus {
@@ -72,15 +75,17 @@ export async function readStatus(admin: ClusterAdmin): Promise<ClusterStatus> {
   }
   const ids = new Set([...[...topology.shards.values()].flatMap(({ nodes }) => nodes), ...topology.nodes.keys()])
   const all = await Promise.all([...ids].map(id => readNode(admin, topology, id)))
-  const shards = [...topology.shards.values()].map((shard): ShardStatus => {
+  const reading = [...topology.shards.values()].map(async (shard): Promise<ShardStatus> => {
     const primary = all.find(({ id }) => id === shard.primary)!
     const replicas = all.filter(node => node !== primary && shard.nodes.includes(node.id))
     const nodes = [primary, ...replicas.map(node => ({ ...node, lag: lagOf(primary, node) }))]
     const whole = nodes.every(({ inSync, online, error }) => inSync && online && error === undefined)
     const state = primary.writable !== true ? 'down' : whole ? 'ok' : 'degraded'
     const slots = topology.rangesOf(shard.id).map(({ from, to }) => [from, to] as const)
-    return { id: shard.id, state, epoch: shard.epoch, slots, nodes }
+    const advice = await corruptPrimaryAdvice(admin, topology, nodes)
+    return { id: shard.id, state, epoch: shard.epoch, slots, nodes, advice }
   })
+  const shards = await Promise.all(reading)
   shards.sort((a, b) => (a.slots[0]?.[0] ?? SLOT_COUNT) - (b.slots[0]?.[0] ?? SLOT_COUNT))
   const served = shards.flatMap(({ state, slots }) => (state === 'down' ? [] : slots))
   const slotsServed = served.reduce((sum, [from, to]) => sum + to - from + 1, 0)
@@ -143,7 +148,8 @@ async function readNode(admin: ClusterAdmin, topology: Topology, id: string): Pr
 export function formatStatus({ state, slotsServed, etcd, shards, spares, resharding }: ClusterStatus): string {
   const sections = shards.map(shard => {
     const slots = shard.slots.map(([from, to]) => (from === to ? from : `${from}-${to}`)).join(',') || 'none'
-    return [`Shard ${shard.id}: ${shard.state}, epoch ${shard.epoch}, slots ${slots}`, ...shard.nodes.map(formatNode)]
+    const heading = `Shard ${shard.id}: ${shard.state}, epoch ${shard.epoch}, slots ${slots}`
+    return [heading, ...shard.nodes.map(formatNode), ...(shard.advice === undefined ? [] : [`  ${shard.advice}`])]
   })
   if (spares.length > 0) sections.push(['In no shard:', ...spares.map(formatNode)])
   if (resharding !== undefined) sections.push([`Resharding: ${formatResharding(resharding)}`])

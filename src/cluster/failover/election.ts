@@ -41,7 +41,10 @@ export function elect(shard: ShardRecord, reports: readonly MemberReport[], minS
   const confirmed = reports.reduce((max, report) => Math.max(max, report.confirmed ?? 0), 0)
   const unchanged = reports.filter(({ id, incarnation }) => shard.inSync[id] === incarnation)
   const intact = unchanged.filter(({ sequence }) => sequence >= confirmed)
+  const survivors = reports.filter(({ id, incarnation }) => isSameData(shard.inSync[id], incarnation))
   if (intact.length > 0) {
+    const substitute = soundSubstitute(intact, survivors)
+    if (substitute !== undefined) return promoteAlone(shard, substitute, minSize)
     // The record is older than it should be, or these nodes were rolled back.
     const stale = new Set(unchanged.filter(report => !intact.includes(report)).map(({ id }) => id))
     const inSync = Object.fromEntries(Object.entries(shard.inSync).filter(([id]) => !stale.has(id)))
@@ -49,11 +52,28 @@ export function elect(shard: ShardRecord, reports: readonly MemberReport[], minS
   }
   // A member that has not reported may have more.
   if (reports.length < Object.keys(shard.inSync).length) return undefined
-  const survivors = reports.filter(({ id, incarnation }) => isSameData(shard.inSync[id], incarnation))
   const needed = survivors.reduce((max, one) => Math.max(max, one.sequence, one.lostUpTo ?? 0), confirmed)
   const longest = survivors.filter(({ sequence }) => sequence === needed)
   const [best] = longest.sort((a, b) => compareHealth(a, b) || primaryFirst(shard, a, b))
-  return best && nextEpoch({ ...shard, inSync: { [best.id]: best.incarnation } }, [best.id], minSize)
+  return best && promoteAlone(shard, best, minSize)
+}
+
+/**
+ * If all intact members are corrupt, a sound node whose journal is as long as theirs has lost nothing that they have.
+ * Passed over, it might need a full sync, which a corrupt primary cannot give.
+ */
+function soundSubstitute(
+  intact: readonly MemberReport[],
+  survivors: readonly MemberReport[],
+): MemberReport | undefined {
+  if (intact.some(({ corrupt }) => corrupt !== true)) return undefined
+  const needed = Math.max(...intact.map(({ sequence }) => sequence))
+  const sound = survivors.filter(one => one.corrupt !== true && isPromotable(one) && one.sequence >= needed)
+  return sound.sort((a, b) => b.sequence - a.sequence || compareHealth(a, b))[0]
+}
+
+function promoteAlone(shard: ShardRecord, { id, incarnation }: MemberReport, minSize: number): ShardRecord {
+  return nextEpoch({ ...shard, inSync: { [id]: incarnation } }, [id], minSize)
 }
 
 /** If a better node has a shorter journal, the winner hands over to it as soon as it has caught up. */

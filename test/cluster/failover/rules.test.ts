@@ -234,6 +234,12 @@ t.test('elections', async t => {
   const lost = (id: string, sequence: number, lostUpTo?: number) => ({ ...report(id, sequence, `${id}.1`), lostUpTo })
   t.equal(outcome(lost('p', 5, 8), lost('a', 7, 8), lost('b', 6, 8)), undefined, 'all have lost record 8')
   t.equal(outcome(lost('p', 5, 8), lost('a', 8), lost('b', 6, 8)), 'a of a')
+  const corrupt = also('a', 6, { corrupt: true })
+  t.equal(outcome(lost('p', 6), corrupt), 'p of p', 'a sound node that has all that the corrupt one has')
+  t.equal(outcome(lost('p', 5), corrupt), 'a of pab', 'not one that has less')
+  t.equal(outcome(report('p', 9, 'x.0'), corrupt), 'a of pab', 'nor one with other data')
+  t.equal(outcome(also('b', 6, { incarnation: 'b.1', priority: 0 }), corrupt), 'a of pab', 'nor priority 0')
+  t.equal(outcome(lost('p', 9), corrupt, report('b', 5)), 'b of ba', 'nor while an intact member is sound')
 
   const waits = (...reports: ReturnType<typeof report>[]) => patience(shardWith('pab'), reports)
   t.equal(waits(report('a', 1), report('b', 1)), 0)
