@@ -1,10 +1,12 @@
-// npm run test:long: the long forms. Every test file with its big counts (differential, crash, fuzz, examples), then
-// the conformance suite, with a new seed unless SEED is set. Ends with 'N passed, N failed' over everything. Hours are
-// fine here; each part prints as it goes.
+// npm run test:long [-- part, file or folder …]: the long forms, with a new seed unless SEED is set. A path runs its
+// test files with the large counts; without arguments every part runs, which takes hours. A variable in the
+// environment overrides its count. Ends with 'N passed, N failed, N skipped' over everything.
 
 import { spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { exitOnInstallError } from './install/steps.mjs'
@@ -95,6 +97,20 @@ const CONFORMANCE = [
   'unit/type/zset',
 ]
 
+const { LONG_SEEDS = '20', LONG_FAILOVERS = '300' } = process.env
+const suiteFiles = process.env.LONG_SUITE_FILES?.split(',') ?? CONFORMANCE
+const suite = (...flags) => ['test/conformance/run.mjs', ...flags, ...suiteFiles]
+/** Node's arguments for each part, and its variables if they are not the large counts. */
+const PARTS = new Map([
+  ['tests', [['scripts/test.mjs', '--all']]],
+  ['seeds', [['scripts/test.mjs', '--all', '--seeds', LONG_SEEDS], {}]],
+  ['checker', [['--import', 'tsx', 'test/cluster/checker/run.ts', '--failovers', LONG_FAILOVERS]]],
+  ['conformance', [suite()]],
+  ['conformance-paged', [suite(), { PACKED_BOUND: '0' }]],
+  ['conformance-mixed', [suite(), { PACKED_BOUND: String(SEED % 2000) }]],
+  ['conformance-spawn', [suite('--spawn')]],
+])
+
 const total = { passed: 0, failed: 0, skipped: 0 }
 async function part(name, args, sizes = LONG) {
   console.log(`\n== ${name} (SEED=${SEED})`)
@@ -111,17 +127,18 @@ async function part(name, args, sizes = LONG) {
   total.skipped += Number(counts[3] ?? 0)
 }
 
-await requirePackages(CONFORMANCE_TOOLS, 'to run the Redis suite').catch(exitOnInstallError)
-await part('tests, long forms', ['scripts/test.mjs', '--all'])
-await part('randomized tests at normal size, 20 seeds each', ['scripts/test.mjs', '--all', '--seeds', '20'], {})
-await part('cluster history checker', ['--import', 'tsx', 'test/cluster/checker/run.ts'])
-await part('conformance', ['test/conformance/run.mjs', ...CONFORMANCE])
-for (const PACKED_BOUND of ['0', String(SEED % 2000)]) {
-  await part(`conformance, packed-max-bytes ${PACKED_BOUND}`, ['test/conformance/run.mjs', ...CONFORMANCE], {
-    PACKED_BOUND,
-  })
+const asked = process.argv.length > 2 ? process.argv.slice(2) : [...PARTS.keys()]
+const paths = asked.filter(name => !PARTS.has(name))
+const unknown = paths.find(path => !existsSync(resolve(root, path)))
+if (unknown !== undefined) {
+  console.error(`test:long: ${unknown} is neither a path nor one of ${[...PARTS.keys()].join(', ')}`)
+  process.exit(1)
 }
-await part('conformance, servers started by the suite', ['test/conformance/run.mjs', '--spawn', ...CONFORMANCE])
+if (asked.some(name => name.startsWith('conformance'))) {
+  await requirePackages(CONFORMANCE_TOOLS, 'to run the Redis suite').catch(exitOnInstallError)
+}
+if (paths.length > 0) await part(paths.join(' '), ['scripts/test.mjs', ...paths])
+for (const name of asked) if (PARTS.has(name)) await part(name, ...PARTS.get(name))
 console.log(`SEED=${SEED} repeats this run`)
 console.log(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`)
 process.exit(total.failed === 0 ? 0 : 1)
