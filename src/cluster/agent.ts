@@ -225,6 +225,7 @@ export class ClusterAgent implements LocalNode {
       claim: guard.claim(guard.evidence?.shard),
       lostUpTo: guard.journal.lostUpTo,
       prefixes: this.#parts.executor.keyspace.prefixes.spaces.get(0)?.catalog.definitions.length ?? 0,
+      prefixStamp: this.#parts.executor.keyspace.prefixes.spaces.get(0)?.catalog.stamp ?? 0,
       keys: keysBySlot(this.#parts),
     }
   }

@@ -3,7 +3,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import { UsageError } from '../../base/errors.js'
 import { printable } from '../../base/printable.js'
-import { GENERATION_KEY, nodeKey, shardKey, SLOTS_KEY } from '../../cluster/records.js'
+import { stampIn } from '../../cluster/prefixes/record.js'
+import { GENERATION_KEY, nodeKey, PREFIXES_KEY, shardKey, SLOTS_KEY } from '../../cluster/records.js'
 import { formatSpans, PLAN_KEY } from '../../cluster/reshard/plan.js'
 import type { Move, Span } from '../../cluster/reshard/plan.js'
 import type { Topology } from '../../cluster/topology.js'
@@ -28,7 +29,9 @@ export function planRecovery(topology: Topology, copies: readonly Copy[]): Recov
   const { notes, ...assigned } = recoverSlots(topology, shards)
   const unused = copies.filter(({ node, keys }) => keys.length > 0 && !placed.has(node.id))
   const spares = unused.map(copy => `${copy.address} stays a spare, and keeps its data (${describe(copy)})`)
-  const slots = { ...assigned, notes: [...notes, ...spares] }
+  const serving = shards.filter(({ record }) => assigned.ranges.some(({ shard }) => shard === record.id))
+  const prefixes = recoverPrefixes(topology, serving)
+  const slots = { ...assigned, notes: [...notes, ...spares, ...prefixes.notes] }
   const rebuilt = shards.filter(({ isKept }) => !isKept)
   const isMapKept =
     isDeepStrictEqual(slots.ranges, topology.ranges) && copies.every(({ conflict }) => conflict === undefined)
@@ -51,6 +54,7 @@ export function planRecovery(topology: Topology, copies: readonly Copy[]): Recov
   )
   const seen = copies.reduce((max, { evidence }) => Math.max(max, evidence?.map.generation ?? 0), topology.generation)
   const writes: RecoveryPlan['writes'] = [
+    ...(prefixes.goBack ? [[PREFIXES_KEY, undefined] as const] : []),
     ...unregistered.map(node => [nodeKey(node.id), node] as const),
     ...superseded.map(({ id }) => [nodeKey(id), undefined] as const),
     ...dropped.map(id => [shardKey(id), undefined] as const),
@@ -60,6 +64,20 @@ export function planRecovery(topology: Topology, copies: readonly Copy[]): Recov
     [GENERATION_KEY, { number: seen + 1 }],
   ]
   return { ...slots, shards, cleanups, risks, writes }
+}
+
+/**
+ * The definitions go back with the data if all of it goes back, since a later one may be the mistake that is being
+ * undone. Once etcd's record is deleted, the primaries write theirs.
+ */
+function recoverPrefixes(topology: Topology, serving: readonly RecoveredShard[]): { goBack: boolean; notes: string[] } {
+  const restored = serving.filter(({ isKept, best }) => !isKept && best.evidence?.copy === 'backup')
+  const older = restored.filter(({ best }) => (best.prefixStamp ?? Infinity) < stampIn(topology))
+  if (older.length === serving.length) {
+    return { goBack: true, notes: ["the prefix definitions go back to those of the restored data; etcd's are dropped"] }
+  }
+  const takes = "takes the cluster's later prefix definitions, whose retention then applies to its restored streams"
+  return { goBack: false, notes: older.map(({ best }) => `${best.address} ${takes}`) }
 }
 
 export function formatPlan({ shards, ranges, cleanups, notes, risks }: RecoveryPlan): string {

@@ -20,6 +20,8 @@ export interface NodeAccount {
   readonly lostUpTo?: number
   /** The number of prefixes that it has definitions for; absent on earlier releases. */
   readonly prefixes?: number
+  /** The stamp of those definitions; absent on earlier releases. */
+  readonly prefixStamp?: number
   /** For the slots in which it has any. */
   readonly keys: readonly (readonly [slot: number, count: number])[]
 }
