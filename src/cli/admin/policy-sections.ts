@@ -73,6 +73,18 @@ export function readPolicySection(body: ByteReader): Buffer[][] {
   return commands
 }
 
+/** The index of the DEADLETTER target in the arguments of a section of group options. */
+export function deadLetterAt(args: readonly Buffer[]): number | undefined {
+  for (let at = 2; at + 1 < args.length;) {
+    const option = Object.values(GROUP_OPTIONS).find(({ keyword }) => keyword === args[at].latin1Slice())
+    if (option === undefined) return undefined
+    if (option === GROUP_OPTIONS.deadLetter) return at + 1
+    if (option.kind === 'filter') at += 3 + Number(args[at + 2])
+    else at += ['range', 'rate', 'weights'].includes(option.kind) ? 3 : 2
+  }
+  return undefined
+}
+
 function* batches(commands: Iterable<Arguments>): Generator<Buffer[][]> {
   let batch: Buffer[][] = []
   let bytes = 0

@@ -4,6 +4,7 @@
 
 import type { ChainableCommander, Redis } from 'ioredis'
 import RedisParser from 'redis-parser'
+import { deadLetterKey } from '../../base/dead-letter-key.js'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import { hashSlot } from '../../base/hash-slot.js'
 import { randomBelow } from '../../base/random.js'
@@ -14,7 +15,7 @@ import { addConnectionOptions, connectTool, serverTarget, splitUrl } from '../..
 import type { ConnectionFlags } from '../../sdk/client/tool-connection.js'
 import type { ByteReader } from '../../storage/pages/byte-reader.js'
 import { quoted } from '../../integrity/finding-text.js'
-import { readPolicySection } from './policy-sections.js'
+import { deadLetterAt, readPolicySection } from './policy-sections.js'
 import { readStreamFile, SECTION } from './stream-file.js'
 import { parsed, toolCommand } from './tool-arguments.js'
 
@@ -158,6 +159,7 @@ export class StreamLoad {
   readonly #progress: Argument[][] = []
   #pending = 0
   #hasPolicies = false
+  #isCluster: boolean | undefined
 
   constructor(client: Redis, file: string, heading: Heading, key: Buffer, base?: StreamBase) {
     this.#client = client
@@ -243,12 +245,28 @@ export class StreamLoad {
     for (const { kind, body } of readStreamFile(this.#file)) {
       if (kind !== SECTION.policyState && kind !== SECTION.streamOptions && kind !== SECTION.groupOptions) continue
       for (const args of readPolicySection(body)) {
-        if (kind === SECTION.groupOptions) transaction.call('XCFGSET', [this.#key, ...args])
+        if (kind === SECTION.groupOptions) transaction.call('XCFGSET', [this.#key, ...(await this.#inSlot(args))])
         else this.#sendList(kind === SECTION.policyState ? 'XCFGRESTORE' : 'XCFGSET', [this.#key, ...args])
       }
       await this.#flush()
     }
     this.#batch = transaction
+  }
+
+  /** A cluster writes dead letters in the stream's slot, so a target elsewhere names a family, as a prefix's does. */
+  async #inSlot(args: Buffer[]): Promise<Buffer[]> {
+    const at = deadLetterAt(args)
+    if (at === undefined) return args
+    const [target, key] = [args[at].latin1Slice(), this.#target.latin1Slice()]
+    if (hashSlot(target) === hashSlot(key)) return args
+    this.#isCluster ??= (await this.#client.info('cluster').catch(() => '')).includes('cluster_enabled:1')
+    if (!this.#isCluster) return args
+    const member = deadLetterKey(target, key)
+    if (hashSlot(member) === hashSlot(key)) return args.with(at, latin1(member))
+    throw new UsageError(
+      `The group ${quoted(args[1].latin1Slice())} writes dead letters to ${quoted(target)}, which is not in the slot ` +
+        `of ${quoted(key)}. Choose a name with the same hash tag, or add --no-policies.`,
+    )
   }
 
   #readDeleted(body: ByteReader): void {
@@ -330,7 +348,9 @@ export class StreamLoad {
     const batch = this.#batch
     this.#batch = this.#client.pipeline()
     this.#queued = 0
-    const replies = (await batch.exec()) ?? []
+    // EXECABORT does not say which command was refused, or why.
+    const cause = (error: Error & { previousErrors?: Error[] }) => Promise.reject(error.previousErrors?.[0] ?? error)
+    const replies = (await batch.exec().catch(cause)) ?? []
     for (const [error] of replies) if (error !== null) throw error
     return replies.at(-1)?.[1]
   }
