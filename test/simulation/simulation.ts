@@ -321,8 +321,6 @@ export class Simulation {
 
   /** Sends the commands as one pipeline, or one by one with background work in between. */
   async #request(commands: readonly Command[]): Promise<void> {
-    // As in Redis, it lists a hash whose fields have all expired until the expire cycle gets there.
-    if (commands.some(words => words.includes('KEYS'))) await this.#exchange([['PING'], ...this.#hashLookups()], false)
     const needsOneConnection = commands.some(([name]) => name === 'MULTI' || name === 'SELECT')
     if (needsOneConnection || (!this.#options.unload && this.#rng.chance(0.25))) return this.#exchange(commands)
     for (const [i, command] of commands.entries()) {
@@ -332,6 +330,8 @@ export class Simulation {
   }
 
   async #exchange(commands: readonly Command[], mayBeOvertaken = true): Promise<void> {
+    // As in Redis, KEYS lists a hash whose fields have all expired until the expire cycle gets there.
+    if (commands.some(words => words.includes('KEYS'))) await this.#exchange([['PING'], ...this.#hashLookups()], false)
     this.#options.note(`request while ${this.#subject.storage.phase}`, commands)
     const [subject, reference] = [new Client(this.#subject), new Client(this.#reference)]
     const { fetches } = this.#subject.storage
