@@ -52,7 +52,11 @@
         "src/storage/journal_verify.cc",
         "src/storage/journal_write.cc",
         "src/storage/lmdb_error_bound.cc",
+        "src/storage/lz4_decode.cc",
         "src/storage/page_items.cc",
+        "src/storage/read_pool.cc",
+        "src/storage/row_file.cc",
+        "src/storage/row_file_binding.cc",
         "src/storage/wire_entries.cc"
       ],
       "include_dirs": ["src", "/usr/include/luajit-2.1", "/usr/local/include/luajit-2.1"],

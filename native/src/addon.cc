@@ -32,6 +32,7 @@
 #include "runtime/libm_binding.h"
 #include "runtime/thread_cores.h"
 #include "runtime/turn_meter_door.h"
+#include "storage/row_file_binding.h"
 #include "storage/wire_entries.h"
 
 namespace {
@@ -39,7 +40,7 @@ namespace {
 using millrace::Export;
 using millrace::Number;
 
-constexpr size_t kArgumentsMax = 5;
+constexpr size_t kArgumentsMax = 6;
 constexpr uint32_t kPiecesMax = 64;
 
 // Arguments of one call. Every reader returns false when the argument is missing or of another kind.
@@ -100,21 +101,20 @@ napi_value HuffmanEncode(napi_env env, napi_callback_info info) {
   return Number(env, static_cast<int64_t>(millrace::HuffmanEncode(block, source, length, block + at)));
 }
 
-// huffmanDecode(block, from, to, target, length): 0, or -EINVAL
+// huffmanDecode(source, from, to, code, target, length): 0, or -EINVAL
 napi_value HuffmanDecode(napi_env env, napi_callback_info info) {
   const Arguments args(env, info);
-  uint8_t* block = nullptr;
+  uint8_t* source = nullptr;
+  uint8_t* code = nullptr;
   uint8_t* target = nullptr;
   size_t bytes = 0;
+  size_t code_bytes = 0;
   size_t capacity = 0;
-  int64_t from = 0;
-  int64_t to = 0;
   int64_t length = 0;
-  const bool decoded = args.Bytes(0, &block, &bytes) && args.Integer(1, &from) && args.Integer(2, &to) &&
-                       from >= static_cast<int64_t>(millrace::kHuffmanCodeBytes) && from <= to &&
-                       static_cast<uint64_t>(to) <= bytes && args.Bytes(3, &target, &capacity) &&
-                       args.Integer(4, &length) && length >= 0 && static_cast<uint64_t>(length) <= capacity &&
-                       millrace::HuffmanDecode(block, block + from, to - from, target, length);
+  const bool decoded = Range(args, 0, &source, &bytes) && args.Bytes(3, &code, &code_bytes) &&
+                       code_bytes >= millrace::kHuffmanCodeBytes && args.Bytes(4, &target, &capacity) &&
+                       args.Integer(5, &length) && length >= 0 && static_cast<uint64_t>(length) <= capacity &&
+                       millrace::HuffmanDecode(code, source, bytes, target, length);
   return Number(env, decoded ? 0 : -EINVAL);
 }
 
@@ -517,7 +517,7 @@ napi_value Init(napi_env env, napi_value exports) {
                         Export(env, exports, "lockFile", LockFile) && millrace::ExportLua(env, exports) &&
                         millrace::ExportHeapTrim(env, exports) && millrace::ExportReactor(env, exports) &&
                         millrace::ExportRdb(env, exports) && millrace::ExportTurnMeter(env, exports) &&
-                        millrace::ExportLibm(env, exports);
+                        millrace::ExportLibm(env, exports) && millrace::ExportRowFile(env, exports);
   return complete ? exports : nullptr;
 }
 

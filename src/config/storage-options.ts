@@ -28,6 +28,12 @@ export const durability = {
     100_000,
     'Write commands that trigger a checkpoint, if it is much cheaper than replaying them; 0 disables this.',
   ),
+  'cold-read-threads': option(
+    integer(1, 1024),
+    32,
+    'Reads of the device that may be in flight at once. Threads are started as they are needed.',
+    FIXED,
+  ),
   'scan-share-percent': option(
     integer(1, 100),
     10,

@@ -31,6 +31,12 @@ export class Accounting {
     if (failed) stat.failedCalls++
   }
 
+  /** Takes back a call of an aborted script. Its time was spent, and stays. */
+  uncalled(row: TableRow): void {
+    this.#stats.commandsProcessed--
+    this.#stats.of(row.index, row.name).calls--
+  }
+
   /** The second half of a command that waited; its call was counted when it began. */
   served(session: ClientSession, command: WaitingCommand, us: number, failed: boolean, nowMs: number): void {
     const { row, request } = command

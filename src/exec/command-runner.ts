@@ -159,10 +159,10 @@ export class CommandRunner implements ContextParts {
     this.#call(row, session, request)
   }
 
-  /** As callInside(), for a script, which times and accounts for its commands itself. True when it failed. */
-  callUntimed(row: TableRow, session: ClientSession, request: Request): boolean {
+  /** As callInside(), for a script, which times and accounts for its commands itself. Returns as #run(). */
+  callUntimed(row: TableRow, session: ClientSession, request: Request): boolean | PageMiss {
     this.#bindInside(session)
-    return this.#run(row, session, request) === true
+    return this.#run(row, session, request)
   }
 
   #bindInside(session: ClientSession): void {
@@ -191,7 +191,7 @@ export class CommandRunner implements ContextParts {
   #call(row: TableRow, session: ClientSession, request: Request): number {
     const startUs = this.clock.lastUs
     const failed = this.#run(row, session, request)
-    if (failed === undefined) return 0
+    if (typeof failed !== 'boolean') return 0
     const us = this.clock.read() - startUs
     this.accounting.called(row, us, failed)
     // What waits is noted when it was served, as a whole.
@@ -199,8 +199,8 @@ export class CommandRunner implements ContextParts {
     return us
   }
 
-  /** Whether its reply is an error; undefined when it comes back for pages. */
-  #run(row: TableRow, session: ClientSession, request: Request): boolean | undefined {
+  /** Whether its reply is an error, or what it has missed: a client's command then waits, and is retried. */
+  #run(row: TableRow, session: ClientSession, request: Request): boolean | PageMiss {
     const context = this.context
     const stats = this.#stats
     const errors = stats.totalErrorReplies - context.caughtErrors
@@ -211,15 +211,20 @@ export class CommandRunner implements ContextParts {
     const position = session.reply.position
     try {
       if (row.runsCommands) preloadDeclared(this.keyspace, session, row, request)
-      if (this.#monitors.size > 0) this.#monitors.before(session, row, request)
+      if (this.#monitors.size > 0) {
+        // A monitor would see the commands of an aborted script twice.
+        if (row.runsCommands) this.keyspace.rows.misses.disarm()
+        this.#monitors.before(session, row, request)
+      }
       if (this.keyspace.hasQuarantined) refuseQuarantined(this.keyspace, row, request, context.db.index)
       if ((row.flags & Flag.Write) !== 0) context.reserveRequest()
       row.perform(context, request)
       context.settle(false)
     } catch (error) {
       if (error instanceof PageMiss) {
-        this.cold.missed(session, row, request, error, position)
-        return undefined
+        if (session.isScript) session.reply.truncate(position)
+        else this.cold.missed(session, row, request, error, position)
+        return error
       }
       this.failures.answer(error, session, position, row.name, request)
       context.settle(true)

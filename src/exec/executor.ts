@@ -17,6 +17,7 @@ import type { ExecutorParts } from './executor-parts.js'
 import type { ClientMemory } from './clients/client-memory.js'
 import { LargeRequests } from './scheduler/large-requests.js'
 import { LaterReplies } from './scheduler/later-replies.js'
+import { Lookahead } from './scheduler/lookahead.js'
 import type { MemoryGuard } from '../memory/memory-guard.js'
 import { Monitors } from './clients/monitors.js'
 import { Pause } from './clients/pause.js'
@@ -64,6 +65,7 @@ export class Executor implements SessionHost, AdmissionState {
   readonly admission: Admission
   readonly #clientMemory: ClientMemory
   readonly #large: LargeRequests
+  readonly #lookahead: Lookahead
   readonly #execRow: TableRow | undefined
   #untilBudgetCheck = COMMANDS_PER_BUDGET_CHECK
 
@@ -104,6 +106,7 @@ export class Executor implements SessionHost, AdmissionState {
     this.runner = new CommandRunner(parts, this)
     this.#clock = this.runner.clock
     this.laterReplies = new LaterReplies(this.runner)
+    this.#lookahead = new Lookahead(this.runner, parts.table)
     this.#large = new LargeRequests(this)
     this.busyClients = new BusyClients(this)
   }
@@ -129,12 +132,17 @@ export class Executor implements SessionHost, AdmissionState {
     if (session.replyMode === 'on') this.#admit(session, request)
     else this.#admitQuietly(session, request)
     if (session.cold?.ready === true) session.cold = undefined
+    else if (session.cold !== undefined) this.lookAhead(session)
     // CLIENT REPLY SKIP silences the command after it, not itself.
     if (session.replyMode === 'skip-next') session.replyMode = 'skip'
     session.endSpeaking()
     if (this.tracking.active) this.tracking.leave(session, request)
     if (session.reply.position > OUTPUT_LOOK_BYTES) this.#parts.outputLimits.check(session, this.#clock.nowMs)
     this.noteMemory(session)
+  }
+
+  lookAhead(session: ClientSession): void {
+    if (!this.runner.running && !this.runner.dead && !this.loading) this.#lookahead.advance(session)
   }
 
   #checkBudget(): void {

@@ -66,9 +66,10 @@ export class BlockCleaner {
     let movedBytes = 0
     for (let at = 0; at < blocks.length; at += BLOCKS_PER_FETCH) {
       const some = blocks.slice(at, at + BLOCKS_PER_FETCH)
-      yield some.flatMap(({ number }) =>
-        [Table.KeyLists, Table.Records].map(table => ({ table, key: blockKey(number) })),
-      )
+      yield some.flatMap(({ number }) => [
+        { table: Table.KeyLists, key: blockKey(number) },
+        { table: Table.Records, key: blockKey(number), bytes: this.#store.blockBytes },
+      ])
       for (const [i, block] of some.entries()) {
         if (movedBytes > bytesMax && at + i >= 2) return false
         const before = this.#dirtyBytes

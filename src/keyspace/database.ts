@@ -8,10 +8,12 @@ import { ReplyError, replyErrors, unlessDamaged } from '../base/errors.js'
 import { SLOT_COUNT } from '../base/hash-slot.js'
 import { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
 import type { HashValue } from '../types/hash/hash-value.js'
+import { FETCHED_KEYS_MAX } from './background-reads.js'
+import type { BackgroundReads } from './background-reads.js'
 import type { ExpiryHeap } from './expiry.js'
 import type { KeyEntry } from './key-entry.js'
 import { KeyInfo } from './key-info.js'
-import { NO_RECORD } from './key-records.js'
+import { Mark, NO_RECORD } from './key-records.js'
 import type { RecordRef } from './key-records.js'
 import { DueSearch } from './key-scope.js'
 import type { KeptName } from './key-lookup.js'
@@ -246,6 +248,13 @@ export class Database {
     return true
   }
 
+  /** Reads what removing the key will need. @throws PageMiss, CorruptionError */
+  preloadRemoval(entry: KeyEntry): void {
+    // Its counts are taken out of the totals of its prefix.
+    if (entry.type === 'stream' && this.prefixes?.covers(entry.name) === true) void entry.value
+    entry.preloadDrop()
+  }
+
   /** Takes the value out without dropping it (RENAME, MOVE): the caller puts it elsewhere. */
   detach(key: string): Detached | undefined {
     const entry = this.#slot.keys.find(key)
@@ -391,25 +400,51 @@ export class Database {
     return entry.slot === this.#slot && entry.isOpen
   }
 
-  /** Removes up to `max` expired keys; returns how many, and whether more are waiting. For the expire cycle. */
-  expireSome(max: number): { removed: number; more: boolean } {
+  /**
+   * Removes up to `max` expired keys; returns how many, and whether more are waiting. For the expire cycle.
+   * @param reads with it, this stops at a key whose rows are being fetched
+   */
+  expireSome(max: number, reads?: BackgroundReads): { removed: number; more: boolean } {
     let removed = 0
     for (;;) {
       const { expiries } = this.#slot.directory
       if (!this.#isDue(expiries.soonestMs)) return { removed, more: false }
       if (removed === max) return { removed, more: true }
       const ref = this.#nextDue(expiries, (this.#dueKeys ??= new DueSearch()))
-      if (ref === NO_RECORD || !this.#expire(this.#slot.entryAt(ref))) return { removed, more: false }
+      if (ref === NO_RECORD) return { removed, more: false }
+      const needsRows = !this.#slot.directory.records.has(ref, Mark.Packed) || this.prefixes !== undefined
+      if (needsRows && !this.#isReady(reads, expiries, ref, entry => this.preloadRemoval(entry))) {
+        return { removed, more: true }
+      }
+      if (!this.#expire(this.#slot.entryAt(ref))) return { removed, more: false }
       removed++
     }
   }
 
+  /** See BackgroundReads. Other due keys near the top of the heap are fetched with `next`. */
+  #isReady(
+    reads: BackgroundReads | undefined,
+    heap: ExpiryHeap,
+    next: RecordRef,
+    preload: (entry: KeyEntry) => void,
+  ): boolean {
+    // Loading a value would run its deferred replay.
+    if (reads === undefined || this.#slot.deferred !== undefined) return true
+    return reads.isReady(this.#slot.rows, Math.min(heap.size + 1, FETCHED_KEYS_MAX), step => {
+      const ref = step === 0 ? next : heap.at(step - 1)
+      if (heap.get(ref) <= this.#keyspace.nowMs) preload(this.#slot.entryAt(ref))
+    })
+  }
+
   /** Removes up to `max` fields of hashes whose time has come; true when more may be waiting. For the expire cycle. */
-  expireFieldsSome(max: number): boolean {
+  expireFieldsSome(max: number, reads?: BackgroundReads): boolean {
     const { fieldExpiries } = this.#slot.directory
     if (!this.#isFieldDue(fieldExpiries.soonestMs)) return false
     const ref = this.#nextDue(fieldExpiries, (this.#dueFields ??= new DueSearch()))
     if (ref === NO_RECORD) return false
+    const readDue = ({ value }: KeyEntry): void =>
+      value.readMembers?.((value as HashValue).dueFields(this.#keyspace.nowMs, max))
+    if (!this.#isReady(reads, fieldExpiries, ref, readDue)) return true
     const entry = this.#slot.entryAt(ref)
     const done = unlessDamaged(() => {
       this.#expireFields(entry, max)
@@ -490,6 +525,7 @@ export class Database {
     const hash = entry.value as HashValue
     const due = hash.dueFields(this.#keyspace.nowMs, max)
     if (this.#keyspace.hooks.reserveExpiry?.(entry.name, due) === false) return true
+    hash.readMembers(due)
     for (const field of due) hash.remove(field)
     const emptied = hash.count === 0
     if (emptied) {

@@ -48,6 +48,9 @@ export class DirectoryLoader {
 
   /** A step gives the number of keys so far. No slot may be searched before the last. @throws CorruptionError */
   *steps(): Generator<number, void, undefined> {
+    this.#rows.readAhead?.(
+      [Table.Directory, Table.Live, Table.KeyLists].map(table => ({ table, key: Buffer.alloc(0) })),
+    )
     const rows = this.#rows.scanBorrowed(Table.Directory, Buffer.alloc(0))[Symbol.iterator]()
     try {
       while (this.#addRows(rows)) yield this.keys

@@ -155,6 +155,12 @@ export class KeyEntry implements RecordOwner {
     this.slot.promoted(this, this.#value!)
   }
 
+  /** Reads what dropValue() will need. @throws PageMiss, CorruptionError */
+  preloadDrop(): void {
+    const needsValue = !this.isPacked && (this.loaded || this.spec.dropUnloaded === undefined)
+    if (needsValue && this.#catchUp === undefined) this.value.preloadDrop?.()
+  }
+
   /** Drops the rows of the value, damaged or not; without loading it where its type can. */
   dropValue(): void {
     this.#assertNotClosed()

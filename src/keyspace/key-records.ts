@@ -281,10 +281,10 @@ export class KeyRecords {
     return NO_RECORD
   }
 
-  /** A record whose removal moves no other, or NO_RECORD. */
-  tail(): RecordRef {
+  /** A record whose removal moves no other, or NO_RECORD. @param back gives one of those that come next instead */
+  tail(back = 0): RecordRef {
     for (const sizeClass of this.#classes.values()) {
-      if (sizeClass.cells.length > 0) return refAt(sizeClass, sizeClass.cells.length - 1)
+      if (sizeClass.cells.length > 0) return refAt(sizeClass, Math.max(sizeClass.cells.length - 1 - back, 0))
     }
     return NO_RECORD
   }

@@ -7,6 +7,7 @@ import { hashSlot } from '../base/hash-slot.js'
 import type { Rows } from '../storage/rows.js'
 import { stampOf } from './access.js'
 import type { Frequencies, Stamped } from './access.js'
+import type { BackgroundReads } from './background-reads.js'
 import { BlockCleaner } from './block-cleaner.js'
 import { DatabaseMap } from './database-map.js'
 import { Database } from './database.js'
@@ -291,7 +292,7 @@ export class Keyspace {
   }
 
   /** Works off a bounded slice of it; true while there is more. */
-  lazyFreeSome(max: number): boolean {
-    return this.#lazyFree.some(max)
+  lazyFreeSome(max: number, reads?: BackgroundReads): boolean {
+    return this.#lazyFree.some(max, reads)
   }
 }

@@ -3,6 +3,9 @@
 // start queues them again. Used by: keyspace. Nothing finds the keys of a dead slot any more, and no new key can have
 // its number.
 
+import { FETCHED_KEYS_MAX } from './background-reads.js'
+import type { BackgroundReads } from './background-reads.js'
+import { Mark } from './key-records.js'
 import type { Slot } from './slot.js'
 
 export class LazyFree {
@@ -26,9 +29,10 @@ export class LazyFree {
   }
 
   /** Works off about `max` keys, or as many pieces of their values; true while there is more. */
-  some(max: number): boolean {
+  some(max: number, reads?: BackgroundReads): boolean {
     for (let left = max; left > 0 && this.#slots.length > 0;) {
       const [slot] = this.#slots
+      if (slot.directory.size > 0 && reads !== undefined && !isReady(slot, reads)) return true
       if (slot.directory.size > 0) left -= this.#freeNext(slot, left)
       if (slot.directory.size > 0) continue
       this.#slots.shift()
@@ -50,4 +54,11 @@ export class LazyFree {
     this.#pending--
     return pieces
   }
+}
+
+/** Keys are freed from the last record backwards. */
+function isReady(slot: Slot, reads: BackgroundReads): boolean {
+  const { records } = slot.directory
+  if (records.has(records.tail(), Mark.Packed) || slot.deferred !== undefined) return true
+  return reads.isReady(slot.rows, FETCHED_KEYS_MAX, step => slot.entryAt(records.tail(step)).preloadDrop())
 }

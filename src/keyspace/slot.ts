@@ -9,7 +9,8 @@
 
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
-import { PACKED_NAME_BYTES_MAX, StoredWork } from '../storage/packed/block-format.js'
+import type { RowRef } from '../storage/cache/page-misses.js'
+import { PACKED_NAME_BYTES_MAX, recordRow, StoredWork } from '../storage/packed/block-format.js'
 import type { Rows } from '../storage/rows.js'
 import type { KeyValue } from '../types/key-value.js'
 import { specOf, typeByCode } from '../types/types.js'
@@ -140,6 +141,15 @@ export class Slot implements LookupHost {
     return (
       !this.directory.records.has(ref, Mark.Resident) && this.openEntry(ref)?.openValue?.object?.isResident !== true
     )
+  }
+
+  /** Where the record of such a key lies, if it is packed and not in memory. Opens nothing. */
+  storedRecord(bytes: Buffer, from: number, length: number): RowRef | undefined {
+    const { records } = this.directory
+    const ref = this.directory.findBytes(hashBytes(bytes, from, length), bytes, from, length)
+    if (ref === NO_RECORD || !records.has(ref, Mark.Packed) || records.has(ref, Mark.Resident)) return undefined
+    const stored = records.stored(ref)
+    return recordRow(stored.block, stored.place, stored.length)
   }
 
   /** Adds an absent key. */

@@ -50,6 +50,6 @@ function* packKey(keyspace: Keyspace, db: Database, name: string): Steps<boolean
       misses.disarm()
     }
     for (const row of miss.rows) arrived.add(nameOf(row))
-    if (!miss.atOnce) yield miss.rows
+    if (miss.rows.length > 0) yield miss.rows
   }
 }

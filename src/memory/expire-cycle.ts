@@ -2,6 +2,7 @@
 // a second. When more is waiting than a slice could do, the next one comes sooner and takes a larger share.
 
 import type { Clock } from '../base/clock.js'
+import { BackgroundReads } from '../keyspace/background-reads.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
 
 export interface ExpireCycleHost {
@@ -34,6 +35,7 @@ export class ExpireCycle {
   /** active-expire-effort, 1 to 10. */
   effort = 1
   readonly #host: ExpireCycleHost
+  readonly #reads = new BackgroundReads(() => this.#timer !== undefined && this.#schedule(0))
   #timer: NodeJS.Timeout | undefined
   /** Grows while work is left over, shrinks when not. */
   #sliceUs = SLICE_US_MIN
@@ -66,15 +68,15 @@ export class ExpireCycle {
     this.#host.background(() => {
       if (this.#host.mayExpire()) more = this.#expire(untilUs)
       while (keyspace.lazyFreePending > 0) {
-        if (!keyspace.lazyFreeSome(BATCH)) break
-        if (clock.monotonicUs() < untilUs) continue
+        if (!keyspace.lazyFreeSome(BATCH, this.#reads)) break
+        if (!this.#mustStop(untilUs)) continue
         more = true
         break
       }
     })
     this.#lastSliceMs = keyspace.nowMs
     this.#idleUntilMs = undefined
-    this.#sliceUs = more ? Math.min(this.#sliceUs * 2, SLICE_US_MAX) : SLICE_US_MIN
+    this.#sliceUs = more && !this.#reads.isFetching ? Math.min(this.#sliceUs * 2, SLICE_US_MAX) : SLICE_US_MIN
     this.#host.took((clock.monotonicUs() - startUs) / 1000)
     return more
   }
@@ -95,23 +97,28 @@ export class ExpireCycle {
 
   /** Goes round the databases, so that a busy one does not starve the others. */
   #expire(untilUs: number): boolean {
-    const { clock } = this.#host
     const { databases } = this.#host.keyspace()
     for (let looked = 0; looked < databases.length; looked++) {
       const db = databases[this.#nextDatabase % databases.length]
       // Also when the time is up inside it: the next slice begins with another.
       this.#nextDatabase = (this.#nextDatabase + 1) % databases.length
       if (db.expiringCount > 0) {
-        while (db.expireSome(BATCH).more) if (clock.monotonicUs() >= untilUs) return true
+        while (db.expireSome(BATCH, this.#reads).more) if (this.#mustStop(untilUs)) return true
       }
       if (db.expiringFieldsCount > 0) {
-        while (db.expireFieldsSome(BATCH)) if (clock.monotonicUs() >= untilUs) return true
+        while (db.expireFieldsSome(BATCH, this.#reads)) if (this.#mustStop(untilUs)) return true
       }
     }
     return false
   }
 
+  /** The end of a fetch starts the next slice. */
+  #mustStop(untilUs: number): boolean {
+    return this.#reads.isFetching || this.#host.clock.monotonicUs() >= untilUs
+  }
+
   #schedule(delayMs: number): void {
+    clearTimeout(this.#timer)
     this.#timer = setTimeout(() => {
       const more = !this.isIdle && this.run()
       this.#schedule(more ? HURRY_MS : 1000 / this.roundsPerSecond)

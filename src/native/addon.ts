@@ -13,6 +13,7 @@ import type { MappedFileAddon } from './mapped-file.js'
 import type { PageItemsAddon } from './page-items.js'
 import type { RdbAddon } from './rdb.js'
 import type { ReactorAddon } from './reactor.js'
+import type { RowFileAddon } from './row-file.js'
 import type { TurnMeterAddon } from './turn-meter.js'
 
 /** What native/src/addon.cc exports. Arguments are checked by the doors, not here. */
@@ -26,10 +27,11 @@ export interface Addon
     PageItemsAddon,
     RdbAddon,
     ReactorAddon,
+    RowFileAddon,
     TurnMeterAddon {
   crc32c(bytes: Uint8Array, from: number, to: number): number
   huffmanEncode(source: Buffer, from: number, to: number, block: Buffer, at: number): number
-  huffmanDecode(block: Buffer, from: number, to: number, target: Buffer, length: number): number
+  huffmanDecode(source: Buffer, from: number, to: number, code: Buffer, target: Buffer, length: number): number
   writeRecords(fd: number, bytes: Uint8Array, length: number, offset: number): number
   beginWriteBack(fd: number): void
   canMap(bytes: number): boolean

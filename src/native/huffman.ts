@@ -10,5 +10,5 @@ export const ENCODING_SLACK_BYTES = 16
 /** Encodes source[from, to) into `block` at `at`. Returns the length of that, or 0 or less if it is not shorter. */
 export const huffmanEncode = addon.huffmanEncode
 
-/** Decodes block[from, to) into target[0, length). Returns 0, or less if it is not an encoding of so many bytes. */
+/** Decodes source[from, to) into target[0, length). Returns 0, or less if it is not an encoding of so many bytes. */
 export const huffmanDecode = addon.huffmanDecode

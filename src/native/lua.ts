@@ -21,7 +21,18 @@ export const Service = {
   Done: 9,
   Failed: 10,
 } as const
-const Order = { Answer: 0, Run: 1, Compile: 2, Load: 3, Drop: 4, Collect: 5, Wire: 6, Refuse: 7 } as const
+const Order = {
+  Answer: 0,
+  Run: 1,
+  Compile: 2,
+  Load: 3,
+  Drop: 4,
+  Collect: 5,
+  Wire: 6,
+  Refuse: 7,
+  Abort: 8,
+  Inspect: 9,
+} as const
 const FLAG = { LIBRARY: 1, RESP3: 2 } as const
 const PLACES_MAX = 128
 /** In 32-bit words. */
@@ -48,6 +59,9 @@ const ATOMS = 1024
 
 /** Answers to Service.Busy. */
 export const Verdict = { GoOn: 0, Kill: 1, TimeOut: 2 } as const
+
+/** An answer to Service.Command that ends the script, which cannot catch that. */
+export const ABORT = -1
 
 type Door = (buffer?: Buffer) => void
 
@@ -193,6 +207,12 @@ export class LuaState {
     this.#times[BOARD.SLOW_US] = us
   }
 
+  /** True only if no call of the function can change what a later one sees in Lua. */
+  isStateless(reference: number): boolean {
+    this.#prepare(reference, 0, 0)
+    return this.#order(Order.Inspect, undefined)
+  }
+
   drop(reference: number): void {
     this.#prepare(reference, 0, 0)
     this.#order(Order.Drop, undefined)
@@ -257,7 +277,7 @@ export class LuaState {
     try {
       if (service === Service.Room) return this.#widenWire(board[BOARD.NUMBER])
       const answer = this.#serve(service, board[BOARD.NUMBER])
-      board[BOARD.MESSAGE] = Order.Answer
+      board[BOARD.MESSAGE] = answer === ABORT ? Order.Abort : Order.Answer
       board[BOARD.NUMBER] = typeof answer === 'number' ? answer : answer.length
       if (typeof answer === 'number') return undefined
       this.#longReplies?.push(answer)

@@ -75,6 +75,8 @@ export class Connection implements Transport, SocketUser, Sender {
   #endsAfterSend = false
   #inputEnded = false
   #paused = false
+  /** What `traffic.requests` will be after the last command that peek() has given. */
+  #peekedRequests = 0
 
   constructor(accepted: AcceptedSocket, host: ConnectionHost, limits: ParserLimits) {
     this.#host = host
@@ -158,6 +160,14 @@ export class Connection implements Transport, SocketUser, Sender {
     if (!this.#stopped) return
     this.#stopped = false
     this.#parse()
+  }
+
+  peek(aheadMax: number): Request | undefined {
+    const { requests } = this.traffic
+    if (this.#ending || this.#peekedRequests - requests >= aheadMax) return undefined
+    const request = this.#parser.peek()
+    if (request !== undefined) this.#peekedRequests = Math.max(this.#peekedRequests, requests) + 1
+    return request
   }
 
   destroy(): void {

@@ -31,6 +31,7 @@ export function openStore(
     isCompanion: companionFiles(values, files),
     fsync: values.appendfsync,
     cacheBytesMax: limits.cacheBytes,
+    readThreads: values.coldReadThreads,
   })
   store.limitMemory(limits)
   store.packed.bound.configured = values.packedMaxBytes

@@ -37,6 +37,8 @@ const BULK_BYTES_MIN = 6
 /** Lengths with more digits are left to the slow path, which knows all limits. */
 const FAST_LENGTH_MAX = 2 ** 30
 
+const peeked = new Request()
+
 export class RequestParser {
   /** proto-max-bulk-len; may be changed at any time. */
   bulkBytesMax: number
@@ -65,6 +67,8 @@ export class RequestParser {
   #coming: LargeArgument | undefined
   #large: Map<number, LargeArgument> | undefined
   #largeBytes = 0
+  /** Where the commands end that peek() has given; at or before #from when next() has caught up. */
+  #peekedTo = 0
 
   constructor(bulkBytesMax: number) {
     this.bulkBytesMax = bulkBytesMax
@@ -91,7 +95,7 @@ export class RequestParser {
     this.#carried = false
     this.#from = from
     this.#at = from
-    this.#searched = 0
+    this.#searched = this.#peekedTo = 0
     this.#end = to
   }
 
@@ -117,6 +121,18 @@ export class RequestParser {
       }
     }
     return this.#nextSlowly()
+  }
+
+  /**
+   * A command that next() will give later, after those that were peeked at before; undefined unless it is complete and
+   * canonical. Valid until the next call on any parser.
+   */
+  peek(): Request | undefined {
+    if (this.#argsAnnounced > 0) return undefined
+    const end = parseOne(this.#buffer, Math.max(this.#peekedTo, this.#from), peeked, this.#end)
+    if (end < 0) return undefined
+    this.#peekedTo = end
+    return peeked
   }
 
   #nextSlowly(): Request | undefined {
@@ -280,6 +296,7 @@ export class RequestParser {
     this.#from = 0
     this.#at -= moved
     this.#searched = Math.max(this.#searched - moved, 0)
+    this.#peekedTo = Math.max(this.#peekedTo - moved, 0)
     this.#end = kept
   }
 

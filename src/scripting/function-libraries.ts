@@ -185,6 +185,7 @@ export class FunctionLibraries {
     this.#calls.register = undefined
     if (failure !== undefined) throw new ReplyError(`ERR Error registering functions: ${failure.text}`)
     if (functions.length === 0) throw new ReplyError('ERR No functions registered')
+    for (const one of functions) one.isStateless = state.isStateless(one.reference)
   }
 
   #drop(library: LoadedLibrary): void {

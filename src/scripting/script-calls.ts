@@ -15,7 +15,7 @@ import type { LibraryFunction } from '../commands/table/scripts.js'
 import type { Server } from '../commands/table/server.js'
 import { Flag } from '../commands/table/spec.js'
 import type { CommandTable, TableRow } from '../commands/table/table.js'
-import { Service, Verdict } from '../native/lua.js'
+import { ABORT, Service, Verdict } from '../native/lua.js'
 import type { LuaState } from '../native/lua.js'
 import { Atoms } from '../resp/atoms.js'
 import { Request } from '../resp/request.js'
@@ -24,6 +24,7 @@ import type { CommandRunner } from '../exec/command-runner.js'
 import type { ClientReply } from '../exec/clients/client-reply.js'
 import { LOADING } from '../exec/admission.js'
 import type { Admission } from '../exec/admission.js'
+import type { ScriptRetry } from './script-retry.js'
 import { flagOf } from './script-shebang.js'
 import { ScriptDiskAdmission } from '../exec/disk-admission.js'
 import { ScriptKeyAdmission } from '../exec/key-admission.js'
@@ -36,8 +37,9 @@ export interface CallHost {
     readonly loading: boolean
     readonly server: Server
     readonly admission: Admission
-    readonly runner: Pick<CommandRunner, 'context' | 'accounting' | 'callUntimed'>
+    readonly runner: Pick<CommandRunner, 'context' | 'accounting'>
   }
+  readonly retry: ScriptRetry
   readonly table: CommandTable
   readonly log: Log | undefined
   /** Counts a command that was refused. */
@@ -58,6 +60,8 @@ export interface CallRules {
 export interface Registered extends LibraryFunction {
   readonly kind: 'function'
   readonly reference: number
+  /** See LuaState.isStateless(). Known once its library is loaded. */
+  isStateless?: boolean
 }
 
 /** redis.log() cuts a message off here. */
@@ -125,6 +129,7 @@ export class ScriptCalls {
     if (service === Service.Slow) return this.#noteSlow()
     this.#count()
     if (service === Service.Busy) return this.#busy()
+    if (this.#host.retry.miss !== undefined) return ABORT
     const reply = this.#reply
     reply.restartIn(this.#state.reply)
     try {
@@ -136,6 +141,7 @@ export class ScriptCalls {
     } catch (error) {
       this.#answerError(error)
     }
+    if (this.#host.retry.miss !== undefined) return ABORT
     const bytes = reply.contiguousBytes
     return bytes > 0 ? bytes : this.#oddAnswer(bytes)
   }
@@ -153,6 +159,7 @@ export class ScriptCalls {
   }
 
   #answerError(error: unknown): void {
+    this.#host.retry.forbid()
     const reply = this.#reply
     reply.restartIn(this.#state.reply)
     if (error instanceof ReplyError) reply.error(error.message)
@@ -211,6 +218,7 @@ export class ScriptCalls {
   }
 
   #busy(): number {
+    this.#host.retry.forbid()
     try {
       return this.#host.busy()
     } catch {
@@ -227,12 +235,15 @@ export class ScriptCalls {
       this.#host.executor.admission.admitsAtOnce(this.session, row, request)
     const refusal = isOrdinary ? undefined : this.#refusal(row)
     if (refusal !== undefined) {
+      this.#host.retry.forbid()
       if (row !== undefined) this.#host.rejected(row)
       this.#reply.error(refusal)
       return
     }
     if ((row!.flags & Flag.Write) !== 0) this.wrote = true
-    this.#hasFailed = this.#host.executor.runner.callUntimed(row!, this.session, request)
+    const hasFailed = this.#host.retry.call(row!, this.session, request)
+    if (hasFailed === undefined) return
+    this.#hasFailed = hasFailed
     this.#uncounted = row
   }
 
@@ -309,6 +320,7 @@ export class ScriptCalls {
   }
 
   #log(level: string, text: string): void {
+    this.#host.retry.forbid()
     const log = this.#host.log
     if (level === '3') log?.warning(text)
     else if (level === '2') log?.notice(text)

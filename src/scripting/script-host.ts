@@ -29,6 +29,7 @@ import { MASTER_DOWN } from '../commands/table/replication.js'
 import { ScriptCache, type CachedScript } from './script-cache.js'
 import { ScriptCalls } from './script-calls.js'
 import type { CallHost } from './script-calls.js'
+import { ScriptRetry } from './script-retry.js'
 import { scriptSession } from './script-session.js'
 import { readScriptHead } from './script-shebang.js'
 import type { ClientSession, SessionHost } from '../exec/clients/session.js'
@@ -40,7 +41,7 @@ export interface ScriptExecutor extends SessionHost {
   readonly loading: boolean
   readonly admission: Admission
   readonly busyClients: BusyClients
-  readonly runner: Pick<CommandRunner, 'context' | 'outOfMemory' | 'accounting' | 'callUntimed'>
+  readonly runner: Pick<CommandRunner, 'context' | 'outOfMemory' | 'accounting' | 'callUntimed' | 'keyspace'>
 }
 
 export interface ScriptParts {
@@ -79,6 +80,8 @@ interface Code {
   readonly reference: number
   /** Undefined for a script without a shebang. */
   readonly flags: number | undefined
+  /** Of a function. A script has no way to keep state. */
+  readonly isStateless?: boolean
 }
 
 /** The run under way. */
@@ -94,6 +97,7 @@ interface Run {
 export class ScriptHost implements Scripts {
   readonly #parts: ScriptParts
   readonly #calls: ScriptCalls
+  readonly #retry: ScriptRetry
   readonly #libraries: FunctionLibraries
   readonly #cache = new ScriptCache()
   #state: LuaState | undefined
@@ -105,8 +109,10 @@ export class ScriptHost implements Scripts {
   constructor(parts: ScriptParts) {
     this.#parts = parts
     const { executor } = parts
+    this.#retry = new ScriptRetry(executor.runner, parts.clock)
     const host: CallHost = {
       executor,
+      retry: this.#retry,
       table: parts.table,
       log: parts.log,
       rejected: row => parts.stats.of(row.index, row.name).rejectedCalls++,
@@ -296,8 +302,9 @@ export class ScriptHost implements Scripts {
     const result = this.#runInside(executor.runner.context, code, keys)
     const failed = typeof result !== 'number' && result.counted
     if (!failed) executor.runner.context.caughtErrors += this.#parts.stats.totalErrorReplies - errors
-    if (typeof result === 'number') this.#answer(ctx, result)
+    if (typeof result === 'number' && this.#retry.miss === undefined) this.#answer(ctx, result)
     this.#calls.end()
+    this.#retry.end()
     if (typeof result !== 'number') this.#fail(ctx, code, result)
   }
 
@@ -311,7 +318,12 @@ export class ScriptHost implements Scripts {
     context.session = script
     context.reply = script.reply
     context.mayBlock = false
+    const { misses } = context.keyspace.rows
+    // The deprecated functions let a script keep state too.
+    const mayRetry = misses.armed && !this.#parts.deprecatedApi && (code.kind === 'script' || code.isStateless === true)
     context.enterGroup()
+    if (mayRetry) misses.rearm()
+    this.#retry.begin(session)
     const run = (this.#lastRun ??= { code, client: session, request, busy: false, killed: false })
     run.code = code
     run.client = session

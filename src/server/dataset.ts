@@ -27,7 +27,7 @@ import type { EffectArgument } from '../storage/wal/effects.js'
 import type { Done } from '../storage/wal/acknowledgements.js'
 
 /** Parts of the store that tests and imports replace. */
-export type StoreOverrides = Pick<StoreOptions, 'journalFiles' | 'checkpointSink' | 'bulkLoad'>
+export type StoreOverrides = Pick<StoreOptions, 'journalFiles' | 'checkpointSink' | 'rowFile' | 'bulkLoad'>
 
 export interface DatasetParts {
   readonly config: Config

@@ -167,6 +167,7 @@ export class MillraceServer implements Server {
       overrides: {
         journalFiles: options.journalFiles,
         checkpointSink: options.checkpointSink,
+        rowFile: options.rowFile,
         bulkLoad: options.bulkLoad,
       },
       took: this.#took,

@@ -3,6 +3,7 @@
 
 import type { PageArena } from './cache/page-arena.js'
 import type { PageMisses, RowRef } from './cache/page-misses.js'
+import type { StoredRun } from './deltas/run-list.js'
 import type { PackedStore } from './packed/packed-store.js'
 import type { Row, StoreObject, Table } from './row.js'
 import type { WriteBuffers } from './checkpoint/write-buffers.js'
@@ -37,14 +38,21 @@ export interface Rows {
    * Reads a row as of the last committed checkpoint. Only right for rows that are not dirty in memory: the caller keeps
    * dirty rows resident. The bytes are the caller's own. Undefined when there is none.
    * @param mode 'pooled' is cheaper, for a caller that keeps no view of the bytes: one would retain a whole slab;
-   * 'borrowed' bytes may change with the next read; a function may be called to verify a borrowed row of Table.Records
+   * 'borrowed' bytes may change with the next read
+   * @param bytes its likely length, which spares a copy
    * @throws CorruptionError when its checksum does not hold; PageMiss when `misses` is armed
    */
-  read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed' | ((row: Buffer) => boolean)): Buffer | undefined
+  read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed', bytes?: number): Buffer | undefined
+  /** One record of a shared block, valid until the next is read. @throws as read() */
+  readRecord?(stored: StoredRun): Buffer
   /** Asked at each read whether the command should come back when the row is in memory. */
   readonly misses: PageMisses
   /** Has rows read into memory off the main thread. Never rejects. */
   fetch(rows: readonly RowRef[]): Promise<void>
+  /** Has the kernel cache rows that will be read soon. An empty key stands for the whole table. */
+  readAhead?(rows: readonly RowRef[]): void
+  /** Whether there is room to fetch rows that no command waits for yet. */
+  readonly mayPrefetch?: boolean
   /** Keeps the rows that are clean now readable as they are, until its close(). */
   view(): RowsView
   /**
@@ -68,6 +76,7 @@ export interface Rows {
 export interface RowsView {
   /** As Rows.read(), of rows that were clean when the view was opened. */
   read(table: Table, key: Buffer): Buffer | undefined
+  readRecord?(stored: StoredRun): Buffer
   /** Has these rows read off the main thread, so that read() need not wait for the disk. Never rejects for a row. */
   fetch(rows: readonly RowRef[]): Promise<void>
   /** True when a row that was clean at that moment is neither changed nor dropped: it may stand for what is stored. */

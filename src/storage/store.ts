@@ -4,10 +4,19 @@
 //
 // Life: Store.open() -> rows may be read (the directory is loaded) -> replay() -> commands -> close().
 
+import { join } from 'node:path'
 import type { Clock } from '../base/clock.js'
 import { assert } from '../base/assert.js'
 import { unlessDamaged } from '../base/errors.js'
 import type { Log } from '../base/log.js'
+import { NativeRowFile } from '../native/row-file.js'
+import type { RowFile } from '../native/row-file.js'
+import type { StoredRun } from './deltas/run-list.js'
+import { compressionDictionary } from './lmdb/binding.js'
+import { NOT_CACHED, RowReader, Source } from './lmdb/row-reader.js'
+import type { Ownership } from './lmdb/row-reader.js'
+import { DATA_FILE } from './lmdb/store-files.js'
+import { RecordReader } from './packed/record-reader.js'
 import type { Done } from './wal/acknowledgements.js'
 import type { CheckpointTriggers } from './checkpoint/checkpoint-triggers.js'
 import type { Checkpoints, CheckpointSink } from './checkpoint/checkpoint.js'
@@ -15,7 +24,7 @@ import { DataFolder, syncPath, upgradeFormat } from './data-folder.js'
 import { DirtyRows } from './checkpoint/dirty-rows.js'
 import { DiskSpace } from './disk/disk-space.js'
 import { trackedWriter } from './disk/tracked-writer.js'
-import type { Environment, ReadMode } from './lmdb/environment.js'
+import type { Environment } from './lmdb/environment.js'
 import { firstFreeId } from './lmdb/first-free-id.js'
 import { CheckpointThread } from './checkpoint/checkpoint-thread.js'
 import { Journal } from './wal/journal.js'
@@ -25,7 +34,7 @@ import { listSegments, systemFiles } from './wal/journal-segment.js'
 import type { JournalFiles } from './wal/journal-segment.js'
 import { PageArena } from './cache/page-arena.js'
 import { ClockCache } from './cache/page-cache.js'
-import { PageMisses } from './cache/page-misses.js'
+import { PageMiss, PageMisses } from './cache/page-misses.js'
 import type { RowRef } from './cache/page-misses.js'
 import { recoveryBytes, recoveryOf } from './wal/recovery.js'
 import type { ApplyInPlace, ReplayPoint } from './wal/recovery.js'
@@ -61,15 +70,22 @@ export interface StoreOptions extends CheckpointEvents {
   readonly journalFiles?: JournalFiles | undefined
   /** Replaces the checkpoint thread, for tests that control when a checkpoint advances. */
   readonly checkpointSink?: ((environment: Environment) => CheckpointSink) | undefined
+  /** Reads of the device that may be in flight at once. */
+  readonly readThreads?: number | undefined
+  /** Wraps the store's file, for tests that delay reads or let them fail. */
+  readonly rowFile?: ((file: RowFile) => RowFile) | undefined
   /** For a directory that is discarded after a crash: checkpoints queue more data and are not synced. */
   readonly bulkLoad?: boolean | undefined
 }
+
+const READ_THREADS = 32
 
 export class Store implements Rows {
   readonly cache: ClockCache
   readonly arena: PageArena
   readonly packed: PackedStore
   readonly misses = new PageMisses()
+  readonly reader: RowReader
   readonly sink: JournalSink
   readonly disk: DiskSpace
   readonly archive: SegmentArchive
@@ -83,6 +99,7 @@ export class Store implements Rows {
   readonly #ids: ObjectIds
   readonly #coordinator: CheckpointCoordinator
   readonly #checkpoints: Checkpoints
+  readonly #records: RecordReader
   readonly #views: ReadViews
   #fsync: FsyncPolicy
   #waitsForCleaner = false
@@ -93,7 +110,8 @@ export class Store implements Rows {
     const folder = new DataFolder(options.folder, options.isCompanion, options.swap)
     let environment: WatchedEnvironment | undefined
     try {
-      environment = new WatchedEnvironment(folder.store, 'both', undefined, options.bulkLoad)
+      const tuning = { noSync: options.bulkLoad, noReadAhead: true }
+      environment = new WatchedEnvironment(folder.store, 'both', undefined, tuning)
       environment.onCorruption = options.onCorruption
       const row = environment.read(Table.Meta, POSITION_KEY)
       return new Store(options, folder, environment, row === undefined ? EMPTY_POSITION : decodePosition(row))
@@ -114,14 +132,23 @@ export class Store implements Rows {
     this.#ids = new ObjectIds(firstFreeId(environment), environment.countOf(Table.Retired))
     this.cache = new ClockCache(options.cacheBytesMax)
     this.arena = new PageArena(this.cache)
-    this.#views = new ReadViews(environment)
     const { sink, cache, arena, misses } = this
-    const borrowBlock = (key: Buffer, isIntact: ReadMode): Buffer | undefined => this.read(Table.Records, key, isIntact)
-    const packed = (this.packed = new PackedStore({ cache, misses, environment, borrowBlock }))
     const { pageBytes } = environment
+    const file = new NativeRowFile({
+      path: join(folder.store, DATA_FILE),
+      pageBytes,
+      dictionary: compressionDictionary(),
+      threadsMax: options.readThreads ?? READ_THREADS,
+    })
+    const { clock, onCorruption } = options
+    this.reader = new RowReader({ environment, file: options.rowFile?.(file) ?? file, cache, clock, onCorruption })
+    this.#records = new RecordReader(this.reader)
+    this.#views = new ReadViews(this.reader, this.#records)
+    const readRecord = (stored: StoredRun): Buffer => this.readRecord(stored)
+    const packed = (this.packed = new PackedStore({ cache, misses, environment, readRecord }))
     const refreshReaders = (): void => {
       environment.refresh()
-      this.#views.refresh()
+      this.reader.refresh()
     }
     const disk = (this.disk = new DiskSpace({ folder, environment, sink, log: options.log }))
     const writer = trackedWriter(
@@ -287,18 +314,34 @@ export class Store implements Rows {
     return this.#dirty.withdraw(row)
   }
 
-  read(table: Table, key: Buffer, mode?: ReadMode): Buffer | undefined {
+  read(table: Table, key: Buffer, mode?: 'pooled' | 'borrowed', bytes?: number): Buffer | undefined {
+    return this.#read({ table, key, from: undefined, bytes }, mode ?? 'own')
+  }
+
+  readRecord(stored: StoredRun): Buffer {
+    return this.#records.read(stored, this.#borrow)
+  }
+
+  readonly #borrow = (row: RowRef): Buffer | undefined => this.#read(row, 'borrowed')
+
+  #read(row: RowRef, ownership: Ownership): Buffer | undefined {
     const { misses } = this
-    if (!misses.armed) return this.#environment.read(table, key, mode)
-    misses.check(table, key)
-    const startUs = this.#options.clock.monotonicUs()
-    const value = this.#environment.read(table, key, mode)
-    misses.timed(this.#options.clock.monotonicUs() - startUs)
+    const source = !misses.mayMiss(row) ? Source.Device : misses.takeDirectRead() ? Source.Kernel : Source.Fetched
+    const value = this.reader.read(row, source, ownership)
+    if (value === NOT_CACHED) throw new PageMiss([row])
     return value
   }
 
   fetch(rows: readonly RowRef[]): Promise<void> {
-    return this.#views.fetch(rows)
+    return this.#records.fetch(rows)
+  }
+
+  readAhead(rows: readonly RowRef[]): void {
+    this.reader.readAhead(rows)
+  }
+
+  get mayPrefetch(): boolean {
+    return this.reader.mayPrefetch
   }
 
   view(): RowsView {
@@ -332,7 +375,6 @@ export class Store implements Rows {
   commit(done: Done, clients = 1): void {
     this.sink.journal.commit(done, clients)
     this.cache.advance()
-    this.misses.tickOver()
     this.#coordinator.journalCommitted()
   }
 
@@ -441,6 +483,7 @@ export class Store implements Rows {
   }
 
   figures(): Record<string, number> {
+    const { stats } = this.reader
     return {
       dirtyRows: this.#dirty.count,
       dirtyBytes: this.#dirty.bytes + this.packed.dirtyBytes + this.#checkpoints.bytesHeld,
@@ -456,8 +499,13 @@ export class Store implements Rows {
       packedBlocks: this.packed.table.count,
       packedLiveBytes: this.packed.table.liveWeight,
       packedDeadBytes: this.packed.table.weight - this.packed.table.liveWeight,
-      coldReadsFetched: this.misses.thrown,
-      coldReadsAtOnce: this.misses.readAtOnce,
+      coldReadsFetched: stats.fetched,
+      coldReadsAtOnce: stats.cached,
+      coldReadsBlocking: stats.blocking,
+      coldReadsInFlight: stats.inFlight,
+      coldReadBytes: stats.bytes,
+      coldReadUs: Math.round(stats.totalUs),
+      coldReadBufferBytes: this.reader.bufferBytes,
       fileBytes: this.#folder.fileBytes,
       reclaimableBytes: this.#environment.space().freeBytes,
       checkpoints: this.#coordinator.position.checkpoints,
@@ -479,6 +527,8 @@ export class Store implements Rows {
     await this.#coordinator.close()
     await this.sink.opened?.close()
     this.#views.close()
+    this.#records.close()
+    this.reader.close()
     await this.#environment.close()
     this.#folder.release()
   }

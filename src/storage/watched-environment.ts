@@ -3,15 +3,15 @@
 
 import { CorruptionError } from '../base/errors.js'
 import { Environment } from './lmdb/environment.js'
-import type { ReadMode } from './lmdb/environment.js'
+import type { ReadTransaction } from './lmdb/environment.js'
 import type { Table } from './row.js'
 
 export class WatchedEnvironment extends Environment {
   onCorruption: ((what: string) => void) | undefined
 
-  override read(table: Table, key: Buffer, mode?: ReadMode): Buffer | undefined {
+  override readAsOf(transaction: ReadTransaction | undefined, table: Table, key: Buffer): Buffer | undefined {
     try {
-      return super.read(table, key, mode)
+      return super.readAsOf(transaction, table, key)
     } catch (error) {
       throw this.#reported(error)
     }

@@ -252,6 +252,15 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
     if (this.record === undefined) void this.contents
   }
 
+  preloadDrop(): void {
+    this.preload()
+  }
+
+  /** Whether it is kept in trees of which some pages may not be in memory. */
+  protected get mayHaveColdPages(): boolean {
+    return this.object?.isResident === false && this.contents.trees !== undefined
+  }
+
   unload(): boolean {
     if (this.object === undefined) return true
     if (!this.object.tryUnload()) return false

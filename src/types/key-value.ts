@@ -39,6 +39,10 @@ export interface KeyValue {
   dropSome?(max: number): boolean
   /** Reads the records that most commands on the value need. Changes nothing. @throws PageMiss, CorruptionError */
   preload?(): void
+  /** As preload(), for drop(). */
+  preloadDrop?(): void
+  /** Reads what a change of these fields or members needs, while the command can still be retried or refused. */
+  readMembers?(members: readonly string[]): void
   /** A deep copy under a new object id, for COPY. */
   copy(): KeyValue
   /** Bytes of the value, in memory and on disk together, for MEMORY USAGE; an estimate from descriptors. */

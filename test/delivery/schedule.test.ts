@@ -1,5 +1,6 @@
 import t from 'tap'
 import { until } from '../replication/harness.js'
+import { emptyKernelCache } from '../support/cold-device.js'
 import { unloadEverything } from '../support/unload.js'
 import { START_MS, TimerFixture } from './timer-fixture.js'
 
@@ -173,13 +174,12 @@ t.test('the driver wakes blocked readers by itself, and fetches cold streams off
   const read = reader.xread('BLOCK', 0, 'STREAMS', 's200', '0')
   while (f.server.blockedCount === 0) await f.run('PING')
   await unloadEverything(f.server)
-  const { misses } = f.server.keyspace.rows
-  misses.kernel.probablyHolds = () => false
+  const reads = emptyKernelCache(t)
   f.server.timers.manual = false
   f.clock.advance(10)
   t.same(await read, [['s200', [[`${START_MS + 10}-0`, ['n', '200']]]]])
   while ((await f.info('timers')) > 0);
   t.equal(await f.info('scheduled_added'), 200)
-  t.ok(misses.thrown >= 200)
+  t.ok(reads.fetched.length >= 200)
   t.equal(await unloadEverything(f.server), 200, 'no stream stays pinned')
 })

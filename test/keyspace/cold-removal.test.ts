@@ -1,6 +1,7 @@
 // A key that no checkpoint has seen leaves without being marked dirty, but its value may be on disk only.
 
 import t from 'tap'
+import { emptyKernelCache } from '../support/cold-device.js'
 import { startInProcess } from '../support/in-process.js'
 import { tempDir } from '../support/temp-dir.js'
 
@@ -13,9 +14,8 @@ for (const create of ['SADD a x', 'HSET a f v', 'RPUSH a x', 'ZADD a 1 x', 'XGRO
     while (server.durability.checkpointRunning) await client.text('PING')
     server.keyspace.unloadAll()
     await client.text('RENAME', 'a', 'b')
-    const { cache, misses } = server.keyspace.rows
-    cache.shed(Infinity)
-    misses.kernel.probablyHolds = () => false
+    server.keyspace.rows.cache.shed(Infinity)
+    emptyKernelCache(t)
     t.equal(await client.text('DEL', 'b'), ':1\r\n')
     await server.close({ save: false })
     const restarted = await (await startInProcess(t, dir)).connect()

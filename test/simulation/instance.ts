@@ -13,6 +13,7 @@ import { systemFiles } from '../../src/storage/wal/journal-segment.js'
 import type { JournalFiles } from '../../src/storage/wal/journal-segment.js'
 import { FakeTransport } from '../support/exec-harness.js'
 import { encodeCommand } from '../support/resp-client.js'
+import { SteppedDevice } from './stepped-device.js'
 import { SteppedStorage } from './stepped-storage.js'
 import type { Command } from './workload.js'
 
@@ -44,6 +45,7 @@ export function isWakeupPending(): boolean {
 export class Instance {
   server!: MillraceServer
   storage!: SteppedStorage
+  device!: SteppedDevice
   readonly #warnings: string[] = []
   #failed = false
 
@@ -56,6 +58,7 @@ export class Instance {
       clock,
       journalFiles,
       checkpointSink: environment => (instance.storage = new SteppedStorage(environment)),
+      rowFile: file => (instance.device = new SteppedDevice(file)),
       onListening: ({ timers }) => void (timers.manual = true),
       onStopped: code => void (instance.#failed ||= code !== 0),
     })
@@ -80,6 +83,7 @@ export class Client {
 
   constructor({ server }: Instance) {
     this.session = server.accept(this.#transport)
+    Object.assign(this.#transport, { peek: () => this.#parser.peek() })
     this.#transport.onResume = () => {
       this.#stopped = false
       this.#parse()

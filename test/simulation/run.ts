@@ -72,9 +72,6 @@ process.on('exit', code => {
 
 const loop = new EventLoop()
 loop.install()
-// Real disk reads must not influence which reads are prefetched.
-const usage = process.resourceUsage()
-process.resourceUsage = () => usage
 for (; counts.crashes < crashes; seed++) {
   const dir = join(root, String(seed))
   loop.reset()

@@ -43,6 +43,7 @@ interface Exchange {
   readonly reference: Client
 }
 
+const HELD_TURNS_MAX = 200
 const RESERVE_BYTES = 64 << 10
 const FILL_SCRIPT = "#!lua flags=allow-oom\nreturn redis.call('RPUSH', KEYS[1], ARGV[1])"
 const SILENT = { out: (): void => undefined, err: (): void => undefined }
@@ -51,11 +52,14 @@ export class Simulation {
   readonly #options: SimulationOptions
   readonly #loop: EventLoop
   readonly #rng: Seeded
+  /** Apart, so that the number of reads does not change the commands of a seed. */
+  readonly #deviceRng: Seeded
   readonly #workload: Workload
   #subject!: Instance
   #reference!: Instance
   #crashes = 0
   #lastReply = ''
+  #heldFetches: (() => void)[] = []
   /** Blocked, or stalled in a long reply. */
   readonly #waiting: Exchange[] = []
   /** Chances per command, drawn anew at each start. */
@@ -68,6 +72,7 @@ export class Simulation {
     this.#loop = options.loop
     // The generator's first numbers are alike for neighbouring seeds.
     this.#rng = new Seeded(Math.imul(options.seed, 0x85ebca6b))
+    this.#deviceRng = new Seeded(Math.imul(options.seed, 0x9e3779b1))
     const world = { nowMs: () => this.#loop.wallMs, port: () => this.#reference.server.tcpPort }
     this.#workload = new Workload(this.#rng, world)
   }
@@ -154,6 +159,8 @@ export class Simulation {
     }
     const values = { ...randomConfig(rng), packedMaxBytes: this.#options.bound ?? randomBound(rng), dir: this.#dir }
     this.#subject = await this.#loop.settle(Instance.start(values, this.#loop.clock(rng.pick([5, 200, 2000]))))
+    const cachedShare = this.#deviceRng.pick([0, 0, 0.5, 0.95])
+    this.#subject.device.isCached = () => this.#deviceRng.chance(cachedShare)
     this.#cleaning = undefined
     this.#packed.blockBytes = rng.pick([1300, 4000, this.#packed.blockBytes])
     // These limits change what later commands do, so the reference takes them over.
@@ -306,10 +313,11 @@ export class Simulation {
   async #until(done: () => boolean): Promise<void> {
     let turns = 0
     await this.#loop.until(done, () => {
-      turns++
+      if (++turns > HELD_TURNS_MAX) this.#subject.device.fetches.push(...this.#heldFetches.splice(0))
       for (const instance of [this.#subject, this.#reference]) {
         instance.assertRunning()
-        instance.storage.fetches.shift()?.()
+        const { fetches } = instance.device
+        if (fetches.length > 0) fetches.splice(this.#deviceRng.below(fetches.length), 1)[0]()
         if (turns > 20) instance.storage.step(2000)
       }
     })
@@ -334,10 +342,11 @@ export class Simulation {
     if (commands.some(words => words.includes('KEYS'))) await this.#exchange([['PING'], ...this.#hashLookups()], false)
     this.#options.note(`request while ${this.#subject.storage.phase}`, commands)
     const [subject, reference] = [new Client(this.#subject), new Client(this.#reference)]
-    const { fetches } = this.#subject.storage
-    const alone = commands.length === 1 && commands[0][0] !== 'SPOP' && fetches.length === 0
+    const { fetches } = this.#subject.device
+    const alone = commands.length === 1 && commands[0][0] !== 'SPOP'
     subject.send(commands)
-    if (alone && mayBeOvertaken && subject.session.cold !== undefined && fetches.length > 0) await this.#overtake()
+    if (alone && mayBeOvertaken && subject.session.cold !== undefined && fetches.length > 0)
+      await this.#overtake(subject)
     if (alone) await this.#until(() => subject.session.cold === undefined)
     const stalls = alone && subject.session.streaming !== undefined
     if (stalls) subject.stall(true)
@@ -354,15 +363,19 @@ export class Simulation {
     await this.#loop.turn()
   }
 
-  /** Holds back a command's cold read while other things happen. */
-  async #overtake(): Promise<void> {
-    const { fetches } = this.#subject.storage
-    const held = fetches.splice(0)
+  /** Holds back a command and its cold reads while other things happen. */
+  async #overtake({ session }: Client): Promise<void> {
+    const { fetches } = this.#subject.device
+    // Another command may need the same fetch, and must still run first.
+    const gate = Object.assign(session, { goOn: () => undefined }) as { goOn?: unknown }
+    this.#heldFetches = fetches.splice(0)
     this.#options.note('cold read')
     await this.#disturb()
     if (this.#rng.chance(0.5)) await this.#exchange(this.#workload.next(), false)
     this.#options.note('cold read done')
-    fetches.push(...held)
+    fetches.push(...this.#heldFetches.splice(0))
+    delete gate.goOn
+    session.goOn()
   }
 
   #finish({ commands, subject, reference }: Exchange): void {

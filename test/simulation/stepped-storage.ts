@@ -1,5 +1,5 @@
-// Stands in for the checkpoint thread and the prefetch threads, over the real LMDB environment. Nothing happens until
-// the simulation takes a step.
+// Stands in for the checkpoint thread, over the real LMDB environment. Nothing happens until the simulation takes a
+// step.
 
 import type { CheckpointSink } from '../../src/storage/checkpoint/checkpoint.js'
 import type { PackMessage, WriterReply } from '../../src/storage/checkpoint/checkpoint-writer.js'
@@ -20,8 +20,6 @@ const spares: SharedArrayBuffer[] = []
 
 export class SteppedStorage implements CheckpointSink {
   phase: Phase = 'idle'
-  /** Cold reads in flight; calling one completes it. */
-  readonly fetches: (() => void)[] = []
   readonly #environment: Environment
   #packs: Pack[] = []
   #sliceAllowed = false
@@ -30,7 +28,6 @@ export class SteppedStorage implements CheckpointSink {
 
   constructor(environment: Environment) {
     this.#environment = environment
-    environment.prefetch = () => new Promise(resolve => this.fetches.push(resolve))
   }
 
   /** Lets the checkpoint encode one slice, commit, or learn of its commit. */

@@ -5,7 +5,7 @@
 import { assert } from '../../src/base/assert.js'
 import { PageArena } from '../../src/storage/cache/page-arena.js'
 import { ClockCache } from '../../src/storage/cache/page-cache.js'
-import { PageMisses } from '../../src/storage/cache/page-misses.js'
+import { PageMiss, PageMisses } from '../../src/storage/cache/page-misses.js'
 import { RUN } from '../../src/storage/deltas/run-list.js'
 import type { RunImage } from '../../src/storage/deltas/run-row.js'
 import { BlockBuilder, ListedKey } from '../../src/storage/packed/block-builder.js'
@@ -29,6 +29,9 @@ import { rowName } from '../../src/storage/lmdb/table-name.js'
 const STALE = Buffer.alloc(3, 0xdd)
 const KEY_BYTES_MAX = 511
 const builder = new BlockBuilder(false)
+
+/** For PageMisses.arm(): no read misses, but long work still yields. */
+export const ALL_FETCHED = { has: () => true } as unknown as ReadonlySet<string>
 
 interface Kept {
   /** What a reload gives. */
@@ -83,7 +86,7 @@ export class MemoryRows implements Rows {
 
   read(table: Table, key: Buffer): Buffer | undefined {
     const dirty = this.#dirty.find(row => row.table === table && !isDropped(row) && row.rowKey().equals(key))
-    if (this.misses.armed) this.misses.check(table, key)
+    if (this.misses.mayMiss({ table, key })) throw new PageMiss([{ table, key }])
     // A delta's stored runs are read while a later one is dirty.
     assert(dirty === undefined || table === Table.Deltas, `read of ${rowName(table, key)}, which is dirty in memory`)
     const kept = this.#tables[table].get(key.toString('latin1'))

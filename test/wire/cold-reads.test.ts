@@ -2,6 +2,7 @@
 // clients that wait for the disk while others go on. The replies are those of a server that has all in memory.
 
 import t from 'tap'
+import { emptyKernelCache } from '../support/cold-device.js'
 import { startInProcess } from '../support/in-process.js'
 import type { RespClient } from '../support/resp-client.js'
 import { seeded } from '../support/seeded.js'
@@ -85,8 +86,10 @@ t.test('replies out of cold data are those out of memory, command for command', 
   const [client, model] = [await cold.connect(), await warm.connect()]
   await runAll(client, FILL)
   await runAll(model, FILL)
+  const device = emptyKernelCache(t)
   for (let round = 0; round < 6; round++) {
     await client.command('SAVE')
+    device.clear()
     const commands = Array.from({ length: 150 }, () => randomCommand(rng))
     const answers = Promise.all([runAll(client, commands), runAll(model, commands)])
     const [given, expected] = await answers.catch((error: Error) => {
@@ -98,7 +101,6 @@ t.test('replies out of cold data are those out of memory, command for command', 
   }
   const stats = await client.text('INFO', 'all')
   const figure = (name: string) => Number(new RegExp(`${name}:(\\d+)`).exec(stats)![1])
-  // How many depends on how quick the reads are; the first ones are always fetched.
   t.ok(figure('cold_reads_fetched') > 0, `${figure('cold_reads_fetched')} times a command waited for the disk`)
   const others = await model.text('INFO', 'all')
   const hits = (text: string) => /keyspace_hits:(\d+)\r\nkeyspace_misses:(\d+)/.exec(text)!.slice(1).join()

@@ -1,38 +1,27 @@
 // Counts, per command, the records that the main thread reads from the store without a prefetch.
 
 import t from 'tap'
-import { KernelCache } from '../../src/storage/cache/kernel-cache.js'
 import { Environment } from '../../src/storage/lmdb/environment.js'
-import { rowName } from '../../src/storage/lmdb/table-name.js'
+import { splitInline } from '../../src/resp/inline-request.js'
 import { ScanPace } from '../../src/exec/scheduler/scan-pace.js'
+import { emptyKernelCache } from '../support/cold-device.js'
 import { startInProcess } from '../support/in-process.js'
+import { encodeCommand } from '../support/resp-client.js'
 import type { RespClient } from '../support/resp-client.js'
 import { tempDir } from '../support/temp-dir.js'
 import { unloadEverything } from '../support/unload.js'
 
-const fetched = new Set<string>()
-let blocking: string[] = []
-let kernelHoldsAll = false
+const device = emptyKernelCache(t)
 let scanSlices = 0
-/** Runs while a command waits for its fetch. */
-let duringFetch = async (): Promise<unknown> => undefined
 
-KernelCache.prototype.probablyHolds = () => kernelHoldsAll
 ScanPace.prototype.scanned = () => void scanSlices++
-const { read, scan } = Environment.prototype
-Environment.prototype.prefetch = async (table, keys) => {
-  await new Promise(resolve => setImmediate(resolve))
-  await duringFetch()
-  for (const key of keys) fetched.add(`${table}:${key.toString('hex')}`)
-}
-Environment.prototype.read = function (table, key, transaction) {
-  if (!fetched.has(`${table}:${key.toString('hex')}`)) blocking.push(rowName(table, key))
-  return read.call(this, table, key, transaction)
-}
+const { scan } = Environment.prototype
 Environment.prototype.scan = function (table, prefix, behind) {
-  if (!fetched.has(`${table}:${(behind ?? prefix).toString('hex')}00`)) blocking.push(`scan of table ${table}`)
+  const first = `:${(behind ?? prefix).toString('hex')}00`
+  if (!device.holdsAll && !device.fetched.some(name => name.endsWith(first))) device.blocking.push(`scan of ${table}`)
   return scan.call(this, table, prefix, behind)
 }
+const seen = () => ({ blocking: device.blocking, scanSlices, cold: device.fetched.length > 0 })
 
 const times = (count: number, make: (i: number) => string): string[] => Array.from({ length: count }, (_, i) => make(i))
 const SCATTERED = times(50, i => `${1 + i * 59}-0`).join(' ')
@@ -40,13 +29,17 @@ const INBOXES = times(50, i => `inbox${i}`)
 const READ = 'XREADGROUP GROUP g'
 
 async function run(client: RespClient, commands: readonly string[]): Promise<string> {
-  client.send(commands.map(command => `${command}\r\n`).join(''))
+  client.send(Buffer.concat(commands.map(command => encodeCommand(splitInline(command)!))))
   let replies = ''
   for (let i = 0; i < commands.length; i++) replies += (await client.reply()).toString('latin1')
   return replies
 }
 
-const { server, connect } = await startInProcess(t, tempDir(t), { streamNodeMaxEntries: 10, appendfsync: 'no' })
+const { server, connect } = await startInProcess(t, tempDir(t), {
+  streamNodeMaxEntries: 10,
+  appendfsync: 'no',
+  enableDebugCommand: 'yes',
+})
 const [client, reader, other] = [await connect(), await connect(), await connect()]
 await run(client, [
   ...times(7000, i => `XADD model ${i + 1}-0 f ${'x'.repeat(300)}`),
@@ -60,14 +53,18 @@ await run(client, [
   ...times(300, i => `XGROUP CREATECONSUMER crowd g7 c${i}`),
   'SET text hello',
   'HSET hash f world',
+  ...times(2000, i => `HSET big f${i} ${'v'.repeat(200)}`),
+  ...times(2000, i => `ZADD scores ${i} ${'m'.repeat(100)}${i}`),
+  'SELECT 1',
+  ...times(50, i => `SET t${i} ${i}`),
+  'SELECT 0',
 ])
 
 async function makeCold(): Promise<void> {
   await unloadEverything(server)
-  fetched.clear()
-  blocking = []
+  device.clear()
   scanSlices = 0
-  duringFetch = async () => {
+  device.duringFetch = async () => {
     server.keyspace.unloadAll()
   }
 }
@@ -101,6 +98,28 @@ const CASES: [string, string[], RegExp, string[]?][] = [
   ['XACKDEL ACKED', [`XACKDEL s g ACKED IDS 50 ${SCATTERED}`], /^\*50\r\n:2\r.*:1\r\n$/s, ['XGROUP SETID s second $']],
   ['XDELEX', [`XDELEX s DELREF IDS 50 ${SCATTERED}`], /^\*50\r\n:1\r/],
   ['XDEL', [`XDEL s ${SCATTERED}`], /^:49\r/],
+  ['XTRIM', ['XTRIM s MAXLEN 1000'], /^:5998\r/],
+  ['XTRIM by MINID', ['XTRIM s MINID ~ 900'], /^:889\r/],
+  ['XTRIM with DELREF', ['XTRIM s MAXLEN 6950 DELREF'], /^:48\r/],
+  ['a capped XADD', ['XADD s MAXLEN 3000 8000-0 f v'], /8000-0/],
+  ['DEL', ['DEL s'], /^:1\r/],
+  ['UNLINK of collections', ['UNLINK h z'], /^:2\r/, ['COPY big h REPLACE', 'COPY scores z REPLACE']],
+  ['HDEL', [`HDEL h ${times(20, i => `f${i * 90}`).join(' ')}`], /^:20\r/, ['COPY big h REPLACE']],
+  ['ZREM', [`ZREM z ${times(20, i => `${'m'.repeat(100)}${i * 90}`).join(' ')}`], /^:20\r/, ['COPY scores z REPLACE']],
+  [
+    'a script that does not declare its keys',
+    [`EVAL "return redis.call('XADD',redis.call('GET','text'),'1-0','f',redis.call('XLEN','s'))" 0`],
+    /1-0/,
+  ],
+  [
+    'a function that does not declare its keys',
+    ['FCALL undeclared 0'],
+    /hello/,
+    [
+      `FUNCTION LOAD "#!lua name=u\\nlocal key = 'text' local function get() return redis.call('GET',key) end ` +
+        `redis.register_function('undeclared',function() return get() end)"`,
+    ],
+  ],
   ['XPENDING', ['XPENDING s g - + 500 b'], /^\*500\r/],
   [
     'a transaction',
@@ -135,26 +154,116 @@ for (const [name, commands, expected, before = []] of CASES) {
     await makeCold()
     const replies = await run(client, commands)
     t.ok(expected.test(replies), 'the reply', { start: replies.slice(0, 80) })
-    t.same({ blocking, scanSlices, cold: fetched.size > 0 }, { blocking: [], scanSlices: 0, cold: true })
+    t.same(seen(), { blocking: [], scanSlices: 0, cold: true })
   })
 }
 
-await t.test('one fetch serves many deliveries of a backlog', async t => {
-  await run(client, ['COPY model s REPLACE'])
+for (const [name, command] of [
+  ['a group', () => `${READ} a COUNT 50 STREAMS s >`],
+  ['a reader of ranges', (i: number) => `XRANGE s ${3001 + 50 * i} + COUNT 50`],
+] as const) {
+  await t.test(`most pages are read ahead for ${name} that goes through a stream`, async t => {
+    await run(client, ['COPY model s REPLACE'])
+    await makeCold()
+    let last = ''
+    for (let i = 0; i < 80; i++) last = await run(client, [command(i)])
+    t.match(last, /7000-0/)
+    t.ok(device.readAhead.length > device.fetched.length, `${device.readAhead.length}, ${device.fetched.length}`)
+    t.same(device.blocking, [])
+  })
+}
+
+await t.test('short ranges at random places are foreground work, and read only their own pages', async t => {
   await makeCold()
-  const before = server.durability.figures().coldReadsFetched
-  t.ok(
-    (
-      await run(
-        client,
-        times(80, () => `${READ} a COUNT 50 STREAMS s >`),
-      )
-    ).includes('7000-0'),
-  )
-  const fetches = server.durability.figures().coldReadsFetched - before
-  t.ok(fetches < 30, `${fetches} fetches`)
-  t.same(blocking, [])
+  for (let i = 0; i < 20; i++) {
+    await run(client, [
+      `XRANGE model ${1 + ((i * 7) % 20) * 300} + COUNT 10`,
+      `XRANGE model ${150 + i * 300} ${160 + i * 300}`,
+    ])
+  }
+  t.same([seen(), device.readAhead], [{ blocking: [], scanSlices: 0, cold: true }, []])
+  t.ok(device.fetched.length < 80, `${device.fetched.length} rows`)
 })
+
+for (const [name, commands] of [
+  ['small streams', INBOXES.map(key => `XRANGE ${key} - +`)],
+  ['ranges of a long stream', times(50, i => `XRANGE model ${1 + i * 130} + COUNT 5`)],
+  ['fields of a large hash', times(50, i => `HGET big f${i * 37}`)],
+  ['another database', ['GET text', 'SELECT 1', ...times(50, i => `GET t${i}`), 'SELECT 0']],
+  ['the keys of one command', [`XREAD STREAMS ${INBOXES.join(' ')}${' 0'.repeat(50)}`]],
+] as const) {
+  await t.test(`a pipeline's later keys are fetched while the first waits: ${name}`, async t => {
+    const expected = await run(client, commands)
+    await makeCold()
+    // The fetches of one turn complete in a later one.
+    device.duringFetch = () => new Promise(resolve => setTimeout(resolve, 1))
+    t.equal(await run(client, commands), expected)
+    t.ok(device.inFlightMax >= 10, `${device.inFlightMax} in flight`)
+    t.same(device.blocking, [])
+  })
+}
+
+await t.test('a prefetched record is not used once an earlier command has changed it', async t => {
+  await run(client, ['SET one a', 'SET two b'])
+  await makeCold()
+  const commands = ['GET one', 'APPEND two c', 'SAVE', 'GET two', 'DEL two', 'GET two']
+  t.equal(await run(client, commands), '$1\r\na\r\n:2\r\n+OK\r\n$2\r\nbc\r\n:1\r\n$-1\r\n')
+})
+
+const calls = async (name: string): Promise<number> =>
+  Number(new RegExp(`cmdstat_${name}:calls=(\\d+)`).exec(await client.text('INFO', 'commandstats'))?.[1] ?? 0)
+
+await t.test('a script that is run again counts its commands once, and cannot catch its abort', async t => {
+  const script = `local n = 0
+    for i = 0, 39 do
+      pcall(function() coroutine.wrap(function() n = n + redis.pcall('XLEN', 'inbox' .. i) end)() end)
+    end
+    return {n, redis.call('INCR', 'runs')}`
+  await makeCold()
+  const before = [await calls('xlen'), await calls('eval')]
+  t.equal(await client.text('EVAL', script, '0'), '*2\r\n:40\r\n:1\r\n')
+  t.same([await calls('xlen'), await calls('eval')], [before[0] + 40, before[1] + 1])
+})
+
+for (const [name, first] of [
+  ['written', "redis.call('INCR', 'count')"],
+  ['published', "redis.call('PUBLISH', 'channel', 'x')"],
+  ['logged', "redis.log(redis.LOG_DEBUG, 'x')"],
+]) {
+  await t.test(`a script that has ${name} runs once, and waits for one read of the record`, async t => {
+    await run(client, ['DEL count'])
+    await makeCold()
+    t.equal(await client.text('EVAL', `${first} return redis.call('GET', 'text')`, '0'), '$5\r\nhello\r\n')
+    t.same([device.blocking.length, device.fetched.length], [1, 0])
+    t.equal(await client.text('GET', 'count'), name === 'written' ? '$1\r\n1\r\n' : '$-1\r\n')
+  })
+}
+
+for (const [state, change] of [
+  ['local n = 0', 'n = n + 1 local runs = n'],
+  ['local t = {n = 0}', 't.n = t.n + 1 local runs = t.n'],
+  ['local n = 0 local function count() n = n + 1 return n end', 'local runs = count()'],
+]) {
+  await t.test(`a function with state in its library runs once: ${state}`, async t => {
+    const body = `${state} redis.register_function('f', function() ${change} redis.call('GET', 'text') return runs end)`
+    t.match(await client.text('FUNCTION', 'LOAD', 'REPLACE', `#!lua name=stateful\n${body}`), /stateful/)
+    await makeCold()
+    t.equal(await client.text('FCALL', 'f', '0'), ':1\r\n')
+  })
+}
+
+for (const [name, commands, done] of [
+  ['keys', ['COPY model s REPLACE', 'PEXPIRE s 1'], () => server.keyspace.databases[0].held('s') === undefined],
+  ['fields', ['HSET e f v g w', 'HPEXPIRE e 50 FIELDS 2 f g'], () => !server.keyspace.databases[0].held('e')],
+] as const) {
+  await t.test(`no blocking read: the expiry of ${name}`, async t => {
+    await run(client, ['DEBUG SET-ACTIVE-EXPIRE 0', ...commands])
+    await makeCold()
+    await run(client, ['DEBUG SET-ACTIVE-EXPIRE 1'])
+    while (!done()) await run(client, ['PING'])
+    t.same(seen(), { blocking: [], scanSlices: 0, cold: true })
+  })
+}
 
 await t.test('a long XINFO reply keeps its stream loaded until it ends', async t => {
   await run(
@@ -175,19 +284,19 @@ await t.test('a long XINFO reply keeps its stream loaded until it ends', async t
 
 await t.test('the counters notice blocking reads and scans', async t => {
   await makeCold()
-  await run(client, [`EVAL "return redis.call('GET','text')" 0`, 'XRANGE model - + COUNT 500'])
-  t.equal(blocking.length, 1)
+  await run(client, [`EVAL "redis.call('SET','x',1) return redis.call('GET','text')" 0`, 'XRANGE model - + COUNT 2900'])
+  t.equal(device.blocking.length, 1)
   t.ok(scanSlices > 0)
 })
 
 await t.test('what the kernel has cached is read without a retry, however long the pipeline', async t => {
   await makeCold()
-  kernelHoldsAll = true
-  t.teardown(() => void (kernelHoldsAll = false))
+  device.holdsAll = true
+  t.teardown(() => void (device.holdsAll = false))
   const runs = t.capture(server.keyspace.rows.misses, 'arm', server.keyspace.rows.misses.arm)
   const commands = INBOXES.flatMap(key => [`XADD ${key} 2-0 f v`, `${READ} a STREAMS ${key} >`, `XACK ${key} g 2-0`])
   await run(client, commands)
-  t.same([runs.calls.length, fetched.size], [commands.length, 0])
+  t.same([runs.calls.length, device.fetched.length], [commands.length, 0])
 })
 
 const IDLE_READ = 'XREADGROUP GROUP idle w COUNT 300 BLOCK 0'
@@ -204,7 +313,7 @@ for (const [name, wait, commands, expected] of WAKES) {
     await makeCold()
     await run(client, commands)
     t.ok(expected.test(await reply))
-    t.same({ blocking, scanSlices, cold: fetched.size > 0 }, { blocking: [], scanSlices: 0, cold: true })
+    t.same(seen(), { blocking: [], scanSlices: 0, cold: true })
   })
 }
 
@@ -214,7 +323,7 @@ await t.test('a woken reader that waits for the disk does not delay other keys, 
   const { reply } = await block(`${IDLE_READ} STREAMS s >`)
   await makeCold()
   await run(client, ['XREVRANGE s + - COUNT 1'])
-  duringFetch = () => reply
+  device.duringFetch = () => reply
   await run(client, ['XADD s 8000-0 f v'])
   t.match(await run(other, ['INCR counter', 'INFO clients']), /^:1\r.*blocked_clients:1/s)
   t.equal(await other.text('CLIENT', 'UNBLOCK', id), ':0\r\n', 'its entry came first')

@@ -22,6 +22,10 @@ enum Order : uint32_t {
   kOrderWire = 6,
   // What was asked cannot be answered.
   kOrderRefuse = 7,
+  // In place of a command's reply: the script ends at once, as a killed one does.
+  kOrderAbort = 8,
+  // Done if the function is stateless, and failed otherwise: see lua_reach.h.
+  kOrderInspect = 9,
 };
 
 // From the interpreter. `number` is the bytes on the wire unless said otherwise.

@@ -10,9 +10,15 @@ void Interrupt(lua_State* L, lua_Debug*) {
   if (host->killed == nullptr) {
     const uint32_t verdict = Ask(host, kServiceBusy, 0) ? host->board->number : 1;
     if (verdict == 0) return host->watchdog.Rest();
-    host->killed = verdict == 1 ? "Script killed by user with SCRIPT KILL..." : "FUNCTION LOAD timeout";
-    host->watchdog.Insist();
+    Kill(L, verdict == 1 ? "Script killed by user with SCRIPT KILL..." : "FUNCTION LOAD timeout");
   }
+  RaiseIfKilled(L);
+}
+
+void Kill(lua_State* L, const char* reason) {
+  LuaHost* host = HostOf(L);
+  host->killed = reason;
+  host->watchdog.Insist();
   RaiseIfKilled(L);
 }
 

@@ -9,6 +9,9 @@ namespace millrace {
 // The hook of the watchdog.
 void Interrupt(lua_State* L, lua_Debug*);
 
+// Ends the script with an error that it cannot catch.
+void Kill(lua_State* L, const char* reason);
+
 // Raises the error that ends a killed script; returns when the script was not killed.
 void RaiseIfKilled(lua_State* L);
 

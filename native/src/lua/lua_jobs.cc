@@ -211,6 +211,20 @@ int Drop(lua_State* L) {
   return 0;
 }
 
+int Inspect(lua_State* L) {
+  LuaHost* host = HostOf(L);
+  lua_rawgeti(L, LUA_REGISTRYINDEX, static_cast<int>(host->board->reference));
+  *static_cast<bool*>(lua_touserdata(L, 1)) = IsStateless(L);
+  return 0;
+}
+
+bool InspectQuietly(lua_State* L) {
+  bool is_stateless = false;
+  lua_cpcall(L, Inspect, &is_stateless);
+  lua_settop(L, 0);
+  return is_stateless;
+}
+
 void CallQuietly(lua_State* L, lua_CFunction function) {
   lua_cpcall(L, function, nullptr);
   lua_settop(L, 0);
@@ -266,6 +280,7 @@ void DoJobs(void* user) {
     if (order == kOrderWire) AdoptWire(host);
     else if (order == kOrderDrop) CallQuietly(host->state, Drop);
     else if (order == kOrderCollect) CallQuietly(host->state, Collect);
+    else if (order == kOrderInspect) is_done = InspectQuietly(host->state);
     else is_done = PerformProtected(host);
     Tell(host, is_done ? kServiceDone : kServiceFailed, host->wire_used);
   }

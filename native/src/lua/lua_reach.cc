@@ -9,8 +9,9 @@
 namespace millrace {
 namespace {
 
-// Its address is the key under which the registry keeps the check.
+// Their addresses are the keys under which the registry keeps the checks.
 char check_key;
+char stateless_key;
 
 // The numbers of instructions differ between releases of LuaJIT, so they are read from samples. An instruction holds,
 // from its low end, a byte each of operation, A, C and B; C and B together are D.
@@ -42,12 +43,53 @@ local function onlyReads(code, plain, guarded)
     if type(constant) == 'proto' and not onlyReads(constant, plain, guarded) then return false end
   end
 end
-return onlyReads
+
+local outer
+local function assigning(value) outer = value; outer = 'text'; outer = 1; outer = nil end
+local SETS_UPVALUE = {}
+for at = 1, 4 do SETS_UPVALUE[funcbc(assigning, at) % 256] = true end
+
+local function setsUpvalue(code)
+  for at = 1, 1 / 0 do
+    local word = funcbc(code, at)
+    if not word then break end
+    if SETS_UPVALUE[word % 256] then return true end
+  end
+  for index = -1, -1 / 0, -1 do
+    local constant = funck(code, index)
+    if constant == nil then return false end
+    if type(constant) == 'proto' and setsUpvalue(constant) then return true end
+  end
+end
+
+local function isStateless(code, upvalue, seen)
+  if seen[code] then return true end
+  seen[code] = true
+  local isLua = util.funcinfo(code).bytecodes ~= nil
+  if isLua and setsUpvalue(code) then return false end
+  for index = 1, 1 / 0 do
+    local exists, value = upvalue(code, index)
+    if not exists then return true end
+    local kind = type(value)
+    if kind == 'function' then
+      if not isStateless(value, upvalue, seen) then return false end
+    elseif not isLua or kind == 'table' or kind == 'thread' or kind == 'userdata' then
+      return false
+    end
+  end
+end
+return onlyReads, isStateless
 )";
 
 // These lead to the guarded globals, which do not hold the arguments of a script that has the plain ones.
 bool LeadsToGuarded(const char* name) {
   return strcmp(name, "_G") == 0 || strcmp(name, "load") == 0 || strcmp(name, "loadstring") == 0;
+}
+
+// upvalue(function, index): true and its value, or nothing.
+int Upvalue(lua_State* L) {
+  lua_pushboolean(L, 1);
+  return lua_getupvalue(L, 1, static_cast<int>(lua_tointeger(L, 2))) == nullptr ? 0 : 2;
 }
 
 }  // namespace
@@ -63,7 +105,10 @@ void OpenReach(lua_State* L) {
   if (!lua_isfunction(L, -1)) return lua_settop(L, 0);
   lua_remove(L, -2);
   lua_call(L, 0, 1);
-  lua_call(L, 1, 1);
+  lua_call(L, 1, 2);
+  lua_pushlightuserdata(L, &stateless_key);
+  lua_insert(L, -2);
+  lua_rawset(L, LUA_REGISTRYINDEX);
   lua_rawset(L, LUA_REGISTRYINDEX);
   // The rest of these libraries would be marked in each collection, and counted twice in the interpreter's memory.
   for (const char* name : {"_LOADED", "_PRELOAD"}) {
@@ -105,6 +150,17 @@ bool NeedsNoProxies(lua_State* L) {
   const bool needs_none = lua_toboolean(L, -1) != 0;
   lua_pop(L, 1);
   return needs_none;
+}
+
+bool IsStateless(lua_State* L) {
+  lua_pushlightuserdata(L, &stateless_key);
+  lua_rawget(L, LUA_REGISTRYINDEX);
+  if (!lua_isfunction(L, -1)) return false;
+  lua_insert(L, -2);
+  lua_pushcfunction(L, Upvalue);
+  lua_newtable(L);
+  lua_call(L, 3, 1);
+  return lua_toboolean(L, -1) != 0;
 }
 
 void CopyGlobals(lua_State* L) {

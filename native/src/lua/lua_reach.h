@@ -19,6 +19,10 @@ void MakePlainGlobals(lua_State* L);
 // Of the compiled chunk on the top, and all functions inside it.
 bool NeedsNoProxies(lua_State* L);
 
+// Of the function on the top. True only if it reaches no table and assigns no variable outside itself, even through
+// the functions that it refers to. A call that is aborted then leaves no trace in Lua.
+bool IsStateless(lua_State* L);
+
 // Puts the globals into the table on the top, the environment of a library that assigns none. Its libraries stay
 // proxies: a function that is killed between those two instructions could leave the table to its next call.
 void CopyGlobals(lua_State* L);

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "lua/lua_host.h"
+#include "lua/lua_interrupt.h"
 #include "lua/lua_resp.h"
 #include "lua/lua_sandbox.h"
 
@@ -75,6 +76,7 @@ inline __attribute__((always_inline)) bool PushAnswer(lua_State* L, LuaHost* hos
   host->stopwatch.Start();
   const bool is_answered = Ask(host, service, host->wire_used);
   board.command_us = host->stopwatch.ElapsedUs();
+  if (is_answered && board.message == kOrderAbort) Kill(L, "Script aborted");
   const Bytes reply = host->given.data != nullptr ? host->given : host->reply;
   if (!is_answered || board.number > reply.length || !PushReply(L, reply.data, board.number)) {
     RaiseText(L, "internal error while a script was running");

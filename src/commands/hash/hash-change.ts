@@ -8,7 +8,7 @@ import { TEXT_BYTES_MAX } from '../../types/string/string-form.js'
 import type { Content } from '../../types/hashed/fields.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { settleRemoval } from '../shared/fields-store.js'
+import { preloadMembers, readMembersFirst, settleRemoval } from '../shared/fields-store.js'
 import { createHash, hashToWrite, listpackLimits } from './hash-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
@@ -47,6 +47,7 @@ function parseSet(args: Args, name: string): SetOptions {
 /** Returns the number of new fields. */
 function setFields(ctx: CommandContext, { key, fields, values }: SetOptions): number {
   const hash = hashToWrite(ctx, key) ?? createHash(ctx, key)
+  readMembersFirst(hash, fields)
   const limits = listpackLimits(ctx)
   let added = 0
   for (let i = 0; i < fields.length; i++) if (hash.set(fields[i], values[i], limits)) added++
@@ -67,6 +68,7 @@ const hset = defineCommand({
   summary: 'Sets fields of a hash, which is created if needed, and returns how many were new.',
   complexity: 'O(log N) for each field',
   parse: (args: Args) => parseSet(args, 'hset'),
+  preload: (db, { key, fields }) => preloadMembers(db, key, fields),
   run: (ctx, options) => ctx.reply.integer(setFields(ctx, options)),
 })
 
@@ -124,9 +126,11 @@ const hdel = defineCommand({
     const key = args.key()
     return { key, fields: args.texts() }
   },
+  preload: (db, { key, fields }) => preloadMembers(db, key, fields),
   run(ctx, { key, fields }) {
     const hash = hashToWrite(ctx, key)
     if (hash === undefined) return ctx.reply.integer(0)
+    readMembersFirst(hash, fields)
     const removed = fields.filter(field => hash.remove(field))
     ctx.reply.integer(removed.length)
     if (removed.length === 0) return

@@ -8,6 +8,7 @@ import type { CommandContext } from '../table/context.js'
 import { parseHashScan, replyScan } from '../shared/fields-scan.js'
 import { hashAt } from './hash-store.js'
 import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
+import { preloadMembers } from '../shared/fields-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { replyContent } from '../string/string-store.js'
@@ -53,6 +54,7 @@ function ofField(
     summary,
     complexity: 'O(log N)',
     parse: (args: Args) => ({ key: args.key(), field: args.text() }),
+    preload: (db, { key, field }) => preloadMembers(db, key, [field]),
     run,
   })
 }
@@ -89,6 +91,7 @@ const hmget = defineCommand({
     const key = args.key()
     return { key, fields: args.texts() }
   },
+  preload: (db, { key, fields }) => preloadMembers(db, key, fields),
   run(ctx, { key, fields }) {
     const hash = hashAt(ctx, key)
     ctx.reply.array(fields.length)

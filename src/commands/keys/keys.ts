@@ -1,6 +1,8 @@
 // DEL, UNLINK, EXISTS, TYPE, TOUCH, DBSIZE, RANDOMKEY: what asks for keys, or removes them, whatever they hold.
 
 import { randomInt } from 'node:crypto'
+import type { Database } from '../../keyspace/keyspace.js'
+import type { Request } from '../../resp/request.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
@@ -13,8 +15,18 @@ export function parseKeys(args: Args): string[] {
   return args.texts()
 }
 
+/** Before a DEL or UNLINK. @throws PageMiss */
+export function preloadRemovals(db: Database, { buffer, starts, lengths, argc }: Request): void {
+  if (!db.slot.rows.misses.armed) return
+  db.slot.rows.misses.gather(argc - 1, i => {
+    if (!db.slot.mayBeCold(buffer, starts[i + 1], lengths[i + 1])) return
+    db.preloadRemoval(db.held(db.nameOf(buffer, starts[i + 1], lengths[i + 1]))!)
+  })
+}
+
 /** DEL and UNLINK do the same here: values are dropped in O(1) and reclaimed in the background. */
 function removeKeys(ctx: CommandContext, args: Args): void {
+  preloadRemovals(ctx.db, args.request)
   let removed = 0
   while (args.remaining > 0) {
     const key = args.existingKey()

@@ -7,7 +7,7 @@ import { replyBeforeChange } from '../../resp/reply.js'
 import type { SetValue } from '../../types/set/set-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { settleRemoval } from '../shared/fields-store.js'
+import { preloadMembers, readMembersFirst, settleRemoval } from '../shared/fields-store.js'
 import { createSet, integersMax, setToWrite } from './set-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
@@ -37,8 +37,10 @@ const sadd = defineCommand({
   summary: 'Adds members to a set, which is created if needed, and returns how many were new.',
   complexity: 'O(log N) for each member',
   parse: parseKeyAndMembers,
+  preload: (db, { key, members }) => preloadMembers(db, key, members),
   run(ctx, { key, members }) {
     const set = setToWrite(ctx, key) ?? createSet(ctx, key, members[0])
+    readMembersFirst(set, members)
     const most = integersMax(ctx)
     let added = 0
     for (let i = 0; i < members.length; i++) if (set.add(members[i], most)) added++
@@ -61,9 +63,11 @@ const srem = defineCommand({
   summary: 'Removes members from a set and returns how many there were.',
   complexity: 'O(log N) for each member',
   parse: parseKeyAndMembers,
+  preload: (db, { key, members }) => preloadMembers(db, key, members),
   run(ctx, { key, members }) {
     const set = setToWrite(ctx, key)
     if (set === undefined) return ctx.reply.integer(0)
+    readMembersFirst(set, members)
     let removed = 0
     for (let i = 0; i < members.length; i++) if (set.remove(members[i])) removed++
     ctx.reply.integer(removed)

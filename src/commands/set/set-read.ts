@@ -9,6 +9,7 @@ import { parseFieldsScan, replyScan } from '../shared/fields-scan.js'
 import { LONG_REPLY_BYTES, ReadReply } from '../shared/long-reply.js'
 import { parseKeyAndMembers } from './set-change.js'
 import { setAt } from './set-store.js'
+import { preloadMembers } from '../shared/fields-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { sampleRanks } from '../shared/random-sample.js'
@@ -41,6 +42,7 @@ const sismember = defineCommand({
   summary: 'Checks whether a set has a member.',
   complexity: 'O(log N)',
   parse: (args: Args) => ({ key: args.key(), member: args.text() }),
+  preload: (db, { key, member }) => preloadMembers(db, key, [member]),
   run: (ctx, { key, member }) => ctx.reply.integer(setAt(ctx, key)?.has(member) === true ? 1 : 0),
 })
 

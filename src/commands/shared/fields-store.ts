@@ -1,5 +1,6 @@
-// What happens to the key of a hash, set or sorted set that something was taken from. Used by: hash-*, set-*, zset-*.
+// What the commands on hashes, sets and sorted sets do before and after they use some fields or members.
 
+import type { Database } from '../../keyspace/keyspace.js'
 import type { KeyValue } from '../../types/key-value.js'
 import type { CommandContext } from '../table/context.js'
 
@@ -17,4 +18,15 @@ export function settleRemoval(
   if (value.count > 0) return
   ctx.db.remove(key)
   ctx.notify('g', 'del', key)
+}
+
+/** Before a command changes these, so that a cold or corrupt page is met before the first change. */
+export function readMembersFirst(value: KeyValue | undefined, members: readonly string[]): void {
+  // The change of a single one reads before it writes.
+  if (members.length > 1) value?.readMembers?.(members)
+}
+
+/** As CommandSpec.preload(). */
+export function preloadMembers(db: Database, key: string, members: readonly string[]): void {
+  db.held(key)?.value.readMembers?.(members)
 }

@@ -5,7 +5,9 @@ import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import { compareIds, ID_MAX, ID_MIN, nextId, parseId, previousId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
+import type { Database } from '../../keyspace/keyspace.js'
 import type { Reply } from '../../resp/reply.js'
+import { preloadRange } from '../../types/stream/preload.js'
 import { Stream } from '../../types/stream/stream-api.js'
 import type { StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
@@ -63,6 +65,7 @@ export function rangeOf(
   reverse: boolean,
 ): RankRange {
   const afterEnd = nextId(end)
+  if (afterEnd !== undefined) stream.rows.misses.gather(2, i => void stream.rank(i === 0 ? start : afterEnd))
   const from = stream.rank(start)
   const to = Math.max(from, afterEnd === undefined ? stream.length : stream.rank(afterEnd))
   return reverse ? { from: Math.max(from, to - count), to } : { from, to: Math.min(to, from + count) }
@@ -106,6 +109,11 @@ function runRange(ctx: CommandContext, { key, start, end, count }: RangeOptions,
   writeEntries(ctx.reply, [...(reverse ? stream.rangeReverse(start, end, count) : stream.range(start, end, count))])
 }
 
+function preloadRangeOf(db: Database, key: string, start: StreamId, end: StreamId, count: number): void {
+  const entry = db.held(key)
+  if (entry?.type === 'stream') preloadRange(entry.value as StreamValue, start, end, count)
+}
+
 export const xrange = defineCommand<RangeOptions>({
   name: 'xrange',
   arity: -4,
@@ -117,6 +125,7 @@ export const xrange = defineCommand<RangeOptions>({
   summary: 'Entries between two IDs, ascending.',
   complexity: 'O(log N) to find the start, then a copy of the bytes of the entries',
   parse: a => parseRange(a, false),
+  preload: (db, { key, start, end, count }) => preloadRangeOf(db, key, start, end, count),
   run: (ctx, options) => runRange(ctx, options, false),
 })
 
@@ -131,6 +140,7 @@ export const xrevrange = defineCommand<RangeOptions>({
   summary: 'Entries between two IDs, descending; the higher ID comes first.',
   complexity: 'O(log N) to find the start, then a copy of the bytes of the entries',
   parse: a => parseRange(a, true),
+  preload: (db, { key, start, end, count }) => preloadRangeOf(db, key, start, end, -count),
   run: (ctx, options) => runRange(ctx, options, true),
 })
 
@@ -331,6 +341,12 @@ export const xread = defineCommand<ReadOptions>({
   summary: 'Entries after given IDs of one or more streams; can wait until there are some.',
   complexity: 'O(log N) per stream, then a copy of the bytes of the entries',
   parse: a => parseRead(a, false),
+  preload(db, { keys, ids, count }) {
+    db.slot.rows.misses.gather(keys.length, i => {
+      const isPlain = ![ID_DOLLAR, ID_LAST, ID_NEW, ID_MALFORMED].includes(ids[i])
+      preloadRangeOf(db, keys[i], ids[i], ID_MAX, isPlain ? count : 0)
+    })
+  },
   run(ctx, options) {
     const { keys, ids } = options
     const sources = keys.map((key, i) => sourceOf(key, streamAt(ctx, key), ids[i]))

@@ -6,6 +6,7 @@ import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import { ID_MIN } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
+import { mayBeCold, preloadTrimWithReferences } from '../../types/stream/preload.js'
 import { findUnreferenced, trimUnreferenced, trimWithReferences } from '../../types/stream/stream-api.js'
 import type { NodeLimits, ReferencePolicy, StreamValue, Trim, Trimmable } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
@@ -88,6 +89,14 @@ export class TrimClause {
    */
   find(stream: StreamValue, limits: NodeLimits, added: number): Trimmable | undefined {
     return this.#sparesReferences(stream) ? findUnreferenced(stream, this.trim(limits), added) : undefined
+  }
+
+  /** Reads what apply() will need after `added` more entries. @throws PageMiss, CorruptionError */
+  prepare(stream: StreamValue, limits: NodeLimits, added: number): void {
+    // An ACKED trim reads the front when it searches, and may stop long before its target.
+    if (this.#by === 'none' || !mayBeCold(stream) || this.#sparesReferences(stream)) return
+    if (this.policy === 'drop') preloadTrimWithReferences(stream, this.trim(limits), added)
+    else if (added > 0) stream.prepareTrim(this.trim(limits), added)
   }
 
   /** Without groups nothing can refer to an entry. */

@@ -21,8 +21,9 @@ export interface TrimOutcome {
 }
 
 /**
- * Before any change: searches what an ACKED trim may remove once `added` entries are added, and reserves its outcome.
- * @throws PageMiss, ReplyError
+ * Before any change: reads what the trim needs once `added` entries are added. Of an ACKED trim, it searches what may
+ * go and reserves the outcome.
+ * @throws PageMiss, ReplyError, CorruptionError
  */
 export function planTrim(
   ctx: CommandContext,
@@ -30,6 +31,7 @@ export function planTrim(
   stream: StreamValue,
   added: number,
 ): Trimmable | undefined {
+  trim.prepare(stream, nodeLimits(ctx), added)
   const plan = trim.find(stream, nodeLimits(ctx), added)
   if (plan === undefined) return undefined
   const { from, to, lengths } = ctx.request

@@ -4,6 +4,7 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import type { ZsetLimits, ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
+import { preloadMembers } from '../shared/fields-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { createZset, zsetLimits, zsetToWrite } from './zset-store.js'
@@ -133,7 +134,9 @@ class Adder {
 
 export function runAdd(ctx: CommandContext, options: AddOptions): void {
   const { scores, members, increment, key } = options
-  const adder = new Adder(ctx, options, zsetToWrite(ctx, key), zsetLimits(ctx))
+  const zset = zsetToWrite(ctx, key)
+  if (members.length > 1) zset?.readMembers(members, scores)
+  const adder = new Adder(ctx, options, zset, zsetLimits(ctx))
   let outcome = Outcome.Refused
   for (let i = 0; i < members.length; i++) outcome = adder.add(members[i], scores[i])
   const { added, updated } = adder
@@ -157,6 +160,7 @@ const zadd = defineCommand({
   summary: 'Adds members with scores to a sorted set, or updates their scores.',
   complexity: 'O(log N) for each member',
   parse: (args: Args) => parseAdd(args, false),
+  preload: (db, { key, members }) => preloadMembers(db, key, members),
   run: runAdd,
 })
 

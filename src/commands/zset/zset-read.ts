@@ -8,6 +8,7 @@ import type { Args } from '../table/args.js'
 import { parseFieldsScan } from '../shared/fields-scan.js'
 import { scanStep } from '../shared/scan-step.js'
 import { parseKeyAndMembers } from '../set/set-change.js'
+import { preloadMembers } from '../shared/fields-store.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
 import { granted } from '../stream/stream-arguments.js'
@@ -43,6 +44,7 @@ const zscore = defineCommand({
   summary: 'The score of a member.',
   complexity: 'O(log N)',
   parse: (args: Args) => ({ key: args.key(), member: args.text() }),
+  preload: (db, { key, member }) => preloadMembers(db, key, [member]),
   run: (ctx, { key, member }) => replyScore(ctx.reply, zsetAt(ctx, key)?.scoreOf(member)),
 })
 

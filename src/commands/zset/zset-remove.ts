@@ -3,7 +3,7 @@
 import type { ZsetValue } from '../../types/zset/zset-value.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
-import { settleRemoval } from '../shared/fields-store.js'
+import { preloadMembers, readMembersFirst, settleRemoval } from '../shared/fields-store.js'
 import { parseKeyAndMembers } from '../set/set-change.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
@@ -42,9 +42,11 @@ const zrem = defineCommand({
   summary: 'Removes members from a sorted set and returns how many there were.',
   complexity: 'O(log N) for each member',
   parse: parseKeyAndMembers,
+  preload: (db, { key, members }) => preloadMembers(db, key, members),
   run(ctx, { key, members }) {
     const zset = zsetToWrite(ctx, key)
     if (zset === undefined) return ctx.reply.integer(0)
+    readMembersFirst(zset, members)
     let removed = 0
     for (let i = 0; i < members.length; i++) if (zset.remove(members[i])) removed++
     ctx.reply.integer(removed)

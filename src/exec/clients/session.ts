@@ -33,6 +33,8 @@ export interface SessionHost {
   refuse(session: ClientSession, row: undefined, text: string): void
   /** Whether the session is inside a command that changes nothing, and so may fail at any point. */
   isReading?(session: ClientSession): boolean
+  /** Its command waits for the device, and it may have sent more. */
+  lookAhead?(session: ClientSession): void
   /** The session has output or wants to end. */
   enlist(session: ClientSession): void
   /** Ends a wait for keys; false when there was none. */
@@ -283,6 +285,7 @@ export class ClientSession implements Session, ClientHandler, Watcher {
   }
 
   onPartialInput(): void {
+    if (this.cold !== undefined) this.#host.lookAhead?.(this)
     this.#host.noteMemory(this)
   }
 

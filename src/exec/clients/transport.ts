@@ -59,6 +59,8 @@ export interface Transport {
   endSends?(): void
   /** Goes on parsing after 'stop'. What has been buffered is parsed at once, from inside this call. */
   resume(): void
+  /** The next received command that was neither handled nor peeked at, unless `aheadMax` such wait before it. */
+  peek?(aheadMax: number): Request | undefined
   /** Ends at once; unsent output is lost. */
   destroy(): void
   /** Reads nothing more, sends what was handed over, then ends. */

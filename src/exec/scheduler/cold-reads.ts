@@ -1,10 +1,9 @@
 // Commands that need rows which are not in memory: what they missed is fetched off the main thread while others are
 // served, brought into the page cache in shares of the turns that follow, and then they are run again, from the
-// beginning, since they had changed nothing. The client executes nothing else meanwhile. Used by: executor. Uses:
-// store/page-misses (who throws), turn-shares.
+// beginning, since they had changed nothing. The client executes nothing else meanwhile.
 //
 // Invariants: (1) a command that is run again finds its client, rights and transaction as if it came just now; (2) what
-// a given-up run counted is taken back; (3) after RUNS_MAX runs the command reads for itself, so that it ends;
+// a given-up run counted is taken back; (3) after so many runs the command reads for itself, so that it ends;
 // (4) the open values of its keys are pinned while it waits, so that each run gets further.
 
 import { CorruptionError } from '../../base/errors.js'
@@ -14,7 +13,6 @@ import type { TableRow } from '../../commands/table/table.js'
 import type { Request } from '../../resp/request.js'
 import { nameOf } from '../../storage/cache/page-misses.js'
 import type { PageMiss, RowRef } from '../../storage/cache/page-misses.js'
-import { Table } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import type { ClientSession } from '../clients/session.js'
@@ -22,6 +20,8 @@ import { callsOf, DECLARED_MAX } from './declared-keys.js'
 import type { TurnShares } from './turn-shares.js'
 
 export const RUNS_MAX = 32
+/** A script finds its keys one by one. */
+const SCRIPT_RUNS_MAX = 128
 /** Yields included. A value that the command does not declare is not pinned, so work on it may start over each time. */
 const ATTEMPTS_MAX = 16_384
 
@@ -31,11 +31,16 @@ export interface ColdRead {
   readonly request: Request
   /** Misses since it last yielded with progress. */
   readonly runs: number
+  readonly runsMax: number
   readonly attempts: number
   /** Names of the rows fetched for it. */
   readonly arrived: Set<string>
   /** See PageMisses. */
   readonly kept: unknown
+  /** Once it has missed a long range, it stays throttled. */
+  readonly isScan: boolean
+  /** See Lookahead. */
+  hasLookedAhead: boolean
   /** They are there: the command can be run again. */
   ready: boolean
 }
@@ -60,7 +65,7 @@ export class ColdReads {
 
   /** False for a client that gets no replies, and for a command that was retried too often. */
   mayRetry({ cold, replyMode }: ClientSession): boolean {
-    return replyMode === 'on' && (cold === undefined || (cold.runs < RUNS_MAX && cold.attempts < ATTEMPTS_MAX))
+    return replyMode === 'on' && (cold === undefined || (cold.runs < cold.runsMax && cold.attempts < ATTEMPTS_MAX))
   }
 
   /** A command of a client begins. */
@@ -79,9 +84,8 @@ export class ColdReads {
     keyspace.hits = this.#hits
     keyspace.misses = this.#misses
     session.reply.truncate(position)
-    const yields = miss.rows.length === 0
-    const isRange = miss.rows.length > 1 && miss.rows[0].table !== Table.Parts
-    const lane = yields ? 'background' : mayScan(row) && isRange ? 'scan' : 'foreground'
+    const isScan = miss.isScan || session.cold?.isScan === true
+    const lane = miss.rows.length === 0 ? 'background' : isScan ? 'scan' : 'foreground'
     const arrival = this.#suspend(session, row, request, { rows: miss.rows, lane, kept: keyspace.rows.misses.kept })
     fetchMissed(keyspace, miss, () => arrival.queue())
   }
@@ -107,6 +111,9 @@ export class ColdReads {
       attempts: (before?.attempts ?? 0) + 1,
       kept,
       arrived: before?.arrived ?? new Set(),
+      runsMax: row.spec.group === 'scripting' ? SCRIPT_RUNS_MAX : RUNS_MAX,
+      isScan: lane === 'scan' || before?.isScan === true,
+      hasLookedAhead: before !== undefined,
       ready: false,
     }
     session.cold = cold
@@ -134,12 +141,8 @@ function mayScan(row: TableRow): boolean {
 
 /** Calls `done` when the missed records can be read without waiting for the disk, possibly at once. */
 export function fetchMissed({ rows }: Keyspace, miss: PageMiss, done: () => void): void {
-  if (miss.atOnce) return done()
-  rows.misses.thrown++
-  void rows.fetch(miss.rows.concat(miss.readAhead)).then(() => {
-    rows.misses.fetched(miss)
-    done()
-  })
+  if (miss.rows.length === 0) done()
+  else void rows.fetch(miss.rows).then(done)
 }
 
 /** Values that are kept from unloading. */

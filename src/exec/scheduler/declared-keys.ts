@@ -1,7 +1,8 @@
 // The keys that a request declares, including those of the commands that EXEC runs. Transactions and scripts cannot be
-// retried once they have begun, so their keys are loaded beforehand.
+// retried once they have changed something, so their keys are loaded beforehand.
 
 import { ReplyError } from '../../base/errors.js'
+import { preloadRemovals } from '../../commands/keys/keys.js'
 import { Args } from '../../commands/table/args.js'
 import { Flag } from '../../commands/table/spec.js'
 import { keysOf } from '../../commands/table/table.js'
@@ -48,7 +49,8 @@ export function preloadDeclared(keyspace: Keyspace, session: ClientSession, row:
   misses.gather(calls.length, i => preloadCall(keyspace, calls[i]))
 }
 
-function preloadCall(keyspace: Keyspace, { row, request, db }: Call): void {
+/** @throws PageMiss, CorruptionError */
+export function preloadCall(keyspace: Keyspace, { row, request, db }: Call): void {
   const { spec } = row
   if (!readsValue(row, request) || coldKeys(row, request, db).length === 0) return
   try {
@@ -63,7 +65,8 @@ function preloadCall(keyspace: Keyspace, { row, request, db }: Call): void {
 
 /** Commands about keys need only the directory, except that a packed record is rewritten with its name and expiry. */
 function preloadRewritten({ spec, flags, name }: TableRow, request: Request, db: Database): void {
-  if ((flags & Flag.Write) === 0 || name === 'del' || name === 'unlink' || spec.keys.length === 0) return
+  if ((flags & Flag.Write) === 0 || spec.keys.length === 0) return
+  if (name === 'del' || name === 'unlink') return preloadRemovals(db, request)
   const entry = db.held(request.text(1))
   if (entry?.isPacked === true) void entry.value
 }
@@ -80,7 +83,7 @@ function preloadKeys({ rows }: Keyspace, row: TableRow, request: Request, db: Da
 }
 
 /** The positions of the keys that may need a read. */
-function coldKeys(row: TableRow, request: Request, db: Database): number[] {
+export function coldKeys(row: TableRow, request: Request, db: Database): number[] {
   const positions = keysOf(row.spec, request) ?? []
   const { buffer, starts, lengths } = request
   let cold = 0
@@ -92,7 +95,7 @@ function coldKeys(row: TableRow, request: Request, db: Database): number[] {
   return positions
 }
 
-function readsValue({ spec, name }: TableRow, request: Request): boolean {
+export function readsValue({ spec, name }: TableRow, request: Request): boolean {
   if (name !== 'set') return spec.keys.some(({ flags }) => flags[0] !== 'OW')
   for (let i = 3; i < request.argc; i++) if (request.is(i, 'GET')) return true
   return false

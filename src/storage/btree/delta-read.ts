@@ -1,6 +1,6 @@
 // Puts the delta of a page together: its stored runs, then those in memory.
 
-import type { PageMisses, RowRef } from '../cache/page-misses.js'
+import type { RowRef } from '../cache/page-misses.js'
 import { readRuns } from '../deltas/stored-delta.js'
 import type { BlockSource } from '../deltas/stored-delta.js'
 import { numberedKey, Table } from '../row.js'
@@ -15,7 +15,7 @@ export interface DeltaState {
   readonly unstored: Buffer | undefined
 }
 
-/** The row to fetch for the stored part, if there is one. The blocks of a list of runs are fetched with it. */
+/** The row to fetch for the stored part, if there is one. The runs of a list are fetched with it. */
 export function deltaRow(node: DeltaHolder, { deltaBytes, deltaRuns, unstored }: DeltaState): RowRef | undefined {
   if (deltaBytes === (unstored?.length ?? 0)) return undefined
   if (deltaRuns === 0) return { table: Table.Pages, key: leafDeltaKey(node) }
@@ -23,17 +23,12 @@ export function deltaRow(node: DeltaHolder, { deltaBytes, deltaRuns, unstored }:
 }
 
 /** Undefined without a delta. @throws what Rows.read() does */
-export function readDelta(
-  node: DeltaHolder,
-  state: DeltaState,
-  source: BlockSource & { readonly misses?: PageMisses },
-): Buffer | undefined {
+export function readDelta(node: DeltaHolder, state: DeltaState, source: BlockSource): Buffer | undefined {
   const { deltaBytes, unstored } = state
   const row = deltaRow(node, state)
   if (row === undefined) return unstored
   const value = source.read(row.table, row.key)
   if (row.table === Table.Pages) return decodeLeafDelta(node, value, deltaBytes)
-  const read = (): Buffer => readRuns(source, value, deltaBytes - (unstored?.length ?? 0), node.what)
-  const stored = source.misses?.suspended(read) ?? read()
+  const stored = readRuns(source, value, deltaBytes - (unstored?.length ?? 0), node.what)
   return unstored === undefined ? stored : Buffer.concat([stored, unstored])
 }

@@ -26,6 +26,13 @@ export class ItemPages extends OrderedPages<Buffer, ItemPage> {
     return this.canAmend(node, bytes, bytes)
   }
 
+  /** Reads what insert() will probably need for an item with a short value. */
+  prepareInsert(key: Buffer): void {
+    const node = this.nodeFor(key)
+    const bytes = key.length + USUAL_VALUE_BYTES
+    if (node !== undefined && (this.isBefore(key, node) || !this.canAmend(node, bytes, bytes))) this.page(node)
+  }
+
   /** Adds an item whose key is new, and returns the node that took it. That page is read only to be rewritten. */
   insert(key: Buffer, value: Content): Node {
     const node = this.nodeFor(key)

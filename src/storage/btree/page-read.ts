@@ -3,11 +3,24 @@
 import { CorruptionError } from '../../base/errors.js'
 import { Table } from '../row.js'
 import type { PageArena } from '../cache/page-arena.js'
+import type { RowRef } from '../cache/page-misses.js'
 import type { Rows } from '../rows.js'
 import type { Page } from '../pages/page.js'
-import { readDelta } from './delta-read.js'
+import { deltaRow, readDelta } from './delta-read.js'
+import type { DeltaState } from './delta-read.js'
 import type { PageNode } from './page-node.js'
-import { countIn, decodePageRow } from '../pages/page-row.js'
+import { countIn, decodePageRow, PAGE_HEADER } from '../pages/page-row.js'
+
+/** What must be fetched for the page of `node`, as `state` describes it. */
+export function rowsOfPage<K, P extends Page<K>>(
+  node: PageNode<K, P>,
+  state: DeltaState & { readonly bodyBytes: number },
+  load?: () => void,
+): RowRef[] {
+  const page = { table: Table.Pages, key: node.rowKey(), bytes: PAGE_HEADER.BODY + state.bodyBytes, load }
+  const delta = deltaRow(node, state)
+  return delta === undefined ? [page] : [page, delta]
+}
 
 /**
  * Reads the page of `node` into the cache.
@@ -21,7 +34,7 @@ export function loadPage<K, P extends Page<K>>(
   arena?: PageArena,
 ): P {
   const changes = readDelta(node, node, rows)
-  const value = rows.read(Table.Pages, node.rowKey(), arena && 'borrowed')
+  const value = rows.read(Table.Pages, node.rowKey(), arena && 'borrowed', PAGE_HEADER.BODY + node.bodyBytes)
   const page = decodePageOf(node, value, node.count, node.bodyBytes, changes, arena)
   node.resident = page
   node.filter = undefined

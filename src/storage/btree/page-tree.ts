@@ -4,14 +4,14 @@
 import { assert } from '../../base/assert.js'
 import { Table, type StoreObject } from '../row.js'
 import type { PageArena } from '../cache/page-arena.js'
-import type { RowRef } from '../cache/page-misses.js'
+import { PageMiss } from '../cache/page-misses.js'
 import type { Rows } from '../rows.js'
 import { BlockList } from './block-list.js'
 import type { BlockBody, DescriptorBlock } from './descriptor-block.js'
 import type { Page, PageCodec } from '../pages/page.js'
 import type { PageNode, TreeIdentity } from './page-node.js'
-import { deltaRow } from './delta-read.js'
-import { loadPage } from './page-read.js'
+import { nodesBeside, readAheadOf, SCAN_PAGES_MIN } from './page-fetch.js'
+import { loadPage, rowsOfPage } from './page-read.js'
 import { decodeRoot, encodeRoot, FIRST_NO } from './tree-root.js'
 import { TreeSnapshot } from './tree-snapshot.js'
 import type { PageFilter } from './tree-snapshot.js'
@@ -97,10 +97,11 @@ export abstract class PageTree<K, P extends Page<K>> {
   /**
    * The page of a node, loaded if need be; notes the use. `items` says how many are wanted from its start on, below
    * zero from its end back: the pages that hold them are fetched with it, should it have to be fetched.
+   * @param until no item beyond this key is wanted
    */
-  page(node: PageNode<K, P>, items = 0): P {
+  page(node: PageNode<K, P>, items = 0, until?: K): P {
     const page = node.resident
-    if (page === undefined) return this.#loadPage(node, items)
+    if (page === undefined) return this.#loadPage(node, items, until)
     node.usedTick = this.rows.cache.tick
     return page
   }
@@ -109,7 +110,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   pageToTrim(node: PageNode<K, P>): P {
     const { arena } = this.rows
     return node.resident === undefined && arena.canSpare(node.bodyBytes)
-      ? this.#loadPage(node, 0, arena)
+      ? this.#loadPage(node, 0, undefined, arena)
       : this.page(node)
   }
 
@@ -155,24 +156,24 @@ export abstract class PageTree<K, P extends Page<K>> {
   }
 
   /**
-   * The first item with key >= `key`, never past the end of a page; undefined when there is none. `items` as for
-   * page().
+   * The first item with key >= `key`, never past the end of a page; undefined when there is none. `items` and `until`
+   * as for page().
    */
-  seek(key: K, items = 0): Position<K, P> | undefined {
+  seek(key: K, items = 0, until?: K): Position<K, P> | undefined {
     const node = this.nodeFor(key)
     if (node === undefined) return undefined
     if (this.codec.compare(key, node.firstKey) <= 0) return { node, index: 0 }
-    const index = this.page(node, items).lowerBound(key)
+    const index = this.page(node, items, until).lowerBound(key)
     if (index < node.count) return { node, index }
     const next = this.next(node)
     return next === undefined ? undefined : { node: next, index: 0 }
   }
 
-  /** The last item with key <= `key`; undefined when there is none. `items` (below zero) as for page(). */
-  seekLast(key: K, items = 0): Position<K, P> | undefined {
+  /** The last item with key <= `key`; undefined when there is none. `items` (below zero) and `until` as for page(). */
+  seekLast(key: K, items = 0, until?: K): Position<K, P> | undefined {
     const node = this.nodeFor(key)
     if (node === undefined || this.codec.compare(key, node.firstKey) < 0) return undefined
-    const page = this.page(node, items)
+    const page = this.page(node, items, until)
     const index = page.lowerBound(key)
     if (index < page.count && this.codec.compare(page.keyAt(index), key) === 0) return { node, index }
     if (index > 0) return { node, index: index - 1 }
@@ -314,46 +315,43 @@ export abstract class PageTree<K, P extends Page<K>> {
     return body
   }
 
-  /** Rows of the pages behind `node` (before it when `items` < 0) in its block that hold so many items with it. */
-  #pagesBeside(node: PageNode<K, P>, items: number): RowRef[] {
-    const { nodes } = this.homeOf(node)
-    const step = items < 0 ? -1 : 1
-    const rows: RowRef[] = []
-    let left = Math.abs(items) - node.count
-    let bytesLeft = Math.min(AHEAD_BYTES_MAX, this.rows.cache.bytesMax * AHEAD_OF_CACHE_MAX) - node.bodyBytes
-    for (let i = node.index + step; left > 0 && i >= 0 && i < nodes.length; i += step) {
-      const beside = nodes[i]
-      left -= beside.count
-      if (beside.resident !== undefined) continue
-      bytesLeft -= beside.bodyBytes
-      if (bytesLeft < 0 || rows.length >= AHEAD_PAGES_MAX) break
-      rows.push({ table: Table.Pages, key: beside.rowKey(), load: () => this.#loadAhead(beside) })
-      const delta = deltaRow(beside, beside)
-      if (delta !== undefined) rows.push(delta)
-    }
-    return rows
-  }
-
   #loadBlock(block: DescriptorBlock<K, P>): BlockBody<K, P> {
     const body = block.revived() ?? block.decodeRow(this.rows.read(Table.Blocks, block.rowKey()))
     block.admit(body, this.rows.cache)
     return body
   }
 
-  #loadPage(node: PageNode<K, P>, items: number, arena?: PageArena): P {
+  #loadPage(node: PageNode<K, P>, items: number, until?: K, arena?: PageArena): P {
     assert(!this.tree.owner.unloaded, 'an unloaded value is not read')
-    const { block } = this.homeOf(node)
+    const { block, nodes } = this.homeOf(node)
     // A resident page keeps its block resident: without this a later look-up would make a second node for the page.
     this.bodyOf(block)
     const { misses } = this.rows
-    const needsDelta = misses.armed && deltaRow(node, node) !== undefined
-    if (needsDelta || (misses.armed && Math.abs(items) > node.count)) {
-      const ahead = this.#pagesBeside(node, items)
-      // Its delta is read first.
-      if (needsDelta) ahead.unshift({ table: Table.Pages, key: node.rowKey() })
-      misses.expect(ahead, () => this.#loadAhead(node))
+    if (misses.mayScan && Math.abs(items) > node.count) {
+      // Even from the kernel's cache, a long scan is read by other threads and paced.
+      const miss = this.#missOf(node, items, until)
+      if (miss.isScan && misses.mayMiss(miss.rows[0])) throw miss
     }
-    return loadPage(node, this.rows, this.bodyBytes, arena)
+    let page: P
+    try {
+      page = loadPage(node, this.rows, this.bodyBytes, arena)
+    } catch (error) {
+      if (!(error instanceof PageMiss)) throw error
+      const miss = this.#missOf(node, items, until)
+      if (items > 0) this.rows.readAhead?.(readAheadOf(node, miss.rows.length, misses.sequential))
+      throw new PageMiss([...miss.rows, ...error.rows.filter(({ from }) => from !== undefined)], miss.isScan)
+    }
+    // Pages that were appended have consecutive numbers, which spares loading the next block.
+    misses.sequential.loaded(this.tree.id, node.pageNo, nodes[node.index + 1]?.pageNo ?? node.pageNo + 1)
+    return page
+  }
+
+  /** For the page of `node` and the others that hold `items` with it. */
+  #missOf(node: PageNode<K, P>, items: number, until: K | undefined): PageMiss {
+    const bytesMax = Math.min(AHEAD_BYTES_MAX, this.rows.cache.bytesMax * AHEAD_OF_CACHE_MAX)
+    const nodes = [node, ...nodesBeside(node, items, until, bytesMax)]
+    const rows = nodes.flatMap(one => rowsOfPage(one, one, () => this.#loadAhead(one)))
+    return new PageMiss(rows, this.rows.misses.mayScan && nodes.length >= SCAN_PAGES_MIN)
   }
 
   /** Loads the page of a node that was in the tree a while ago. */
@@ -366,8 +364,7 @@ export abstract class PageTree<K, P extends Page<K>> {
   }
 }
 
-/** Pages read ahead, and their bytes at most: so that they are still there when the command comes to them. */
-const AHEAD_PAGES_MAX = 64
+/** Of the pages that are fetched together, so that they are still there when the command comes to them. */
 const AHEAD_BYTES_MAX = 1 << 20
 const AHEAD_OF_CACHE_MAX = 1 / 4
 

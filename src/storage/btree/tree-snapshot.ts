@@ -13,11 +13,11 @@ import { Table } from '../row.js'
 import type { RowsView } from '../rows.js'
 import { DescriptorBlock } from './descriptor-block.js'
 import type { Page } from '../pages/page.js'
-import { deltaRow, readDelta } from './delta-read.js'
+import { readDelta } from './delta-read.js'
 import type { DeltaState } from './delta-read.js'
 import type { PageNode } from './page-node.js'
 import { PagePin } from './page-pin.js'
-import { decodePageOf } from './page-read.js'
+import { decodePageOf, rowsOfPage } from './page-read.js'
 
 /** Bytes of pages that are fetched at a time, and how many pages at most. */
 const WINDOW_BYTES = 512 * 1024
@@ -210,10 +210,7 @@ export class TreeSnapshot<K, P extends Page<K>> {
       }
       spans.push(span)
       bytes += ref.bodyBytes
-      if (this.#inMemory(ref) !== undefined) continue
-      rows.push({ table: Table.Pages, key: ref.node.rowKey() })
-      const delta = deltaRow(ref.node, ref)
-      if (delta !== undefined) rows.push(delta)
+      if (this.#inMemory(ref) === undefined) rows.push(...rowsOfPage(ref.node, ref))
     }
     return { spans, ready: rows.length === 0 ? undefined : this.#view.fetch(rows) }
   }

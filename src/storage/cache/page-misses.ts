@@ -1,66 +1,58 @@
-// Decides whether a read of the store may run on the main thread. If not, it throws a PageMiss, and the command is
-// retried once the records are fetched. The executor arms it for a command; the first change disarms it.
+// Says whether the running command may wait for the device. If not, a read of a cold row throws a PageMiss, and the
+// command is retried once the row is fetched. The executor arms it for a command; the first change disarms it.
 //
 // Invariant: a PageMiss is thrown only while the running command has changed nothing.
 
 import { CorruptionError } from '../../base/errors.js'
 import type { Table } from '../row.js'
-import { KernelCache } from './kernel-cache.js'
+import { SequentialReads } from './sequential-reads.js'
 
 export interface RowRef {
   readonly table: Table
   readonly key: Buffer
+  /** For a part of a row of Table.Records: its first byte. */
+  readonly from?: number | undefined
+  /** The length of that part, or the likely length of the row. */
+  readonly bytes?: number | undefined
   /** Reads it into the page cache, unless it is there or nobody wants it any more. @throws CorruptionError */
   readonly load?: (() => void) | undefined
 }
 
 /** Thrown through a command that is to be run again. No Error: nobody wants to know where, and a stack costs. */
 export class PageMiss {
-  /** @param atOnce the kernel has them, it seems: no fetch is needed, only a turn to read them in */
+  /**
+   * @param rows none when the command only yields
+   * @param isScan they are part of a long scan, which is throttled
+   */
   constructor(
     readonly rows: readonly RowRef[],
-    readonly atOnce: boolean,
-    /** Fetched with `rows` for later commands, into the kernel's cache only. */
-    readonly readAhead: readonly RowRef[] = NOTHING,
+    readonly isScan = false,
   ) {}
 }
 
-/** Records that one attempt of a command reads from the kernel's cache before it yields: about a millisecond. */
+/** Rows that one attempt of a command reads from the kernel's cache before it yields: about a millisecond. */
 const DIRECT_READS_PER_RUN = 64
-/** The same for the range reads of all scans in one event-loop iteration. */
-const SCAN_READS_PER_TICK = 4
 const GATHERED_MAX = 128
-const READ_AHEAD_MAX = 16_384
 
 export class PageMisses {
-  readonly kernel = new KernelCache()
+  readonly sequential = new SequentialReads()
   #armed = false
   /** It may not miss, but rest(): what it reads is kept for it wherever it is left. */
   #mayRest = false
   /** What the running command has worked out so far, to find it here when it comes back. Only while armed. */
   kept: unknown = undefined
-  /** Misses that led to a fetch, ever; rows read at once instead, ever. */
-  thrown = 0
-  readAtOnce = 0
   #arrived: ReadonlySet<string> | undefined
-  #ahead: readonly RowRef[] = NOTHING
-  #load: (() => void) | undefined
-  /** Names of records that were read ahead and not used yet. */
-  readonly #readAhead = new Set<string>()
-  #isScan = false
-  #runReadsLeft = 0
-  #scanReadsLeft = SCAN_READS_PER_TICK
-  /** The read that check() last allowed was not prefetched. */
-  #direct = false
+  #mayScan = false
+  #directReadsLeft = 0
 
   /**
-   * @param arrived what was fetched for this command (nameOf each): read at once
-   * @param isScan whether its range reads are throttled
+   * @param arrived what was fetched for this command (nameOf each), and so is not missed again
+   * @param mayScan whether its long range reads are throttled
    */
-  arm(arrived: ReadonlySet<string> | undefined, kept?: unknown, isScan = false): void {
+  arm(arrived: ReadonlySet<string> | undefined, kept?: unknown, mayScan = false): void {
     this.#armed = true
-    this.#isScan = isScan
-    this.#runReadsLeft = DIRECT_READS_PER_RUN
+    this.#mayScan = mayScan
+    this.#directReadsLeft = DIRECT_READS_PER_RUN
     this.kept = kept
     this.#arrived = arrived
   }
@@ -73,6 +65,15 @@ export class PageMisses {
   /** The running command has missed before, so more of its data are probably cold. */
   get retrying(): boolean {
     return this.#armed && this.#arrived !== undefined
+  }
+
+  get mayScan(): boolean {
+    return this.#armed && this.#mayScan
+  }
+
+  /** Undoes disarm() for a command that has changed nothing since. */
+  rearm(): void {
+    this.#armed = true
   }
 
   /** The running command has ended, or can no longer be retried: reads block from here on. */
@@ -98,41 +99,14 @@ export class PageMisses {
     }
   }
 
-  /** A tick is over. */
-  tickOver(): void {
-    this.#scanReadsLeft = SCAN_READS_PER_TICK
+  /** Whether a read of this row throws a PageMiss rather than wait for the device. */
+  mayMiss(row: RowRef): boolean {
+    return this.#armed && this.#arrived?.has(nameOf(row)) !== true
   }
 
-  /** What will be wanted after the row that is read next. @param load as RowRef.load of that row itself */
-  expect(rows: readonly RowRef[], load?: () => void): void {
-    this.#ahead = rows
-    this.#load = load
-  }
-
-  /** Before a row is read; only while armed. @throws PageMiss when the row should be fetched first */
-  check(table: Table, key: Buffer): void {
-    const ahead = this.#ahead
-    const load = this.#load
-    this.#ahead = NOTHING
-    this.#load = undefined
-    this.#direct = false
-    if (this.#arrived?.has(nameOf({ table, key })) === true) return
-    const atOnce = this.kernel.probablyHolds(table)
-    if (atOnce) {
-      const left = this.#isScan && ahead.length > 0 ? (this.#scanReadsLeft -= 1 + ahead.length) : --this.#runReadsLeft
-      this.#direct = left >= 0
-      this.readAtOnce += this.#direct ? 1 : 1 + ahead.length
-      if (this.#direct) return
-    }
-    if (this.#readAhead.delete(nameOf({ table, key }))) return
-    throw new PageMiss([{ table, key, load }, ...ahead], atOnce)
-  }
-
-  /** The fetch for `miss` has completed. */
-  fetched({ rows, readAhead }: PageMiss): void {
-    this.kernel.fetched(rows.length + readAhead.length)
-    if (this.#readAhead.size > READ_AHEAD_MAX) this.#readAhead.clear()
-    for (const row of readAhead) this.#readAhead.add(nameOf(row))
+  /** Counts a read from the kernel's cache. False when the command has had its share, and should miss instead. */
+  takeDirectRead(): boolean {
+    return --this.#directReadsLeft >= 0
   }
 
   /**
@@ -142,25 +116,34 @@ export class PageMisses {
    * @throws PageMiss
    */
   gather(count: number, read: (index: number) => number | void): void {
+    this.#gather(count, read, false)
+  }
+
+  /**
+   * As gather(), of what the command cannot do without. It reads even when it is not armed, so that corrupt data
+   * fail the command before its first change.
+   * @throws PageMiss, CorruptionError
+   */
+  readFirst(count: number, read: (index: number) => number | void): void {
+    this.#gather(count, read, true)
+  }
+
+  #gather(count: number, read: (index: number) => number | void, isNeeded: boolean): void {
     let missed: Map<string, RowRef> | undefined
-    let readAhead = NOTHING
-    let atOnce = true
-    for (let i = 0, step = 1; i < count && this.#armed; i += step) {
+    for (let i = 0, step = 1; i < count && (this.#armed || isNeeded); i += step) {
       try {
         step = read(i) ?? 1
       } catch (error) {
-        if (error instanceof CorruptionError) return
+        if (error instanceof CorruptionError && !isNeeded) return
         if (!(error instanceof PageMiss) || error.rows.length === 0 || count === 1) throw error
         const before = (missed ??= new Map()).size
         for (const row of error.rows) missed.set(nameOf(row), row)
-        if (readAhead.length < GATHERED_MAX) readAhead = readAhead.concat(error.readAhead)
-        atOnce &&= error.atOnce
         if (missed.size >= GATHERED_MAX) break
         // Neighbours often share a page, and a throw is costly. The retry finds whatever is skipped.
         step = missed.size === before ? 2 * step : 1
       }
     }
-    if (missed !== undefined && this.#armed) throw new PageMiss([...missed.values()], atOnce, readAhead)
+    if (missed !== undefined && this.#armed) throw new PageMiss([...missed.values()])
   }
 
   /**
@@ -173,32 +156,12 @@ export class PageMisses {
 
   /** What rest() throws. */
   resting(): PageMiss {
-    return new PageMiss(NOTHING, true)
-  }
-
-  /** The read that check() allowed took so many microseconds. */
-  timed(us: number): void {
-    if (this.#direct) this.kernel.read(us)
+    return new PageMiss(NOTHING)
   }
 }
 
-/**
- * What to throw in place of `error`, which a sequential read threw.
- * @param readMore the same read, extended by what later commands will probably want
- */
-export function withReadAhead(error: unknown, readMore: () => void): unknown {
-  if (!(error instanceof PageMiss) || error.atOnce) return error
-  try {
-    readMore()
-  } catch (wider) {
-    if (!(wider instanceof PageMiss)) throw wider
-    return new PageMiss(error.rows, false, wider.rows.slice(error.rows.length))
-  }
-  return error
-}
-
-export function nameOf({ table, key }: RowRef): string {
-  return `${table}:${key.latin1Slice()}`
+export function nameOf({ table, key, from }: RowRef): string {
+  return `${table}:${from ?? ''}:${key.latin1Slice()}`
 }
 
 const NOTHING: readonly RowRef[] = []

@@ -9,8 +9,9 @@ import { listsDeadRuns, runsOf } from './run-list.js'
 import type { StoredRun } from './run-list.js'
 
 export interface BlockSource {
-  /** As Rows.read(); it need not call `isIntact`. */
-  read(table: Table, key: Buffer, isIntact?: (row: Buffer) => boolean): Buffer | undefined
+  read(table: Table, key: Buffer): Buffer | undefined
+  /** Without it, a run is taken out of its whole block. */
+  readRecord?(stored: StoredRun): Buffer
 }
 
 /**
@@ -30,13 +31,12 @@ export function readRuns(source: BlockSource, list: Buffer | undefined, bytes: n
 }
 
 /** Valid until the next record of any block is read. @throws CorruptionError */
-export function readRun(source: BlockSource, { block, serial, place, storedBytes }: StoredRun): Buffer {
-  let record: Buffer | undefined
-  const isIntact = (row: Buffer | undefined): boolean =>
-    (record = decodeRecord(row, serial, place, storedBytes)) !== undefined
-  const row = source.read(Table.Records, blockKey(block), isIntact)
-  if (record === undefined && !isIntact(row)) throw lostRecord(block, place)
-  return record!
+export function readRun(source: BlockSource, run: StoredRun): Buffer {
+  if (source.readRecord !== undefined) return source.readRecord(run)
+  const { block, serial, place, storedBytes } = run
+  const record = decodeRecord(source.read(Table.Records, blockKey(block)), serial, place, storedBytes)
+  if (record === undefined) throw lostRecord(block, place)
+  return record
 }
 
 /** All deltas whose lists can be read. `isHeld`: `table` counts all its runs as live. */

@@ -26,6 +26,12 @@ export function lmdb(): typeof Lmdb {
   }
 }
 
+/** The dictionary with which the package compresses by default, as much of it as it uses. */
+export function compressionDictionary(): Buffer {
+  const bytes = readFileSync(join(load.resolve('lmdb'), '../../dict/dict.txt'))
+  return bytes.subarray(0, bytes.length & ~7)
+}
+
 function loadPackage(): typeof Lmdb {
   const entry = load.resolve('lmdb')
   const { env } = process

@@ -62,9 +62,6 @@ type TableOf = Database<Buffer, Buffer> & {
   getBinary(key: Buffer, options: { readonly transaction: ReadTransaction } | undefined): Buffer | undefined
 }
 
-/** The words are as in Rows.read(). A function verifies the part that it needs, of a row that is only borrowed. */
-export type ReadMode = ReadTransaction | 'pooled' | 'borrowed' | ((row: Buffer) => boolean)
-
 /** Stands in for a table that a store of an earlier format lacks, where it cannot be created. */
 const ABSENT_TABLE = {
   getBinary: () => undefined,
@@ -73,6 +70,14 @@ const ABSENT_TABLE = {
   getKeys: () => [],
   getStats: (): TreeStats => ({ treeBranchPageCount: 0, treeLeafPageCount: 0, overflowPages: 0, entryCount: 0 }),
 } as unknown as TableOf
+
+/** Each holds for the whole process. */
+export interface Tuning {
+  /** Commits are not synced, so a power cut can corrupt the store. */
+  readonly noSync?: boolean | undefined
+  /** A page fault reads only its own page. */
+  readonly noReadAhead?: boolean
+}
 
 export type Tables = readonly TableOf[]
 
@@ -94,10 +99,9 @@ export class Environment {
    * @param use 'read' makes nothing: then there must be a store already, made by us; 'write' cannot read pages and
    * joins the environment that this process has open
    * @param mapBytes of address space at first
-   * @param noSync for the whole process: commits are not synced, so a power cut can corrupt the store
    * @throws UsageError, CorruptionError, or the system's error
    */
-  constructor(folder: string, use: 'read' | 'write' | 'both' = 'both', mapBytes?: number, noSync = false) {
+  constructor(folder: string, use: 'read' | 'write' | 'both' = 'both', mapBytes?: number, tuning: Tuning = {}) {
     this.#folder = folder
     const { open } = lmdb()
     if (use !== 'write') {
@@ -105,7 +109,7 @@ export class Environment {
       const fitting = prepareStoreFiles(folder, use === 'both')
       mapBytes ??= fitting
     }
-    const untyped = { permissionsMode: FILE_MODE }
+    const untyped = { permissionsMode: FILE_MODE, ...tuning }
     // No overlapping sync: a checkpoint is committed when it is on the device, and not before.
     this.root = open<Buffer, Buffer>({
       path: folder,
@@ -117,7 +121,6 @@ export class Environment {
       maxReaders: READERS_MAX,
       readOnly: use === 'read',
       overlappingSync: false,
-      noSync,
       encoding: 'binary',
       keyEncoding: 'binary',
     })
@@ -164,11 +167,16 @@ export class Environment {
     this.#guarded = guardMapped(join(this.#folder, DATA_FILE))
   }
 
-  /** As Rows.read(); of an older state with a transaction. @throws CorruptionError, StoreError */
-  read(table: Table, key: Buffer, mode?: ReadMode): Buffer | undefined {
-    if (!this.#guarded) return this.#readOnce(table, key, mode)
+  /** As Rows.read(), through the memory map. @throws CorruptionError, StoreError */
+  read(table: Table, key: Buffer): Buffer | undefined {
+    return this.readAsOf(undefined, table, key)
+  }
+
+  /** As read(); of an older state with a transaction. */
+  readAsOf(transaction: ReadTransaction | undefined, table: Table, key: Buffer): Buffer | undefined {
+    if (!this.#guarded) return this.#readOnce(table, key, transaction)
     try {
-      const value = this.#readOnce(table, key, mode)
+      const value = this.#readOnce(table, key, transaction)
       if (value !== undefined || restorePages() === 0) return value
     } catch (error) {
       if (restorePages() === 0) throw error
@@ -176,27 +184,22 @@ export class Environment {
     // Some page was not read, maybe a while ago and for somebody else: the device is asked once more.
     this.refresh()
     try {
-      return this.#readOnce(table, key, mode)
+      return this.#readOnce(table, key, transaction)
     } catch (error) {
       if (restorePages() === 0) throw error
       this.refresh()
-      throw new CorruptionError(`The ${rowName(table, key)} cannot be read: the device gives no bytes for it.`)
+      throw unreadable(table, key)
     }
   }
 
-  #readOnce(table: Table, key: Buffer, mode?: ReadMode): Buffer | undefined {
+  #readOnce(table: Table, key: Buffer, transaction?: ReadTransaction): Buffer | undefined {
     let value: Buffer | undefined
     try {
-      if (mode === 'pooled') value = pooledCopy(this.tables[table].getBinaryFast(key))
-      else if (mode === 'borrowed' || typeof mode === 'function')
-        value = plainView(this.tables[table].getBinaryFast(key))
-      else value = this.tables[table].getBinary(key, mode && { transaction: mode })
+      value = this.tables[table].getBinary(key, transaction && { transaction })
     } catch (error) {
       throw this.#unreadable(table, key, error)
     }
-    if (value === undefined || typeof mode !== 'function') return value && checkedValue(table, key, value)
-    if (!mode(value)) throw unsound(table, key)
-    return value
+    return value && checkedValue(table, key, value)
   }
 
   #unreadable(table: Table, key: Buffer | undefined, error: unknown): unknown {
@@ -310,9 +313,20 @@ export class Environment {
     return this.root.useReadTransaction()
   }
 
-  /** Has the rows read from the disk by another thread, so that read() finds them in memory. */
-  prefetch(table: Table, keys: readonly Buffer[]): Promise<void> {
-    return this.tables[table].prefetch(keys as Buffer[])
+  /** The number of the last committed transaction. */
+  get lastCommit(): number {
+    return (this.root as unknown as { env: { info(): { lastTxnId: number } } }).env.info().lastTxnId
+  }
+
+  /** LMDB's own record of a table, which says where its tree begins. @throws CorruptionError, StoreError */
+  tableRecord(table: Table, transaction: ReadTransaction): Buffer | undefined {
+    try {
+      return (this.root as TableOf).getBinary(Buffer.from(`${TABLE_NAMES[table]}\0`), { transaction })
+    } catch (error) {
+      throw this.#unreadable(table, undefined, error)
+    } finally {
+      if (this.#guarded) restorePages()
+    }
   }
 
   countOf(table: Table): number {
@@ -358,19 +372,6 @@ export class Environment {
   }
 }
 
-/** Of lmdb's reusable buffer, whose `length` is that of the value while its real size is larger. */
-function pooledCopy(borrowed: Uint8Array | undefined): Buffer | undefined {
-  if (borrowed === undefined) return undefined
-  const copy = Buffer.allocUnsafe(borrowed.length)
-  copy.set(borrowed.subarray(0, copy.length))
-  return copy
-}
-
-/** Of the same buffer, without a copy. */
-function plainView(borrowed: Uint8Array | undefined): Buffer | undefined {
-  return borrowed && Buffer.from(borrowed.buffer, borrowed.byteOffset, borrowed.length)
-}
-
 function pagesOf(stats: TreeStats): number {
   return stats.treeBranchPageCount + stats.treeLeafPageCount + stats.overflowPages
 }
@@ -384,7 +385,11 @@ function checkedValue(table: Table, key: Buffer, value: Buffer): Buffer {
   return value.subarray(0, length)
 }
 
-function unsound(table: Table, key: Buffer): CorruptionError {
+export function unreadable(table: Table, key: Buffer): CorruptionError {
+  return new CorruptionError(`The ${rowName(table, key)} cannot be read: the device gives no bytes for it.`)
+}
+
+export function unsound(table: Table, key: Buffer): CorruptionError {
   return new CorruptionError(`The checksum of ${rowName(table, key)} does not hold: the store is damaged there.`)
 }
 

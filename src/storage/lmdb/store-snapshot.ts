@@ -30,7 +30,7 @@ export class StoreSnapshot {
     environment.refresh()
     this.transaction = environment.beginRead()
     try {
-      this.sequence = decodePosition(environment.read(Table.Meta, POSITION_KEY, this.transaction)!).sequence
+      this.sequence = decodePosition(environment.readAsOf(this.transaction, Table.Meta, POSITION_KEY)!).sequence
       const { bytes, fileBytes } = withFile(this.path, 'r', readMetaPages)
       this.metaPages = bytes
       this.fileBytes = fileBytes
@@ -62,7 +62,7 @@ export class StoreSnapshot {
   /** As Rows.read(). */
   read(table: Table, key: Buffer): Buffer | undefined {
     if (this.#closed) throw new Error('the snapshot is closed')
-    return this.environment.read(table, key, this.transaction)
+    return this.environment.readAsOf(this.transaction, table, key)
   }
 
   /** As Rows.scan(). No cursor is open while the caller has a row, so it may wait or stop at any point. */

@@ -5,6 +5,8 @@ import { copyBytes } from '../../base/copy-bytes.js'
 import { CorruptionError } from '../../base/errors.js'
 import { crc32c } from '../../native/crc32c.js'
 import { CODE_BYTES, huffmanDecode } from '../../native/huffman.js'
+import type { RowRef } from '../cache/page-misses.js'
+import { Table } from '../row.js'
 
 /** The body is the record itself if it has its length, and otherwise its Huffman encoding. */
 export const STORED_RECORD = { CHECKSUM: 0, LENGTH: 4, BODY: 6 } as const
@@ -86,13 +88,32 @@ export function decodeRecord(
   storedBytes: number,
 ): Buffer | undefined {
   const at = offsetIn(place)
-  const [from, to] = [at + STORED_RECORD.BODY, at + storedBytes]
-  if (block === undefined || to < from || to > block.length) return undefined
-  const length = (block[at + STORED_RECORD.LENGTH] << 8) | block[at + STORED_RECORD.LENGTH + 1]
-  if (to - from === length) copyBytes(block, from, to, decoded, 0)
-  else if (huffmanDecode(block, from, to, decoded, length) < 0) return undefined
-  const checksum = (block[at] << 24) | (block[at + 1] << 16) | (block[at + 2] << 8) | block[at + 3]
-  return checksum === recordChecksum(decoded, 0, length, serial, place) ? decoded.subarray(0, length) : undefined
+  if (block === undefined || at + storedBytes > block.length) return undefined
+  return decodeStored(block.subarray(at, at + storedBytes), block, serial, place)
+}
+
+/** The part of a block that holds one record. */
+export function recordRow(block: number, place: number, storedBytes: number): RowRef {
+  return { table: Table.Records, key: blockKey(block), from: offsetIn(place), bytes: storedBytes }
+}
+
+/** Whether decodeStored() needs the block's code for these bytes. */
+export function isEncoded(stored: Buffer): boolean {
+  return stored.length - STORED_RECORD.BODY !== lengthIn(stored)
+}
+
+function lengthIn(stored: Buffer): number {
+  return (stored[STORED_RECORD.LENGTH] << 8) | stored[STORED_RECORD.LENGTH + 1]
+}
+
+/** As decodeRecord(), of the record's own bytes. @param code begins with the code of its block */
+export function decodeStored(stored: Buffer, code: Buffer, serial: number, place: number): Buffer | undefined {
+  if (stored.length < STORED_RECORD.BODY) return undefined
+  const length = lengthIn(stored)
+  if (!isEncoded(stored)) copyBytes(stored, STORED_RECORD.BODY, stored.length, decoded, 0)
+  else if (huffmanDecode(stored, STORED_RECORD.BODY, stored.length, code, decoded, length) < 0) return undefined
+  const isIntact = stored.readInt32BE(STORED_RECORD.CHECKSUM) === recordChecksum(decoded, 0, length, serial, place)
+  return isIntact ? decoded.subarray(0, length) : undefined
 }
 
 export function lostRecord(block: number, place: number): CorruptionError {

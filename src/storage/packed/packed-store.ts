@@ -9,10 +9,11 @@ import { assert } from '../../base/assert.js'
 import { copyIntoView } from '../../base/copy-bytes.js'
 import type { PageMisses } from '../cache/page-misses.js'
 import { DeltaBlocks } from '../deltas/delta-blocks.js'
+import type { StoredRun } from '../deltas/run-list.js'
 import type { Environment } from '../lmdb/environment.js'
 import { BlockBuilder, bytesFilling } from './block-builder.js'
 import type { ListedKey } from './block-builder.js'
-import { blockKey, decodeRecord, indexIn, lostRecord, weightOf } from './block-format.js'
+import { indexIn, weightOf } from './block-format.js'
 import { BlockTable } from './block-table.js'
 import { byteOf, CellArena, NO_CELL, wordOf } from './cell-arena.js'
 import type { Cell } from './cell-arena.js'
@@ -44,11 +45,8 @@ export interface PackedHost {
   readonly cache: { heldBytes: number }
   readonly misses: PageMisses
   readonly environment: Environment
-  /**
-   * A row of Table.Records, valid until anything else is read; undefined when it is missing.
-   * @throws PageMiss, and CorruptionError unless `isIntact` accepts it
-   */
-  borrowBlock(key: Buffer, isIntact: (row: Buffer) => boolean): Buffer | undefined
+  /** As Rows.readRecord(). */
+  readRecord(stored: StoredRun): Buffer
 }
 
 const BLOCK_PAGES = 8
@@ -148,9 +146,7 @@ export class PackedStore implements CellKeeper, CutParts {
   load(home: number, key: number, nameBytes: number, stored: StoredPlace): Cell {
     const { block, place, length } = stored
     const serial = this.table.groupOf(block).serialOf(block)
-    let record: Buffer | undefined
-    this.#host.borrowBlock(blockKey(block), row => (record = decodeRecord(row, serial, place, length)) !== undefined)
-    if (record === undefined) throw lostRecord(block, place)
+    const record = this.#host.readRecord({ block, serial, place, storedBytes: length })
     return this.loadFrom(record, home, key, nameBytes, stored)
   }
 

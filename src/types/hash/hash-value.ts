@@ -87,6 +87,10 @@ export class HashValue extends FieldsValue {
     return true
   }
 
+  protected override readMember(field: string): void {
+    if (this.has(field)) this.expiryOf(field)
+  }
+
   /** Unix ms at which a field expires; 0 for never, also when there is no such field. */
   expiryOf(field: string): number {
     const whole = this.contents

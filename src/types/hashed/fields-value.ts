@@ -23,6 +23,14 @@ export abstract class FieldsValue extends CollectionValue<Fields> {
     return this.fields.has(field)
   }
 
+  readMembers(fields: readonly string[]): void {
+    if (this.mayHaveColdPages) this.rows.misses.readFirst(fields.length, i => this.readMember(fields[i]))
+  }
+
+  protected readMember(field: string): void {
+    this.has(field)
+  }
+
   /** Removes a field; false when there is none. The caller removes the key of a value that becomes empty. */
   remove(field: string): boolean {
     const fields = this.fields

@@ -1,7 +1,6 @@
-// Prefetches for a scan of groups, consumers or producers. LMDB prefetches keys, not ranges, but looking up a missing
-// key also loads the leaf page where it would be. So a sample of keys across the range loads the range's leaves.
+// Prefetches for a scan of groups, consumers or producers. Rows are fetched by key, but looking up a missing key also
+// reads the leaf page where it would be. So a sample of keys across the range reads the range's leaves.
 
-import type { RowRef } from '../../storage/cache/page-misses.js'
 import { Table } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
@@ -22,17 +21,16 @@ export function prefetchParts(
   count: number,
 ): void {
   const { misses } = rows
-  if (!misses.armed || misses.kernel.probablyHolds(Table.Parts)) return
+  if (!misses.armed) return
   const [keyOf, firstId, idMax] =
     letter === PART.group ? [objectPartKey, object.id, 2 ** 48 - 1] : [numberedPartKey, 0, 2 ** 32 - 1]
   const from = behind?.readUIntBE(PART_PREFIX_BYTES, behind.length - PART_PREFIX_BYTES) ?? firstId
-  const sample: RowRef[] = [{ table: Table.Parts, key: keyOf(object, letter, idMax) }]
+  const sample = [behind ?? partPrefix(object, letter), keyOf(object, letter, idMax)]
   // Evenly where consecutive ids would be, then ever further apart in case they are sparse.
   for (let offset = PARTS_PER_SAMPLE; count > PARTS_PER_SAMPLE && from + offset < idMax;) {
-    sample.push({ table: Table.Parts, key: keyOf(object, letter, from + offset) })
+    sample.push(keyOf(object, letter, from + offset))
     offset += offset <= count ? PARTS_PER_SAMPLE : offset
   }
-  misses.expect(sample)
-  // One byte longer than any part's key, so that an earlier sample is not taken for this scan's.
-  misses.check(Table.Parts, Buffer.concat([behind ?? partPrefix(object, letter), Buffer.alloc(1)]))
+  // One byte longer than any part's key, so that no row is found and copied.
+  misses.gather(sample.length, i => void rows.read(Table.Parts, Buffer.concat([sample[i], Buffer.alloc(1)])))
 }

@@ -1,24 +1,25 @@
-// Reads what a change to a consumer group will need, while the command can still be retried. These are hints: they
-// change nothing, and may throw PageMiss. A packed stream is in memory as a whole.
+// Reads what a change to a consumer group will need, while the command can still be retried. These functions
+// change nothing, and may throw PageMiss or CorruptionError. A packed stream is in memory as a whole.
 
-import { compareIds, nextId } from '../../base/stream-id.js'
+import { compareIds, ID_MAX, ID_MIN, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
 import type { Position } from '../../storage/btree/page-tree.js'
-import { withReadAhead } from '../../storage/cache/page-misses.js'
 import type { RecordPage } from '../../storage/pages/record-page.js'
-import type { EntryRun } from './entries/entry-run.js'
 import type { Consumer } from './groups/consumer.js'
 import { ConsumerGroup } from './groups/group.js'
 import type { ReferencePolicy } from './groups/references.js'
 import type { Pending } from './pel/pending.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from './stream-value.js'
 import type { Stream } from './stream.js'
+import type { Trim } from './trim/trim.js'
 
 /** More would be evicted again before it is used. */
 const BYTES_MAX = 16 << 20
 const CACHE_SHARE_MAX = 1 / 4
 const GROUPS_MAX = 64
+const TRIMMED_IDS_MAX = 1024
+const RANGE_BYTES_MAX = 128 * 1024
 /** For a script, whose group, consumer and count are unknown. */
 const GUESSED_PARTS_MAX = 8
 const GUESSED_ENTRIES = 16
@@ -43,7 +44,7 @@ export function preloadDelivery(
   const { lastDeliveredId } = group
   if (compareIds(stream.lastId, lastDeliveredId) <= 0) return
   const start = nextId(lastDeliveredId)!
-  if (!stream.isCachedFrom(start) && readBacklog(stream, start, preloadLimit(stream, count)).length === 0) return
+  if (!stream.isCachedFrom(start) && stream.runsFrom(start, preloadLimit(stream, count)).length === 0) return
   // The group's read counters depend on these two.
   void stream.firstId
   if (compareIds(stream.maxDeletedId, start) >= 0) stream.countRange(start, stream.maxDeletedId)
@@ -55,15 +56,6 @@ export function preloadDelivery(
   preloadPending(group, ids, consumer)
 }
 
-/** A group reads its backlog in order, so one fetch can serve its next deliveries too. */
-export function readBacklog(stream: Stream, start: StreamId, count: number): EntryRun[] {
-  try {
-    return stream.runsFrom(start, count)
-  } catch (error) {
-    throw withReadAhead(error, () => stream.runsFrom(start, stream.length))
-  }
-}
-
 export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): void {
   if (!mayBeCold(stream)) return
   stream.rows.misses.gather(preloadLimit(stream, ids.length), i => void stream.has(ids[i]))
@@ -71,8 +63,8 @@ export function preloadEntries(stream: StreamValue, ids: readonly StreamId[]): v
 
 /** Before the pending entries `ids` are removed, released, created or given to `newOwner`. */
 export function preloadPending(group: StreamGroup, ids: readonly StreamId[], newOwner?: GroupConsumer): void {
-  if (!(group instanceof ConsumerGroup)) return
-  group.rows.misses.gather(ids.length, i => {
+  if (!(group instanceof ConsumerGroup) || group.stream.object.isResident) return
+  group.rows.misses.readFirst(ids.length, i => {
     const pending = group.pending(ids[i])
     // An ID below all others is missed without a read, but inserted into the first page.
     if (pending === undefined) group.firstPendingId()
@@ -86,8 +78,8 @@ export function preloadClaims(
   claims: readonly { readonly row: Pending }[],
   newOwner: GroupConsumer | undefined,
 ): void {
-  if (!(group instanceof ConsumerGroup)) return
-  group.rows.misses.gather(claims.length, i => preloadTransfer(claims[i].row.id, claims[i].row.owner, newOwner))
+  if (!(group instanceof ConsumerGroup) || group.stream.object.isResident) return
+  group.rows.misses.readFirst(claims.length, i => preloadTransfer(claims[i].row.id, claims[i].row.owner, newOwner))
 }
 
 function preloadTransfer(id: StreamId, from: GroupConsumer | undefined, to: GroupConsumer | undefined): void {
@@ -106,7 +98,7 @@ function preloadOwned(consumer: GroupConsumer | undefined, id: StreamId): void {
 /** Before ConsumerGroup.ackAll(). Entries that were delivered together cost one lookup. */
 export function preloadAcks(group: StreamGroup, ids: StreamIdList): void {
   if (!(group instanceof ConsumerGroup) || !group.hasPendingPages) return
-  group.rows.misses.gather(ids.count, at => {
+  group.rows.misses.readFirst(ids.count, at => {
     const found = group.locatePending(ids.at(at))
     const owned = found && (found.row.owner as Consumer | undefined)?.owned().find(found.row.id)
     if (found?.place === undefined || owned === undefined) return 1
@@ -132,9 +124,31 @@ function runLength(
 export function preloadDeletion(stream: StreamValue, ids: readonly StreamId[], policy: ReferencePolicy): void {
   if (!mayBeCold(stream)) return
   const { misses } = stream.rows
-  misses.gather(preloadLimit(stream, ids.length), i => stream.preloadDelete(ids[i]))
-  if (policy !== 'drop' || stream.groupCount > GROUPS_MAX) return
-  misses.gather(stream.groupCount, i => preloadPending(stream.groups()[i], ids))
+  misses.readFirst(preloadLimit(stream, ids.length), i => stream.preloadDelete(ids[i]))
+  if (policy === 'drop') preloadReferences(stream, ids)
+}
+
+/** Before trimWithReferences(), once `added` more entries are there. */
+export function preloadTrimWithReferences(stream: Stream, trim: Trim, added: number): void {
+  const wanted = trim.by === 'maxlen' ? stream.length + added - trim.length : stream.rank(trim.id)
+  const count = Math.min(wanted, trim.limit > 0 ? trim.limit : Infinity, stream.length)
+  if (count <= 0) return
+  stream.prepareTrim({ by: 'maxlen', length: stream.length - count, approximate: false, limit: 0 }, 0)
+  if (stream.groupCount > 0) preloadReferences(stream, stream.idsIn(ID_MIN, ID_MAX, Math.min(count, TRIMMED_IDS_MAX)))
+}
+
+function preloadReferences(stream: Stream, ids: readonly StreamId[]): void {
+  if (stream.groupCount > GROUPS_MAX) return
+  stream.rows.misses.readFirst(stream.groupCount, i => preloadPending(stream.groups()[i], ids))
+}
+
+/** Before the entries of [start, end] are read, up to `count` of them from either end. */
+export function preloadRange(stream: StreamValue, start: StreamId, end: StreamId, count: number): void {
+  if (!mayBeCold(stream)) return
+  const max = Math.min(Math.abs(count), Math.ceil((RANGE_BYTES_MAX * stream.length) / (stream.entryBytes + 1)))
+  // A miss on the first page names the others too.
+  const [first] = count < 0 ? stream.rangeReverse(start, end, max) : stream.range(start, end, max)
+  void first
 }
 
 /** What a script is likely to need of a stream: both ends if it is cold, and where its groups read and acknowledge. */

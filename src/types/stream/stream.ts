@@ -114,6 +114,20 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     this.entries.prepareAppend()
   }
 
+  preloadDrop(): void {
+    if (this.object.isResident || this.groupCount === 0 || this.groupCount > PIECES_AT_ONCE) return
+    const groups = this.groups()
+    if (this.dropPieces <= PIECES_AT_ONCE) this.rows.misses.gather(groups.length, i => void groups[i].consumers())
+  }
+
+  /** Reads what trim() will need once `added` more entries are there. */
+  prepareTrim(trim: Trim, added: number): void {
+    const length = this.length + added
+    if (this.object.isResident || (trim.by === 'maxlen' && length <= trim.length)) return
+    const plan = this.nodes.plan(trim, length)
+    this.entries.prepareDropFirst(plan.entries + partialOf(trim, plan, { length, rank: id => this.rank(id) }))
+  }
+
   /** Reads what deleting the entry will need. */
   preloadDelete(id: StreamId): void {
     if (compareIds(id, this.lastId) <= 0 && this.entries.has(id)) this.nodes.closed?.preloadAt(id)
@@ -289,6 +303,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
     const partial = partialOf(trim, plan, this)
     const removed = plan.entries + partial
     if (removed === 0 && plan.closedNodes === 0 && !plan.openNode) return 0
+    this.entries.prepareDropFirst(removed)
     this.touch()
     this.entries.dropFirst(removed)
     this.nodes.apply(plan, partial)

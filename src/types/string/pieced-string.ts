@@ -11,6 +11,7 @@ import { allocate, PIECE_BYTES } from '../../base/allocation.js'
 import { ReplyError, replyErrors, unlessDamaged } from '../../base/errors.js'
 import { hasRoomFor } from '../../native/memory-room.js'
 import type { Inspection } from '../../storage/btree/inspection.js'
+import { PageMiss } from '../../storage/cache/page-misses.js'
 import type { RowRef } from '../../storage/cache/page-misses.js'
 import { idKey, numberedKey, Row, StoreObject, Table } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
@@ -27,6 +28,8 @@ const PIECED_STRING = 7
 const VALUE_BYTES = 400
 /** Pieces that are fetched with one that is missed. */
 const PIECES_AHEAD = 32
+/** A read that lacks more pieces is a scan. */
+const SHORT_PIECES_MAX = 4
 
 interface Contents {
   length: number
@@ -305,9 +308,13 @@ export class PiecedString extends Row implements KeyValue, PieceOwner {
   #piece(number: number, last = number): StringPiece {
     const resident = this.#loaded.pieces[number]
     if (resident !== undefined) return resident
-    const { misses } = this.rows
-    if (misses.armed && last > number) misses.expect(this.#ahead(number + 1, last), () => this.#loadIfWanted(number))
-    return this.#load(number)
+    try {
+      return this.#load(number)
+    } catch (error) {
+      if (!(error instanceof PageMiss) || last === number) throw error
+      const rows = this.#rowsOf(number, last)
+      throw new PageMiss(rows, this.rows.misses.mayScan && rows.length > SHORT_PIECES_MAX)
+    }
   }
 
   #load(number: number): StringPiece {
@@ -317,12 +324,13 @@ export class PiecedString extends Row implements KeyValue, PieceOwner {
     return piece
   }
 
-  #ahead(first: number, last: number): RowRef[] {
-    const { pieces, treeId } = this.#loaded
+  #rowsOf(first: number, last: number): RowRef[] {
+    const { pieces, treeId, pieceBytes } = this.#loaded
     const refs: RowRef[] = []
-    for (let number = first; number <= last && refs.length < PIECES_AHEAD; number++) {
+    for (let number = first; number <= last && refs.length <= PIECES_AHEAD; number++) {
       if (pieces[number] !== undefined) continue
-      refs.push({ table: Table.Pages, key: numberedKey(treeId, number), load: () => this.#loadIfWanted(number) })
+      const load = (): void => this.#loadIfWanted(number)
+      refs.push({ table: Table.Pages, key: numberedKey(treeId, number), bytes: pieceBytes, load })
     }
     return refs
   }
@@ -335,7 +343,8 @@ export class PiecedString extends Row implements KeyValue, PieceOwner {
 
   #read(number: number): Buffer {
     const contents = this.#loaded
-    return checkedPiece(this.rows.read(Table.Pages, numberedKey(contents.treeId, number)), contents, number)
+    const piece = this.rows.read(Table.Pages, numberedKey(contents.treeId, number), undefined, contents.pieceBytes)
+    return checkedPiece(piece, contents, number)
   }
 
   get #loaded(): Contents {

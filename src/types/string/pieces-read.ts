@@ -51,7 +51,7 @@ export class PiecesRead implements LongRead<(bytes: Buffer) => void> {
     this.#fetched = end
     if (keys.length === 0) return undefined
     this.#ready = this.#view
-      .fetch(keys.map(key => ({ table: Table.Pages, key })))
+      .fetch(keys.map(key => ({ table: Table.Pages, key, bytes: this.#shape.pieceBytes })))
       .then(() => void (this.#ready = undefined))
     return this.#ready
   }

@@ -147,6 +147,13 @@ export class ScoreTree implements ScoredMembers, Trees {
     return score === undefined || this.#isLeftover(member, score) ? undefined : score
   }
 
+  /** Reads the pages that a change of the member needs. @param score its new one, unless it is removed */
+  readMember(member: string, score: number | undefined): void {
+    const old = this.scoreOf(member)
+    if (old !== undefined) this.#byScore.find(scoreKey(old, member, oldKeys))
+    if (score !== undefined) this.#byScore.prepareInsert(scoreKey(score, member, newKeys))
+  }
+
   #isLeftover(member: string, score: number): boolean {
     if (this.#leftovers?.mayHave(score) !== true) return false
     return this.#byScore.find(scoreKey(score, member, oldKeys)) === undefined

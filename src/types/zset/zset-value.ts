@@ -59,11 +59,23 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
     return this.contents.scoreOf(member)
   }
 
+  /** @param scores those that the members will get */
+  readMembers(members: readonly string[], scores?: readonly number[]): void {
+    if (!this.mayHaveColdPages) return
+    const tree = this.contents as ScoreTree
+    this.rows.misses.readFirst(members.length, i => tree.readMember(members[i], scores?.[i]))
+  }
+
+  /** Trees mark their own rows dirty, after their reads. */
+  #willChange(contents: ScoredMembers, growth = 0): void {
+    if (contents.form !== ZSET_FORM.tree) this.willChange(contents, growth)
+  }
+
   /** Adds a member or gives it another score. @param old what scoreOf(member) says now */
   set(member: string, score: number, old: number | undefined, limits: ZsetLimits): void {
     assert(score === score, 'a score is a number')
     const contents = this.contents
-    this.willChange(contents, old === undefined ? member.length + MEMBER_BYTES : 0)
+    this.#willChange(contents, old === undefined ? member.length + MEMBER_BYTES : 0)
     const isNewInPack = old === undefined && contents instanceof PackedScores
     const target = isNewInPack ? this.#formFor(contents, member, limits) : contents
     target.set(member, score, old)
@@ -75,7 +87,7 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
     const contents = this.contents
     const score = contents.scoreOf(member)
     if (score === undefined) return false
-    this.willChange(contents)
+    this.#willChange(contents)
     contents.delete(member, score)
     this.didChange(contents)
     return true

@@ -18,7 +18,6 @@ t.test('woken readers get the same replies from cold data, whatever follows and 
     const { runner, keyspace, deadlines } = harness.executor
     const fetches: (() => void)[] = []
     harness.rows.fetch = () => new Promise<void>(resolve => void fetches.push(resolve))
-    harness.rows.misses.kernel.probablyHolds = () => false
     const writer = harness.client()
     for (const key of KEYS) for (const group of 'gh') writer.ask('XGROUP', 'CREATE', key, group, 0, 'MKSTREAM')
     const readers = waits.map(() => harness.client())

@@ -25,16 +25,6 @@ t.test('a sealed value is read without its checksum; its table alone has it', as
   await environment.close()
 })
 
-t.test('a pooled read is a copy, whatever its size', async t => {
-  const environment = new Environment(temporaryFolder(t))
-  const texts = ['', 'short', 'a'.repeat(70_000), 'b'.repeat(17 << 20)]
-  for (const [i, text] of texts.entries()) environment.tables[Table.Parts].putSync(Buffer.of(i), sealed(text))
-  const values = texts.map((_, i) => environment.read(Table.Parts, Buffer.of(i), 'pooled'))
-  t.ok(values.every((value, i) => value?.toString() === texts[i]))
-  t.equal(environment.read(Table.Parts, Buffer.of(9), 'pooled'), undefined)
-  await environment.close()
-})
-
 t.test('a value with one bit turned, or cut short, is refused and its row named', async t => {
   const environment = new Environment(temporaryFolder(t))
   const key = Buffer.from('abc')

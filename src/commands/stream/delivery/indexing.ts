@@ -7,7 +7,7 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { REFRESH_FROM } from '../../../types/stream/delivery/group-delivery.js'
 import type { GroupDelivery } from '../../../types/stream/delivery/group-delivery.js'
 import { needsIndex } from '../../../types/stream/delivery/group-policy.js'
-import { mayBeCold, preloadEntries, readBacklog } from '../../../types/stream/preload.js'
+import { mayBeCold, preloadEntries } from '../../../types/stream/preload.js'
 import { INDEXED_TO, UNROUTED_FROM } from '../../../types/stream/scheduler/backlog.js'
 import { Queue } from '../../../types/stream/scheduler/hold.js'
 import { Stream } from '../../../types/stream/stream-api.js'
@@ -130,7 +130,7 @@ function eachEntry(
   visit: (id: StreamId, bytes: Buffer, from: number, to: number) => boolean,
 ): void {
   if (stream instanceof Stream) {
-    for (const { page, index, entries } of readBacklog(stream, start, count)) {
+    for (const { page, index, entries } of stream.runsFrom(start, count)) {
       for (let i = index; i < index + entries; i++)
         if (!visit(page.keyAt(i), page.bytes, page.offsetOf(i), page.endOf(i))) return
     }

@@ -338,9 +338,9 @@ export class Entries {
     let from: StreamId | undefined = start
     let rest = max
     while (rest > 0 && from !== undefined && compareIds(from, end) <= 0) {
-      const position = this.#tree.seek(from, rest)
+      const position = this.#tree.seek(from, rest, end)
       if (position === undefined) return
-      const page = this.#tree.page(position.node, rest)
+      const page = this.#tree.page(position.node, rest, end)
       let entries = Math.min(rest, page.count - position.index)
       if (compareIds(page.keyAt(position.index + entries - 1), end) > 0) {
         // `end` < ID_MAX here: no ID is above that.
@@ -356,10 +356,10 @@ export class Entries {
 
   /** As range(), descending, an entry a slice. */
   *rangeReverse(start: StreamId, end: StreamId, max: number): Generator<EntryRun> {
-    let position = max > 0 ? this.#tree.seekLast(end, -max) : undefined
+    let position = max > 0 ? this.#tree.seekLast(end, -max, start) : undefined
     for (let rest = max; rest > 0 && position !== undefined; rest--) {
       const { node, index }: { node: NonNullable<typeof position>['node']; index: number } = position
-      const page = this.#tree.page(node, -rest)
+      const page = this.#tree.page(node, -rest, start)
       if (compareIds(page.keyAt(index), start) < 0) return
       yield new EntryRun(page, index, 1)
       if (index > 0) position = { node, index: index - 1 }
@@ -390,10 +390,21 @@ export class Entries {
     this.#tree.changed(position.node)
   }
 
-  /** Removes the first `count` entries; reads one page at most. */
+  /** Reads what dropFirst() will need: the index blocks up to the cut, and the one page that is cut. */
+  prepareDropFirst(count: number): void {
+    if (count === 0 || this.#head.object.isResident) return
+    const tree = this.#tree
+    const { blocks } = tree
+    let covered = 0
+    for (let left = count; covered < blocks.length && left > 0; covered++) left -= blocks[covered].count
+    if (covered === 1) tree.nodesOf(blocks[0])
+    else this.#head.rows.misses.readFirst(covered, i => void tree.nodesOf(blocks[i]))
+    const cut = tree.at(count)
+    if (cut !== undefined && cut.index > 0) tree.pageToTrim(cut.node)
+  }
+
+  /** Removes the first `count` entries, after prepareDropFirst(). */
   dropFirst(count: number): void {
-    const cut = this.#tree.at(count)
-    if (cut !== undefined && cut.index > 0) this.#pages.pageToTrim(cut.node)
     dropFirstItems(this.#tree, count, (node, entries) => this.#trimByDelta(node, entries))
   }
 

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { InvariantError } from '../../../../src/base/assert.js'
 import { CorruptionError } from '../../../../src/base/errors.js'
-import { MemoryRows } from '../../../support/memory-rows.js'
+import { ALL_FETCHED, MemoryRows } from '../../../support/memory-rows.js'
 import { PageMiss } from '../../../../src/storage/cache/page-misses.js'
 import { StoreObject } from '../../../../src/storage/row.js'
 import type { ConsumerHome } from '../../../../src/types/stream/groups/consumer.js'
@@ -65,8 +65,7 @@ t.test(
     }
     const contents = new GroupContents(rows, home.object, stored)
     const run = (): number | undefined => {
-      rows.misses.kernel.probablyHolds = () => true
-      rows.misses.arm(undefined)
+      rows.misses.arm(ALL_FETCHED)
       try {
         return contents.consumers().size
       } catch (error) {
@@ -83,8 +82,7 @@ t.test(
 
     const before = rows.cache.heldBytes
     const dropped = new GroupContents(rows, home.object, stored)
-    rows.misses.kernel.probablyHolds = () => true
-    rows.misses.arm(undefined)
+    rows.misses.arm(ALL_FETCHED)
     t.throws(() => dropped.consumers())
     rows.misses.disarm()
     t.ok(rows.cache.heldBytes > before)

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { InvariantError } from '../../../../src/base/assert.js'
 import { ID_MIN, idOf } from '../../../../src/base/stream-id.js'
-import { MemoryRows } from '../../../support/memory-rows.js'
+import { ALL_FETCHED, MemoryRows } from '../../../support/memory-rows.js'
 import { PageMiss } from '../../../../src/storage/cache/page-misses.js'
 import { Table } from '../../../../src/storage/row.js'
 import { Groups } from '../../../../src/types/stream/groups/groups.js'
@@ -62,12 +62,11 @@ t.test('very many rows are read in parts by commands that can come back, and at 
   const again = new Groups(stream, COUNT)
   let rests = 0
   const look = (): unknown => {
-    rows.misses.kernel.probablyHolds = () => true
-    rows.misses.arm(undefined)
+    rows.misses.arm(ALL_FETCHED)
     try {
       return again.get('g650')?.lastDeliveredId
     } catch (error) {
-      t.ok(error instanceof PageMiss && error.atOnce && error.rows.length === 0)
+      t.ok(error instanceof PageMiss && error.rows.length === 0)
       rests++
       return undefined
     } finally {
@@ -84,16 +83,14 @@ t.test('very many rows are read in parts by commands that can come back, and at 
   const bytes = rows.cache.heldBytes - held
 
   const begun = new Groups(stream, COUNT)
-  rows.misses.kernel.probablyHolds = () => true
-  rows.misses.arm(undefined)
+  rows.misses.arm(ALL_FETCHED)
   t.throws(() => begun.all(), PageMiss)
   rows.misses.disarm()
   t.equal(begun.all().length, COUNT, 'who cannot come back reads what is left')
   t.equal(rows.cache.heldBytes - held, 2 * bytes, 'none was read twice')
 
   const dropped = new Groups(stream, COUNT)
-  rows.misses.kernel.probablyHolds = () => true
-  rows.misses.arm(undefined)
+  rows.misses.arm(ALL_FETCHED)
   t.throws(() => dropped.all(), PageMiss)
   rows.misses.disarm()
   dropped.drop()

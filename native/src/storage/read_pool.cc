@@ -1,0 +1,130 @@
+#include "storage/read_pool.h"
+
+#include <signal.h>
+
+#include <chrono>
+#include <utility>
+
+namespace millrace {
+namespace {
+
+constexpr size_t kStackBytes = 256 * 1024;
+
+uint64_t NowNs() {
+  const auto now = std::chrono::steady_clock::now().time_since_epoch();
+  return static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::nanoseconds>(now).count());
+}
+
+}  // namespace
+
+void ReadPool::Queue::Push(ReadJob* job) {
+  job->next = nullptr;
+  (first == nullptr ? first : last->next) = job;
+  last = job;
+  length++;
+}
+
+ReadJob* ReadPool::Queue::Pop() {
+  if (first == nullptr) return nullptr;
+  length--;
+  return std::exchange(first, first->next);
+}
+
+ReadPool::ReadPool(RowFile& file, size_t threads_max, std::function<void()> on_done)
+    : file_(file), threads_max_(threads_max), on_done_(std::move(on_done)) {}
+
+ReadPool::~ReadPool() {
+  {
+    const std::lock_guard lock(mutex_);
+    stopping_.store(true);
+  }
+  has_work_.notify_all();
+  for (const pthread_t thread : threads_) pthread_join(thread, nullptr);
+  for (Queue* queue : {&waiting_, &done_}) {
+    while (ReadJob* job = queue->Pop()) delete job;
+  }
+}
+
+void ReadPool::Submit(ReadJob* job) {
+  job->submitted_ns = NowNs();
+  std::unique_lock lock(mutex_);
+  if (waiting_.length >= idle_ && threads_.size() < threads_max_ && !StartThread() && threads_.empty()) {
+    // The system gives no thread at all. Waiting here is slow, but still right.
+    Scratch scratch;
+    Run(job, scratch);
+    done_.Push(job);
+    return on_done_();
+  }
+  waiting_.Push(job);
+  const bool wakes = NeedsWakeUp();
+  lock.unlock();
+  if (wakes) has_work_.notify_one();
+}
+
+ReadJob* ReadPool::TakeDone() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(done_, {}).first;
+}
+
+bool ReadPool::NeedsWakeUp() {
+  if (is_waking_ || idle_ == 0 || waiting_.length == 0) return false;
+  return is_waking_ = true;
+}
+
+bool ReadPool::StartThread() {
+  pthread_attr_t attributes;
+  pthread_attr_init(&attributes);
+  pthread_attr_setstacksize(&attributes, kStackBytes);
+  // A new thread inherits the mask, and the process's signals are for other threads.
+  sigset_t all;
+  sigset_t before;
+  sigfillset(&all);
+  pthread_sigmask(SIG_SETMASK, &all, &before);
+  pthread_t thread;
+  const auto main = [](void* pool) -> void* {
+    static_cast<ReadPool*>(pool)->Work();
+    return nullptr;
+  };
+  const bool is_started = pthread_create(&thread, &attributes, main, this) == 0;
+  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  pthread_attr_destroy(&attributes);
+  if (is_started) threads_.push_back(thread);
+  return is_started;
+}
+
+void ReadPool::Work() {
+  pthread_setname_np(pthread_self(), "millrace-read");
+  Scratch scratch;
+  std::unique_lock lock(mutex_);
+  while (!stopping_.load()) {
+    ReadJob* const job = waiting_.Pop();
+    if (job == nullptr) {
+      idle_++;
+      has_work_.wait(lock);
+      idle_--;
+      is_waking_ = false;
+      continue;
+    }
+    const bool wakes = NeedsWakeUp();
+    lock.unlock();
+    if (wakes) has_work_.notify_one();
+    Run(job, scratch);
+    lock.lock();
+    done_.Push(job);
+    if (done_.length > 1) continue;
+    lock.unlock();
+    on_done_();
+    lock.lock();
+  }
+}
+
+void ReadPool::Run(ReadJob* job, Scratch& scratch) {
+  RowQuery& query = job->query;
+  if (job->kind == ReadJob::kRead) job->result = file_.Read(query, RowFile::Mode::kWorker, scratch);
+  else if (job->kind == ReadJob::kReadAhead) file_.ReadAhead(query, scratch);
+  else file_.ReadTreeAhead(query.root, static_cast<unsigned>(query.from), query.flags != 0, stopping_);
+  scratch.Shrink();
+  job->took_ns = NowNs() - job->submitted_ns;
+}
+
+}  // namespace millrace

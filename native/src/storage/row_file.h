@@ -1,0 +1,115 @@
+// Reads rows of an LMDB file with pread, so that a row costs its own bytes and a read can be tried without waiting.
+// The caller holds a read transaction that keeps the tree's pages from being reused. Layouts are those of lmdb 3 on
+// 64-bit little-endian systems. No content of the file can make it read or write out of bounds.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace millrace {
+
+// Results below zero. The same numbers stand in src/native/row-file.ts, as do the flags.
+enum RowStatus : int64_t {
+  kRowMissing = -1,
+  kRowNotCached = -2,
+  kRowBadTree = -3,
+  kRowUnreadable = -4,
+  kRowBadChecksum = -5,
+  kRowNoMemory = -6,
+};
+
+enum RowFlag : uint32_t {
+  // The value may be compressed.
+  kRowCompressed = 1,
+  // The value ends with the CRC-32C of the rest, which is verified.
+  kRowChecksummed = 2,
+  // Only the bytes from `from` on are wanted, as many as the target holds.
+  kRowPart = 4,
+};
+
+// Where a value lies in the file. The offset is 0 while that is unknown.
+struct Extent {
+  uint64_t offset = 0;
+  uint64_t bytes = 0;
+};
+
+struct RowQuery {
+  uint64_t transaction;
+  uint64_t root;
+  std::string_view key;
+  uint32_t flags;
+  uint64_t from;
+  uint8_t* target;
+  size_t capacity;
+  // Set by a read that found the value's place, so that another attempt need not search again.
+  Extent extent;
+};
+
+// Memory that one thread works in. It is mapped, because a thread that calls malloc gets an arena of its own.
+class Scratch {
+ public:
+  Scratch() = default;
+  Scratch(const Scratch&) = delete;
+  ~Scratch() { Release(); }
+  // Null when there is no memory. The contents do not survive growth.
+  uint8_t* Room(size_t bytes);
+  // Gives back what a large value needed.
+  void Shrink();
+
+ private:
+  void Release();
+  uint8_t* data_ = nullptr;
+  size_t bytes_ = 0;
+};
+
+class RowFile {
+ public:
+  enum class Mode {
+    // For any thread.
+    kWorker,
+    // These two use the cache of branch pages, and are for the owner's thread only.
+    kWait,
+    kCachedOnly,
+  };
+
+  // Takes over the descriptor.
+  RowFile(int fd, size_t page_bytes, std::string dictionary);
+  RowFile(const RowFile&) = delete;
+  ~RowFile();
+
+  // Returns a RowStatus or the length of the value. If that exceeds the capacity, the target's contents are undefined.
+  int64_t Read(RowQuery& query, Mode mode, Scratch& scratch);
+
+  // Has the kernel begin to read the value, and waits only for the tree's pages.
+  void ReadAhead(RowQuery& query, Scratch& scratch);
+
+  // The same for a whole tree. `has_large_values` says whether any lie in pages of their own.
+  void ReadTreeAhead(uint64_t root, unsigned depth, bool has_large_values, const std::atomic<bool>& stop);
+
+ private:
+  static constexpr size_t kBranchSlots = 256;
+  struct BranchTag {
+    uint64_t transaction = 0;
+    uint64_t page = 0;
+  };
+
+  int64_t ReadAt(uint64_t offset, size_t bytes, uint8_t* target, Mode mode) const;
+  int64_t ReadTreePage(uint64_t transaction, uint64_t number, Mode mode, Scratch& scratch, const uint8_t** page);
+  // Sets the query's extent, and `value` too if the value lies in its leaf.
+  int64_t Locate(RowQuery& query, Mode mode, Scratch& scratch, const uint8_t** value);
+  int64_t Decompress(const uint8_t* stored, const RowQuery& query) const;
+  void Advise(uint64_t offset, uint64_t bytes) const;
+
+  const int fd_;
+  const size_t page_bytes_;
+  const std::string dictionary_;
+  // The file system has no device behind it.
+  bool is_in_memory_ = false;
+  Scratch branches_;
+  BranchTag tags_[kBranchSlots];
+};
+
+}  // namespace millrace

@@ -1,0 +1,94 @@
+// While a command waits for the device, fetches what its other keys and the client's next commands will need. It only
+// reads, so it cannot change their order or their results.
+
+import { CorruptionError, StoreError } from '../../base/errors.js'
+import { isAllocationFailure } from '../../base/allocation.js'
+import { Flag } from '../../commands/table/spec.js'
+import type { CommandTable } from '../../commands/table/table.js'
+import type { Database } from '../../keyspace/keyspace.js'
+import type { Request } from '../../resp/request.js'
+import { nameOf, PageMiss } from '../../storage/cache/page-misses.js'
+import type { RowRef } from '../../storage/cache/page-misses.js'
+import { Table } from '../../storage/row.js'
+import type { ClientSession } from '../clients/session.js'
+import type { ColdHost } from './cold-reads.js'
+import { coldKeys, preloadCall, readsValue } from './declared-keys.js'
+import type { Call } from './declared-keys.js'
+
+/** Commands of one client that are looked at before their turn. */
+const COMMANDS_MAX = 64
+/** A paged value takes a fetch each for its metadata, its groups, an index block and its pages. */
+const FETCHES_MAX = 5
+
+export class Lookahead {
+  readonly #host: ColdHost
+  readonly #table: CommandTable
+
+  constructor(host: ColdHost, table: CommandTable) {
+    this.#host = host
+    this.#table = table
+  }
+
+  /** Between commands, while the session's command waits. Each later command is looked at once. */
+  advance(session: ClientSession): void {
+    const { keyspace, held } = this.#host
+    if (held || session.cold === undefined) return
+    const rows: RowRef[] = []
+    let db = keyspace.database(session.databaseIndex)
+    if (!session.cold.hasLookedAhead) this.#look(db, session.cold.request, rows, false)
+    session.cold.hasLookedAhead = true
+    while (keyspace.rows.mayPrefetch === true) {
+      const next = session.transport.peek?.(COMMANDS_MAX)
+      const request = next && (this.#table.renames === undefined ? next : this.#table.renames.translate(next))
+      if (request === undefined) break
+      if (request.argc === 2 && request.is(0, 'SELECT')) db = keyspace.databases[Number(request.text(1))] ?? db
+      else this.#look(db, request, rows, true)
+    }
+    if (rows.length > 0) void keyspace.rows.fetch(rows)
+  }
+
+  /** Adds the packed records that the request needs to `rows`. */
+  #look(db: Database, request: Request, rows: RowRef[], preloadsPaged: boolean): void {
+    const row = this.#table.lookup(request)
+    // Loading a value would run its deferred replay.
+    if (row?.takes(request.argc) !== true || db.slot.deferred !== undefined || !readsValue(row, request)) return
+    const { buffer, starts, lengths } = request
+    let hasPaged = false
+    for (const at of coldKeys(row, request, db)) {
+      const record = db.slot.storedRecord(buffer, starts[at], lengths[at])
+      if (record === undefined) hasPaged = true
+      else if (row.spec.group !== 'generic') rows.push(record)
+    }
+    if (hasPaged && preloadsPaged) this.#preloadLater({ row, request: request.detach(), db }, new Set(), FETCHES_MAX)
+  }
+
+  #preloadLater(call: Call, arrived: Set<string>, fetchesLeft: number): void {
+    const { keyspace, shares } = this.#host
+    shares.addForeground(() => {
+      if (this.#host.held || this.#host.keyspace !== keyspace || keyspace.rows.mayPrefetch !== true) return
+      const rows = this.#missed(call, arrived)
+      if (rows.length === 0) return
+      for (const row of rows) arrived.add(nameOf(row))
+      // The command takes its pages from the fetch. Loaded now, they might be evicted before its turn.
+      const isLast = fetchesLeft === 1 || ((call.row.flags & Flag.ReadOnly) !== 0 && rows[0].table === Table.Pages)
+      void keyspace.rows.fetch(rows).then(() => isLast || this.#preloadLater(call, arrived, fetchesLeft - 1))
+    })
+  }
+
+  #missed(call: Call, arrived: Set<string>): readonly RowRef[] {
+    const { keyspace } = this.#host
+    const { misses } = keyspace.rows
+    keyspace.releaseCursors()
+    misses.arm(arrived)
+    try {
+      preloadCall(keyspace, call)
+    } catch (error) {
+      if (error instanceof PageMiss) return error.rows
+      // The command meets these itself.
+      if (!(error instanceof CorruptionError || error instanceof StoreError || isAllocationFailure(error))) throw error
+    } finally {
+      misses.disarm()
+    }
+    return []
+  }
+}

@@ -1,0 +1,144 @@
+// Reads rows of an LMDB file with pread, on the calling thread or on threads of its own. See
+// native/src/storage/row_file.h.
+
+import { getSystemErrorName } from 'node:util'
+import { assert } from '../base/assert.js'
+import { StoreError } from '../base/errors.js'
+import { addon } from './addon.js'
+
+export interface RowFileAddon {
+  rowFileOpen(
+    path: Buffer,
+    pageBytes: number,
+    dictionary: Buffer,
+    threadsMax: number,
+    control: Buffer,
+    onDone: (completions: number) => void,
+  ): unknown
+  rowFileRead(handle: unknown, key: Buffer, target: Buffer, mayWait: 0 | 1): number | undefined
+  rowFileSubmit(handle: unknown, key: Buffer, target: Buffer, kind: number, id: number): number
+  rowFileClose(handle: unknown): void
+}
+
+/** What a read gives in place of a length. */
+export const RowStatus = {
+  Missing: -1,
+  NotCached: -2,
+  BadTree: -3,
+  Unreadable: -4,
+  BadChecksum: -5,
+  NoMemory: -6,
+} as const
+export const RowFlag = { Compressed: 1, Checksummed: 2, Part: 4 } as const
+
+/** A table as of one transaction, which the caller keeps open until its reads are done. */
+export interface Tree {
+  /** Equal only for equal contents of the file. */
+  readonly transaction: number
+  readonly root: number
+  readonly depth: number
+  readonly hasLargeValues: boolean
+}
+
+export interface RowQuery {
+  readonly tree: Tree
+  readonly key: Buffer
+  /** A sum of RowFlag. */
+  readonly flags: number
+  /** With RowFlag.Part, the first of as many bytes as the target holds. */
+  readonly from: number
+}
+
+/** @param result as that of RowFile.read() @param us since the read was submitted */
+export type ReadDone = (result: number, us: number) => void
+
+export interface RowFile {
+  /** Returns a RowStatus or the value's length. The target holds the value only if that fits. */
+  read(query: RowQuery, target: Buffer, mayWait: boolean): number
+  /** As read(), on another thread. `done` is called in a later turn, unless the file is closed first. */
+  submit(query: RowQuery, target: Buffer, done: ReadDone): void
+  /** Has the kernel begin to read a row, or without a key the whole tree. `done` as for submit(). */
+  readAhead(tree: Tree, key: Buffer | undefined, done: () => void): void
+  close(): void
+}
+
+export interface RowFileOptions {
+  readonly path: string
+  readonly pageBytes: number
+  /** Of compressed values. */
+  readonly dictionary: Buffer
+  readonly threadsMax: number
+}
+
+const JobKind = { Read: 0, ReadAhead: 1, ReadTreeAhead: 2 } as const
+/** Layout of ControlBlock in native/src/storage/row_file_binding.cc, in doubles. */
+const CONTROL = { TRANSACTION: 0, ROOT: 1, FLAGS: 2, FROM: 3, COMPLETIONS: 4 } as const
+const COMPLETION = { ID: 0, RESULT: 1, US: 2, WORDS: 3 } as const
+const COMPLETIONS_MAX = 256
+const NOTHING = Buffer.alloc(0)
+
+export class NativeRowFile implements RowFile {
+  readonly #handle: unknown
+  readonly #control = new Float64Array(CONTROL.COMPLETIONS + COMPLETIONS_MAX * COMPLETION.WORDS)
+  /** By id. A job keeps its target alive while a thread writes to it. */
+  readonly #jobs: ({ readonly target: Buffer; readonly done: ReadDone } | undefined)[] = []
+  readonly #freeIds: number[] = []
+
+  /** @throws StoreError */
+  constructor({ path, pageBytes, dictionary, threadsMax }: RowFileOptions) {
+    const control = Buffer.from(this.#control.buffer)
+    const onDone = (count: number): void => this.#complete(count)
+    this.#handle = addon.rowFileOpen(Buffer.from(path), pageBytes, dictionary, threadsMax, control, onDone)
+    if (typeof this.#handle === 'number') {
+      throw new StoreError(`The file ${path} cannot be opened (${getSystemErrorName(this.#handle)}).`)
+    }
+  }
+
+  read({ tree, key, flags, from }: RowQuery, target: Buffer, mayWait: boolean): number {
+    this.#prepare(tree, flags, from)
+    const result = addon.rowFileRead(this.#handle, key, target, mayWait ? 1 : 0)
+    assert(result !== undefined, 'a file is read while it is open')
+    return result
+  }
+
+  submit({ tree, key, flags, from }: RowQuery, target: Buffer, done: ReadDone): void {
+    this.#prepare(tree, flags, from)
+    this.#submit(JobKind.Read, key, target, done)
+  }
+
+  readAhead(tree: Tree, key: Buffer | undefined, done: () => void): void {
+    this.#prepare(tree, Number(tree.hasLargeValues), tree.depth)
+    this.#submit(key === undefined ? JobKind.ReadTreeAhead : JobKind.ReadAhead, key ?? NOTHING, NOTHING, done)
+  }
+
+  close(): void {
+    addon.rowFileClose(this.#handle)
+    this.#jobs.length = 0
+  }
+
+  #prepare({ transaction, root }: Tree, flags: number, from: number): void {
+    const control = this.#control
+    control[CONTROL.TRANSACTION] = transaction
+    control[CONTROL.ROOT] = root
+    control[CONTROL.FLAGS] = flags
+    control[CONTROL.FROM] = from
+  }
+
+  #submit(kind: number, key: Buffer, target: Buffer, done: ReadDone): void {
+    const id = this.#freeIds.pop() ?? this.#jobs.length
+    this.#jobs[id] = { target, done }
+    assert(addon.rowFileSubmit(this.#handle, key, target, kind, id) === 0, 'a file is read while it is open')
+  }
+
+  #complete(count: number): void {
+    const control = this.#control
+    for (let at: number = CONTROL.COMPLETIONS; count-- > 0; at += COMPLETION.WORDS) {
+      const id = control[at + COMPLETION.ID] | 0
+      const job = this.#jobs[id]
+      if (job === undefined) return
+      this.#jobs[id] = undefined
+      this.#freeIds.push(id)
+      job.done(control[at + COMPLETION.RESULT], control[at + COMPLETION.US])
+    }
+  }
+}

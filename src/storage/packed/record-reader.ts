@@ -1,0 +1,87 @@
+// Reads one record of a shared block without the rest of the block: a packed value, or a run of a delta.
+
+import { CorruptionError, StoreError } from '../../base/errors.js'
+import { CODE_BYTES } from '../../native/huffman.js'
+import type { RowRef } from '../cache/page-misses.js'
+import { runsOf } from '../deltas/run-list.js'
+import type { StoredRun } from '../deltas/run-list.js'
+import type { ReadSnapshot } from '../lmdb/read-snapshot.js'
+import { Source } from '../lmdb/row-reader.js'
+import type { RowReader } from '../lmdb/row-reader.js'
+import { Table } from '../row.js'
+import { blockKey, decodeStored, isEncoded, lostRecord, recordRow } from './block-format.js'
+import { KnownCodes } from './known-codes.js'
+
+const NO_CODE = Buffer.alloc(0)
+
+export class RecordReader {
+  readonly #reader: RowReader
+  readonly #codes = new KnownCodes()
+  #closed = false
+
+  constructor(reader: RowReader) {
+    this.#reader = reader
+  }
+
+  /**
+   * The record, valid until the next one is read.
+   * @param read gives part of a row, which may be borrowed
+   * @throws CorruptionError, and what `read` throws
+   */
+  read(stored: StoredRun, read: (row: RowRef) => Buffer | undefined): Buffer {
+    const bytes = read(recordRow(stored.block, stored.place, stored.storedBytes))
+    const record = bytes && this.#decode(bytes, stored, read)
+    if (record === undefined) throw this.#reader.reported(lostRecord(stored.block, stored.place))
+    return record
+  }
+
+  #decode(
+    bytes: Buffer,
+    { block, serial, place }: StoredRun,
+    read: (row: RowRef) => Buffer | undefined,
+  ): Buffer | undefined {
+    if (!isEncoded(bytes)) return decodeStored(bytes, NO_CODE, serial, place)
+    for (const guess of this.#codes.guesses(serial)) {
+      const record = decodeStored(bytes, guess, serial, place)
+      if (record !== undefined) return record
+    }
+    const kept = Buffer.from(bytes)
+    const code = read({ table: Table.Records, key: blockKey(block), from: 0, bytes: CODE_BYTES })
+    const record = code && decodeStored(kept, code, serial, place)
+    if (record !== undefined) this.#codes.learn(serial, code!)
+    return record
+  }
+
+  /** As Rows.fetch(). The runs that a row of Table.Deltas lists are fetched after it. */
+  fetch(rows: readonly RowRef[], snapshot?: ReadSnapshot): Promise<void> {
+    const reader = this.#reader
+    const lists = rows.filter(({ table }) => table === Table.Deltas)
+    if (lists.length === 0) return new Promise(resolve => reader.fetch(rows, resolve, snapshot))
+    snapshot?.retain()
+    return new Promise(resolve =>
+      reader.fetch(
+        rows,
+        () => {
+          reader.fetch(this.#closed ? [] : lists.flatMap(list => this.#runsIn(list, snapshot)), resolve, snapshot)
+          snapshot?.release()
+        },
+        snapshot,
+      ),
+    )
+  }
+
+  close(): void {
+    this.#closed = true
+  }
+
+  #runsIn(row: RowRef, snapshot: ReadSnapshot | undefined): RowRef[] {
+    try {
+      const list = this.#reader.read(row, Source.Device, 'borrowed', snapshot) as Buffer | undefined
+      return list === undefined ? [] : runsOf(list).map(run => recordRow(run.block, run.place, run.storedBytes))
+    } catch (error) {
+      // Whoever needs the delta meets the same error.
+      if (error instanceof CorruptionError || error instanceof StoreError) return []
+      throw error
+    }
+  }
+}

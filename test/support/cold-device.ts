@@ -1,0 +1,74 @@
+// Makes the stores of this process behave as if the kernel had cached only what was read since, and notes their reads.
+
+import type { Test } from 'tap'
+import { NativeRowFile, RowFlag, RowStatus } from '../../src/native/row-file.js'
+import type { RowQuery } from '../../src/native/row-file.js'
+
+export interface ColdDevice {
+  /** Names of the rows that threads have read, and of those for which the main thread has waited. */
+  fetched: string[]
+  blocking: string[]
+  readAhead: string[]
+  /** The most fetches that were in flight at once. */
+  inFlightMax: number
+  /** Every row counts as cached. */
+  holdsAll: boolean
+  /** Runs while a fetch is in flight. */
+  duringFetch: () => Promise<unknown>
+  /** The result that a read gives in place of its own, if any. */
+  failure: (name: string) => number | undefined
+  /** Forgets all reads. */
+  clear(): void
+}
+
+const nameOf = ({ key, flags, from }: RowQuery): string =>
+  `${key.toString('hex')}${(flags & RowFlag.Part) === 0 ? '' : `+${from}`}`
+
+export function emptyKernelCache(t: Test): ColdDevice {
+  const cached = new Set<string>()
+  let inFlight = 0
+  const device: ColdDevice = {
+    fetched: [],
+    blocking: [],
+    readAhead: [],
+    inFlightMax: 0,
+    holdsAll: false,
+    duringFetch: async () => undefined,
+    failure: () => undefined,
+    clear() {
+      cached.clear()
+      Object.assign(device, { fetched: [], blocking: [], readAhead: [], inFlightMax: 0 })
+    },
+  }
+  const { prototype } = NativeRowFile
+  const { read, submit, readAhead } = prototype
+  t.teardown(() => void Object.assign(prototype, { read, submit, readAhead }))
+  prototype.read = function (query, target, mayWait) {
+    const name = `${query.tree.root}:${nameOf(query)}`
+    if (!device.holdsAll && !cached.has(name)) {
+      if (!mayWait) return RowStatus.NotCached
+      device.blocking.push(name)
+      cached.add(name)
+    }
+    return device.failure(name) ?? read.call(this, query, target, true)
+  }
+  prototype.submit = function (query, target, done) {
+    const name = `${query.tree.root}:${nameOf(query)}`
+    device.inFlightMax = Math.max(device.inFlightMax, ++inFlight)
+    submit.call(this, query, target, async (result, us) => {
+      await device.duringFetch()
+      inFlight--
+      device.fetched.push(name)
+      cached.add(name)
+      done(device.failure(name) ?? result, us)
+    })
+  }
+  prototype.readAhead = function (tree, key, done) {
+    if (key !== undefined) {
+      device.readAhead.push(key.toString('hex'))
+      cached.add(`${tree.root}:${key.toString('hex')}`)
+    }
+    readAhead.call(this, tree, key, done)
+  }
+  return device
+}
