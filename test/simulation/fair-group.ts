@@ -186,9 +186,10 @@ export class FairGroup {
     return [JSON.stringify(this.options), [...this.weights].join(' '), items.join(', ')].join('\n')
   }
 
-  /** After every change: a tenant that was not ready for a moment has no claim to its place. */
+  /** After every change: a tenant that had no work for a moment has no claim to its place. */
   watchShares(): void {
-    this.#shares.setReady(this.#ready('surely').map(({ job }) => this.#queueOf(job)))
+    const queuesOf = (items: Item[]): Queue[] => items.map(({ job }) => this.#queueOf(job))
+    this.#shares.watch(queuesOf(this.#due('surely')), queuesOf(this.#ready('surely')))
   }
 
   /** Checks a read that returned `ranks` and left `rows` pending. */
@@ -284,12 +285,15 @@ export class FairGroup {
   #ready(certainty: Certainty): Item[] {
     const nowMs = this.host.nowMs()
     const full = this.#fullTenants(certainty)
-    return this.#heads(certainty).filter(({ job, state, atMs }) => {
+    return this.#due(certainty).filter(({ job }) => {
       const { tenant } = this.#queueOf(job)
-      return (
-        (state !== 'retry' || atMs <= nowMs) && !full.has(tenant) && this.#ratePer.hasToken(tenant, nowMs, certainty)
-      )
+      return !full.has(tenant) && this.#ratePer.hasToken(tenant, nowMs, certainty)
     })
+  }
+
+  /** The waiting entries that neither ORDERBY nor a backoff holds back. */
+  #due(certainty: Certainty): Item[] {
+    return this.#heads(certainty).filter(({ state, atMs }) => state !== 'retry' || atMs <= this.host.nowMs())
   }
 
   /** The waiting entries that ORDERBY does not hold back. */

@@ -42,7 +42,10 @@ export interface Queue {
   readonly tenant: string
 }
 
-/** How many turns `one` is ahead of `other`, counted from the moment at which it was furthest behind. */
+/**
+ * How many turns `one` is ahead of `other`, counted from the moment at which it was furthest behind. What it takes while
+ * `other` is at a limit does not count.
+ */
 interface Lead {
   readonly one: Queue
   readonly other: Queue
@@ -51,16 +54,19 @@ interface Lead {
 
 const nameOf = ({ priority, tenant }: Queue): string => `${priority}/${tenant}`
 
-/** Compares every two tenants of one priority for as long as both are ready. */
+/** Compares every two tenants of one priority for as long as both have work, however often they reach a limit. */
 export class Shares {
   #leads = new Map<string, Lead>()
+  #ready = new Set<string>()
 
   reset(): void {
     this.#leads.clear()
   }
 
-  setReady(ready: readonly Queue[]): void {
-    const queues = [...new Map(ready.map(queue => [nameOf(queue), queue])).values()]
+  /** @param ready those of `waiting` that are within their limits */
+  watch(waiting: readonly Queue[], ready: readonly Queue[]): void {
+    this.#ready = new Set(ready.map(nameOf))
+    const queues = [...new Map(waiting.map(queue => [nameOf(queue), queue])).values()]
     const leads = new Map<string, Lead>()
     for (const one of queues) {
       for (const other of queues.filter(queue => queue !== one && queue.priority === one.priority)) {
@@ -77,7 +83,7 @@ export class Shares {
     let isContested = false
     for (const [pair, lead] of this.#leads) {
       if (nameOf(lead.other) === nameOf(queue)) lead.turns = Math.max(lead.turns - 1 / weight, 0)
-      if (nameOf(lead.one) !== nameOf(queue)) continue
+      if (nameOf(lead.one) !== nameOf(queue) || !this.#ready.has(nameOf(lead.other))) continue
       isContested = true
       lead.turns += 1 / weight
       // A newcomer may interrupt a turn, whose rest then counts as the whole.

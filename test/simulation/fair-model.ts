@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import type { Seeded } from '../support/seeded.js'
 import { FairGroup } from './fair-group.js'
-import type { Job, Options, PendingRow } from './fair-group.js'
+import type { Item, Job, Options, PendingRow } from './fair-group.js'
 import { fieldIn, ModelClient, pickWeighted } from './model-host.js'
 import type { Model, ModelHost } from './model-host.js'
 
@@ -37,6 +37,7 @@ const BACKLOG_MAX = 50
 /** More than the index takes on a full disk. */
 const FLOOD = 300
 const DRAIN_SECONDS_MAX = 200
+const POOL_JOBS = 25
 
 export class FairModel implements Model {
   readonly #rng: Seeded
@@ -70,6 +71,7 @@ export class FairModel implements Model {
       [30, () => this.#read(group, rng.pick([1, 1, 2, 5, 20]))],
       [14, () => this.#finish(group)],
       [7, () => this.#acknowledgeAll(group)],
+      [2, () => this.#runPool(group)],
       [12, () => this.#passSecond()],
       [4, () => this.#configure(group, this.#draw(OPTION_NAMES.filter(() => rng.chance(0.2))))],
       [1, () => this.#pause(group)],
@@ -216,6 +218,31 @@ export class FairModel implements Model {
     for (const job of jobs) group.pending.delete(job)
     await this.#client.expect(`XACK jobs ${group.name} ${jobs.map(({ rank }) => rank).join(' ')}`, jobs.length)
     group.watchShares()
+  }
+
+  /** Workers take one job each. Each tenant's jobs take a time of their own, which decides who finishes next. */
+  async #runPool(group: FairGroup): Promise<void> {
+    const rng = this.#rng
+    if (group.options.FAIRBY === undefined) return
+    if (group.lag('surely') < BACKLOG_MAX) await this.#add(POOL_JOBS)
+    if (rng.chance(0.5)) await this.#configure(group, { MAXPENDINGPER: rng.pick([1, 2, 3]) })
+    await this.#acknowledgeAll(group)
+    const workers = rng.pick([1, 2, 3, 5])
+    const durations = new Map(FIELDS.tenant.map(tenant => [tenant, rng.pick([1, 1, 4, 20])]))
+    const ends = new Map<Item, number>()
+    for (let done = 0, time = 0; done < POOL_JOBS; done++) {
+      for (let free = workers - group.inFlight.length; free > 0; free--) await this.#read(group, 1)
+      for (const item of group.inFlight) {
+        if (!ends.has(item)) ends.set(item, time + durations.get(item.job.fields.tenant ?? '')! + rng.below(2))
+      }
+      const next = group.inFlight.sort((a, b) => ends.get(a)! - ends.get(b)!).at(0)
+      if (next === undefined) return
+      time = ends.get(next)!
+      group.pending.delete(next.job)
+      await this.#client.expect(`XACK jobs ${group.name} ${next.job.rank}`, 1)
+      group.watchShares()
+      if (group.options.MAXPENDINGPER !== undefined) this.#host.note('timed job under a cap')
+    }
   }
 
   /** A worker acknowledges, extends or fails an entry that it may have lost. */

@@ -11,6 +11,7 @@ import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js
 import { encodeHold } from '../../../types/stream/scheduler/hold.js'
 import type { Hold } from '../../../types/stream/scheduler/hold.js'
 import type { Route } from '../../../types/stream/scheduler/route.js'
+import { KEEPS_TURNS } from '../../../types/stream/scheduler/tenants.js'
 import type { Count } from '../../../types/stream/stream-api.js'
 import { Args } from '../../table/args.js'
 import type { CommandContext } from '../../table/context.js'
@@ -144,7 +145,10 @@ export class PolicyOutcome {
 
   /** Counts deliveries against their tenants, and takes the entries out of their sub-queues. */
   serve(ids: readonly StreamId[], noAck: boolean): void {
-    if (ids.length > 0) this.#add(['serve', encodeIds(ids), noAck], ids.length * STREAM_ID_BYTES)
+    if (ids.length === 0) return
+    const { limitsTenants, record } = this.delivery
+    if (limitsTenants && record.value(KEEPS_TURNS) === undefined) this.setValue(KEEPS_TURNS, '1')
+    this.#add(['serve', encodeIds(ids), noAck], ids.length * STREAM_ID_BYTES)
   }
 
   /** Counts deliveries against RATE. */

@@ -15,8 +15,9 @@ export interface Level {
   count: number
   /** Deliveries in the current turn. */
   served: number
-  /** Its place in the ready set, and where that tree has it. Empty when it is not ready. */
+  /** Its place in the order of turns, which it keeps while its tenant is at a limit. Empty before it has one. */
   place: string
+  /** Where the ready set has it. Empty when it is not ready. */
   storedPlace: string
 }
 
@@ -44,7 +45,8 @@ export class Tenant implements Usage {
     for (let left = reader.varint(); left > 0; left--) {
       const [level, count, served] = [String.fromCharCode(reader.u8()), reader.varint(), reader.varint()]
       const place = reader.sizedText()
-      tenant.levels.push({ level, count, served, place, storedPlace: place })
+      if (count === 0) tenant.level(level).place = place
+      else tenant.levels.push({ level, count, served, place, storedPlace: place })
     }
     if (reader.u8() === 1) {
       tenant.used = reader.f64()
@@ -60,12 +62,15 @@ export class Tenant implements Usage {
     writer.varint(this.waiting)
     writer.varint(this.inFlight)
     writer.u8(this.limit)
-    writer.varint(this.levels.length)
-    for (const { level, count, served, place } of this.levels) {
+    // A kept place is an item without members, because every release takes the place of the others to be in the tree.
+    const kept = this.levels.filter(({ place, storedPlace }) => place !== storedPlace)
+    const items = [...this.levels, ...kept.map(one => ({ ...one, count: 0, served: 0, storedPlace: one.place }))]
+    writer.varint(items.length)
+    for (const { level, count, served, storedPlace } of items) {
       writer.u8(level.charCodeAt(0))
       writer.varint(count)
       writer.varint(served)
-      writer.sizedText(place)
+      writer.sizedText(storedPlace)
     }
     writer.u8(this.used > 0 ? 1 : 0)
     if (this.used > 0) {

@@ -1,7 +1,8 @@
 // The tenants of a group, and the ready set: the sub-queues in the order of their turns.
 //
 // Invariant, after flush(): a sub-queue is in the ready set exactly when it has members and its tenant was within its
-// limits when it last changed. Everything here follows from journaled changes and their time alone.
+// limits when it last changed. A limit only suspends a turn: the sub-queue comes back to the same place, with what it
+// had left. Everything here follows from journaled changes and their time alone.
 
 import type { Rate } from '../../../base/policy-options.js'
 import { tenantRate } from '../delivery/group-policy.js'
@@ -19,6 +20,8 @@ import type { Weights } from './weights.js'
 const TURNS = 'turns'
 const ARRIVALS = 'arrivals'
 const LIMITED = { [Limit.InFlight]: 'tenants-at-maxpendingper', [Limit.Rate]: 'tenants-at-rateper' } as const
+/** In the policy's state. Effects that were journaled without it are replayed with a limit ending the turn. */
+export const KEEPS_TURNS = 'keeps-turns'
 
 export class Tenants {
   readonly #record: PolicyRecord
@@ -141,18 +144,20 @@ export class Tenants {
   }
 
   #place({ key }: Tenant, level: Level, isReady: boolean): void {
-    if (!isReady) {
+    if (!isReady && this.#record.value(KEEPS_TURNS) === undefined) {
       level.place = ''
       level.served = 0
-    } else if (level.place === '') {
+    } else if (isReady && level.place === '') {
       // Behind all that wait, but ahead of the one whose turn ended last.
       const record = this.#record
       record.count(ARRIVALS)
       level.place = numberKey(Math.max(record.counter(TURNS) - 1, 0)) + numberKey(record.counter(ARRIVALS))
     }
-    if (level.place === level.storedPlace) return
-    if (isReady) this.#ready.set(keyOf(level.level + level.place), key)
+    const place = isReady ? level.place : ''
+    if (place === level.storedPlace) return
+    if (isReady) this.#ready.set(keyOf(level.level + place), key)
     if (level.storedPlace !== '') this.#ready.delete(keyOf(level.level + level.storedPlace))
+    level.storedPlace = place
   }
 
   #setLimit(tenant: Tenant, limit: Limit): void {
