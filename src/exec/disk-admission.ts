@@ -11,8 +11,8 @@ import type { TransactionQueue } from './multi.js'
 const CONSUMER_COMMANDS: ReadonlySet<string> = new Set(
   'xgroup|create xgroup|createconsumer lmove blmove rpoplpush brpoplpush'.split(' '),
 )
-/** A worker sends these at every start, so they refuse by themselves, and only what does not exist yet. */
-const SETUP_COMMANDS: ReadonlySet<string> = new Set(['xgroup|create', 'xgroup|createconsumer'])
+/** Workers need these to start or to go on, so they refuse by themselves, and only what does not exist yet. */
+const SETUP_COMMANDS: ReadonlySet<string> = new Set(['xgroup|create', 'xgroup|createconsumer', 'xprefixset'])
 
 /** Why this write command of a client is refused; undefined when it may run. */
 export function diskRefusal(durability: Durability, row: TableRow, request: Request): string | undefined {

@@ -32,6 +32,8 @@ export class Applier {
   readonly staged: StagedCopy
   /** No effect may fail, even on a server that takes writes of its own. */
   strict = false
+  /** Its effects are small and may be what frees space, so they run however little is left. */
+  ignoresHeadroom = false
   readonly #parts: ReplicationParts
   readonly #signal: AbortSignal
   readonly #context: ExecContext
@@ -127,7 +129,10 @@ export class Applier {
     // A slot move refuses new keys itself, and its deletions are what frees the memory.
     if (!this.strict && this.#lacksKeyRoom()) return true
     // It goes further than a primary's consumers can, since the stream may bring the deletions that free space.
-    return store.headroom.spent || (!store.lastCheckpointOk && store.growthRefusal(0) !== undefined)
+    return (
+      (store.headroom.spent && !this.ignoresHeadroom) ||
+      (!store.lastCheckpointOk && store.growthRefusal(0) !== undefined)
+    )
   }
 
   /** A replica cannot refuse a key, so it stops after the batch that overdrew the directory's memory. */

@@ -35,7 +35,7 @@ const onlyWith =
 const TRANSLATIONS = new Map<string, Translation>([
   ['XNODELIMITS', () => []],
   [UPSTREAM_COMMAND, () => []],
-  [IMPORT_COMMAND, needsFullSync],
+  [IMPORT_COMMAND, ({ request }) => (request.is(2, 'POLICY') ? [] : needsFullSync())],
   ['XPREFIXSET', () => []],
   ['XPREFIXDEL', () => []],
   ['XPREFIXLOAD', () => []],

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import type { Database, Keyspace } from '../../src/keyspace/keyspace.js'
+import { letterOriginsOf } from '../../src/types/stream/prefix/letter-origins.js'
 import { HOLDS_LETTERS } from '../../src/types/stream/prefix/readiness.js'
 import { PARKED } from '../../src/types/stream/prefix/ready-queue.js'
 import type { ReadyQueue } from '../../src/types/stream/prefix/ready-queue.js'
@@ -20,8 +21,13 @@ function assertQueueRight(db: Database, queue: ReadyQueue): void {
   assert.equal(strangers.size, tickets.length, `${what}: a stream has two tickets`)
   const totals = { streams: 0, lag: 0, pending: 0 }
   for (const key of db.look(0n, db.size + 1).entries) {
-    if (key.type !== 'stream' || !db.prefixes!.queuesOf(key.name).includes(queue)) continue
-    const group = (key.value as StreamValue).group(queue.group)
+    if (key.type !== 'stream' || !key.name.startsWith(queue.prefix)) continue
+    const stream = key.value as StreamValue
+    if (!db.prefixes!.queuesOf(key.name, letterOriginsOf(stream)).includes(queue)) {
+      key.release()
+      continue
+    }
+    const group = stream.group(queue.group)
     assert.ok(group !== undefined, `${what}: ${key.name} lacks the group`)
     totals.streams++
     const hasTicket = strangers.delete(key.name)

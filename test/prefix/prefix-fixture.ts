@@ -7,6 +7,9 @@ import { TimerFixture } from '../delivery/timer-fixture.js'
 
 export type ReadReply = [key: string, entries: [id: string, words: string[]][]][] | null
 
+/** A script that stores its argument however full the disk is. */
+export const OVERDRAW = "#!lua flags=allow-oom\nreturn redis.call('SET', KEYS[1], ARGV[1])"
+
 /** As `key=value,value key=value`, with the first value of each entry. */
 export function textOf(reply: unknown): string {
   return ((reply as ReadReply) ?? []).map(([key, all]) => `${key}=${all.map(([, words]) => words[1])}`).join(' ')

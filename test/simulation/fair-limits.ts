@@ -43,8 +43,8 @@ export interface Queue {
 }
 
 /**
- * How many turns `one` is ahead of `other`, counted from the moment at which it was furthest behind. What it takes while
- * `other` is at a limit does not count.
+ * How many turns `one` is ahead of `other`, counted from the moment at which it was furthest behind. What it takes
+ * while `other` is at a limit does not count.
  */
 interface Lead {
   readonly one: Queue

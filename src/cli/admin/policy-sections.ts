@@ -19,6 +19,7 @@ import { tokenOf } from '../../types/stream/policy/schedule.js'
 import { HAS_INDEXED_GROUPS } from '../../types/stream/policy/stream-policy.js'
 import { ScheduleReceipts } from '../../types/stream/policy/schedule-receipts.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
+import { LETTERS_EXPECTED_FROM, LETTERS_FROM } from '../../types/stream/prefix/letter-origins.js'
 import { INHERITED } from '../../types/stream/prefix/resolve.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import { SECTION } from './stream-file.js'
@@ -26,6 +27,8 @@ import type { SectionKind, StreamFileWriter } from './stream-file.js'
 
 const SECTION_BYTES = 1 << 16
 const IDS_PER_COMMAND = 1000
+/** The server that loads the stream finds these out by itself. */
+const DERIVED_STATE = [HAS_INDEXED_GROUPS, LETTERS_FROM, LETTERS_EXPECTED_FROM]
 
 /** What follows the key. Strings are latin1. */
 type Arguments = readonly (Buffer | string | number)[]
@@ -52,7 +55,7 @@ export function writePolicies(file: StreamFileWriter, stream: StreamValue, onSec
   write(
     SECTION.policyState,
     Object.entries(policy.state)
-      .filter(([name]) => name !== HAS_INDEXED_GROUPS)
+      .filter(([name]) => !DERIVED_STATE.includes(name))
       .map(([name, value]) => ['COUNTER', name, value]),
   )
   const options = Object.entries(policy.settings)

@@ -26,6 +26,9 @@ const RETRY_MS = 1000
 const POLL_MS = 10
 /** Of the wait for a small shard's streams, which a single node adopts before it replies. */
 const ADOPTION_MS_MAX = 500
+const SEND_MS_MAX = 5000
+/** Errors of a node that is not running yet. It reads etcd before it serves anything. */
+const NOT_RUNNING = /: (connect ECONNREFUSED|LOADING) /
 const UNCHANGED = 'The prefix definitions are unchanged'
 
 export class SharedCatalog implements SharedPrefixes {
@@ -47,17 +50,46 @@ export class SharedCatalog implements SharedPrefixes {
     clearTimeout(this.#retry)
   }
 
-  async change(change: (catalog: Catalog) => Catalog): Promise<boolean> {
+  async change(change: (catalog: Catalog) => Catalog, mustReachAll: () => boolean): Promise<boolean> {
     const { node } = this.#parts
     const committing = this.#changes.then(() => this.#commit(change))
     this.#changes = committing.catch(() => undefined)
     const changed = await committing
     // Also without a change: the client that made it may not have its reply yet.
-    const others = [...node.topology.shards.values()].filter(({ primary }) => primary !== node.id)
-    const known = others.filter(({ primary }) => node.topology.nodes.has(primary))
-    const told = known.map(({ primary }) => new PeerLink(this.#parts, primary).refreshAndClose())
-    await Promise.all([this.settled().catch(() => undefined), ...told])
+    const { topology } = node
+    const others = [...topology.shards.values()].filter(({ primary }) => primary !== node.id)
+    const known = others.filter(({ primary }) => topology.nodes.has(primary))
+    const told = known.map(async ({ id, primary }) => {
+      const hasRead = await new PeerLink(this.#parts, primary).refreshAndClose()
+      if (!hasRead && mustReachAll() && topology.rangesOf(id).length > 0)
+        await this.#sendTo(primary, catalogIn(topology)!)
+    })
+    const settling = this.settled().catch((error: Error) => mustReachAll() && unreached(error))
+    await Promise.all([settling, ...told])
     return changed
+  }
+
+  async accept(nodeId: string, catalog: Catalog): Promise<void> {
+    const { node } = this.#parts
+    const isNewer = (): boolean => catalog.stamp > this.#local.stamp
+    if (nodeId !== node.id) throw new ReplyError('ERR this is another node')
+    do {
+      if (node.role !== 'primary') throw new ReplyError('ERR this node is not a primary')
+      if (isNewer()) await this.#load(catalog, isNewer)
+    } while (isNewer())
+  }
+
+  /** For a primary that has not read them from etcd. @throws ReplyError */
+  async #sendTo(nodeId: string, catalog: Catalog): Promise<void> {
+    let link: PeerLink | undefined
+    try {
+      link = new PeerLink(this.#parts, nodeId)
+      await link.call(['PREFIXES', nodeId, Buffer.from(encodeCatalog(catalog))], SEND_MS_MAX)
+    } catch (error) {
+      if (!NOT_RUNNING.test((error as Error).message)) unreached(error as Error)
+    } finally {
+      link?.close()
+    }
   }
 
   /** Resolves when this node, if it is a primary, has the definitions of its present view. Rejects if it cannot now. */
@@ -100,8 +132,10 @@ export class SharedCatalog implements SharedPrefixes {
     try {
       // Effects cannot run inside a command, or while the node changes its role.
       for (await nextTurn(); !this.#isSettled;) {
-        if (this.#isAheadOf(node.topology)) await this.#commit(catalog => catalog)
-        else await this.#load()
+        const { topology } = node
+        const isLatest = (): boolean => node.topology === topology && !this.#isAheadOf(topology)
+        if (isLatest()) await this.#load(catalogIn(topology) ?? EMPTY_CATALOG, isLatest)
+        else await this.#commit(catalog => catalog)
       }
       this.#failure = undefined
     } catch (error) {
@@ -116,16 +150,16 @@ export class SharedCatalog implements SharedPrefixes {
     }
   }
 
-  async #load(): Promise<void> {
+  /** @param isLatest is asked again right before the change */
+  async #load(catalog: Catalog, isLatest: () => boolean): Promise<void> {
     const { node, executor, clock } = this.#parts
-    const { topology } = node
     const { keyspace } = executor
-    const effect = requestOf([LOAD_COMMAND, Buffer.from(encodeCatalog(catalogIn(topology) ?? EMPTY_CATALOG))])
+    const effect = requestOf([LOAD_COMMAND, Buffer.from(encodeCatalog(catalog))])
     const applier = new Applier(this.#parts, new ClientSession(0, NO_TRANSPORT, executor), this.#closing.signal)
-    applier.strict = true
+    applier.strict = applier.ignoresHeadroom = true
     let isLoaded = false
     await applier.run(() => {
-      isLoaded = node.writable && node.topology === topology && executor.keyspace === keyspace
+      isLoaded = node.writable && isLatest() && executor.keyspace === keyspace
       if (!isLoaded) return false
       applier.begin(clock.nowMs())
       applier.effect(0, effect)
@@ -178,6 +212,10 @@ function writeOf(topology: Topology, before: Catalog, after: Catalog): Change {
     throw new ReplyError(`ERR the prefix definitions of a cluster take at most ${RECORD_BYTES_MAX >> 10} KiB`)
   }
   return { write: { [PREFIXES_KEY]: recordOf(after) } }
+}
+
+function unreached({ message }: Error): never {
+  throw new ReplyError(`UNCONFIRMED The group is defined, but a shard may not have it yet: ${printable(message)}`)
 }
 
 function unconfirmed({ message }: Error): never {

@@ -43,10 +43,14 @@ export class PeerLink {
     }
   }
 
-  /** Gives the peer a short time to read the latest slot map, and closes the link. Never rejects. */
-  async refreshAndClose(): Promise<void> {
-    await this.call(['REFRESH'], REFRESH_MS_MAX).catch(() => undefined)
+  /** Gives the peer a short time to read the latest slot map, and closes the link. Resolves with whether it has. */
+  async refreshAndClose(): Promise<boolean> {
+    const isRefreshed = await this.call(['REFRESH'], REFRESH_MS_MAX).then(
+      () => true,
+      () => false,
+    )
     this.close()
+    return isRefreshed
   }
 
   close(): void {

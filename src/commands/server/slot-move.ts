@@ -1,16 +1,33 @@
 // SLOTMOVE: the link between two shards during a slot move, and the move's progress.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
+import { decodeCatalog } from '../../types/stream/prefix/catalog.js'
+import type { Catalog } from '../../types/stream/prefix/catalog.js'
 import type { Args } from '../table/args.js'
+import type { Cluster } from '../table/cluster.js'
 import { SLOT_MOVE_VERSION } from '../table/slot-moves.js'
 import type { SlotMoves } from '../table/slot-moves.js'
 import { defineCommand, Flag } from '../table/spec.js'
 
-type Step = (moves: SlotMoves, client: number) => Promise<unknown>
+type Step = (moves: SlotMoves, client: number, cluster: Cluster) => Promise<unknown>
+
+/** @throws ReplyError */
+function takeCatalog(a: Args): Catalog {
+  const text = a.bytes().toString()
+  try {
+    return decodeCatalog(text)
+  } catch (error) {
+    throw new ReplyError(`ERR ${(error as Error).message}`)
+  }
+}
 
 function parseStep(a: Args): Step {
   if (a.take('SYNC')) return (moves, client) => moves.sync(client)
   if (a.take('REFRESH')) return moves => moves.refresh()
+  if (a.take('PREFIXES')) {
+    const [nodeId, catalog] = [a.text(), takeCatalog(a)]
+    return (_moves, _client, cluster) => cluster.prefixes.accept(nodeId, catalog)
+  }
   if (a.take('DATA')) {
     const chunk = a.bytes()
     return (moves, client) => moves.data(client, chunk)
@@ -31,7 +48,7 @@ export const slotmove = defineCommand<Step | 'status'>({
   since: '8.8.0',
   summary: 'Shows the progress of a slot move. The other forms are internal to the cluster.',
   complexity: 'O(1) for STATUS',
-  syntax: '<STATUS | BEGIN version revision | DATA chunk | SYNC | REFRESH>',
+  syntax: '<STATUS | BEGIN version revision | DATA chunk | SYNC | REFRESH | PREFIXES node-id definitions>',
   parse(a) {
     const step = a.take('STATUS') ? 'status' : parseStep(a)
     a.end()
@@ -40,7 +57,7 @@ export const slotmove = defineCommand<Step | 'status'>({
   run({ server, session, reply }, step) {
     const moves = server.slotMoves
     if (moves === undefined) throw new ReplyError('ERR This instance has cluster support disabled')
-    if (step !== 'status') return server.later(session, step(moves, session.id), later => later.ok())
+    if (step !== 'status') return server.later(session, step(moves, session.id, server.cluster!), later => later.ok())
     const fields = Object.entries(moves.status())
     reply.map(fields.length)
     for (const value of fields.flat()) {

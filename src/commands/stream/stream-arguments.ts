@@ -130,7 +130,7 @@ function noted<S extends StreamValue | undefined>(ctx: CommandContext, key: stri
 
 /** A write does not wait for the background to adopt its stream. */
 function adopted<S extends StreamValue | undefined>(ctx: CommandContext, key: string, stream: S): S | StreamValue {
-  if (stream === undefined || ctx.db.prefixes?.isAdopting !== true || ctx.replaying) return stream
+  if (stream === undefined || ctx.db.prefixes?.mayBeOutdated(key) !== true || ctx.replaying) return stream
   adoptStream(ctx, key)
   return noted(ctx, key, ctx.db.held(key)!.value as StreamValue)
 }

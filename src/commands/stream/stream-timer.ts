@@ -20,7 +20,7 @@ const WAIT_MS = 250
  */
 export function runTimer(ctx: CommandContext, key: string, timer: Timer): number | undefined {
   // Options that a prefix no longer has must not trim or drop anything.
-  if (!ctx.db.mayChange(key) || (ctx.db.prefixes?.isAdopting === true && !adoptStream(ctx, key))) {
+  if (!ctx.db.mayChange(key) || (ctx.db.prefixes?.mayBeOutdated(key) === true && !adoptStream(ctx, key))) {
     if (ctx.db.info(key)?.objectId !== timer.streamId) return undefined
     ctx.keyspace.timers.move(timer, timer.dueMs, ctx.nowMs + WAIT_MS)
     return ctx.nowMs + WAIT_MS

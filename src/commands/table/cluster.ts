@@ -75,8 +75,11 @@ export interface SharedPrefixes {
   /**
    * Resolves with whether anything has changed. Rejects with ReplyError.
    * @param change is given the latest definitions, possibly more than once
+   * @param mustReachAll is asked afterwards whether success has to mean that every running primary has the result
    */
-  change(change: (catalog: Catalog) => Catalog): Promise<boolean>
+  change(change: (catalog: Catalog) => Catalog, mustReachAll: () => boolean): Promise<boolean>
+  /** Takes definitions that another primary has written to etcd, unless this one has them or later ones. */
+  accept(nodeId: string, catalog: Catalog): Promise<void>
 }
 
 export interface Cluster {

@@ -70,6 +70,7 @@ export class TimerDriver implements PolicyTimers {
   #ready: Timer[] = []
   #keyspace: Keyspace | undefined
   #rebuild: Iterator<void> | undefined
+  #adoptionSteps = 0
   #started = false
   #timeout: NodeJS.Timeout | undefined
   #immediate: NodeJS.Immediate | undefined
@@ -211,16 +212,19 @@ export class TimerDriver implements PolicyTimers {
     return keyspace.timers.incomplete || this.#adopting(keyspace) !== undefined
   }
 
+  /** Databases take turns, since the definitions of one may never stop changing. */
   #adopting(keyspace: Keyspace): Database | undefined {
+    const indexes: number[] = []
     for (const [index, space] of keyspace.prefixes.spaces) {
-      if (keyspace.hasDatabase(index) && mayAdopt(this.#host.executor.server, space)) return keyspace.database(index)
+      if (keyspace.hasDatabase(index) && mayAdopt(this.#host.executor.server, space)) indexes.push(index)
     }
-    return undefined
+    return indexes.length === 0 ? undefined : keyspace.database(indexes[this.#adoptionSteps % indexes.length])
   }
 
   #adoptSome(keyspace: Keyspace, db: Database): void {
     const { context, failures } = this.#host.executor.runner
     this.#bind(keyspace, db)
+    this.#adoptionSteps++
     try {
       adoptSome(context, ADOPTED_PER_STEP)
     } catch (error) {

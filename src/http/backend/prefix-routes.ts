@@ -162,7 +162,7 @@ export const prefixHandlers = {
       prefix: toName(prefix),
       groups: groups.map(name => toName(name)),
       streams: Number(counters.streams),
-      adopting: space.isAdopting,
+      adopting: space.isAdoptingUnder(prefix),
       scanning: !tracker.complete,
       policy,
     }

@@ -70,6 +70,7 @@ t.test('definitions', { ...needsEtcd, ...LONG }, async t => {
   await t.test('reach a shard that was down, and a new replica', async t => {
     await high.kill()
     await low.call('XPREFIXSET', 'b:', 'MAXLEN', 7)
+    t.equal(await low.call('XPREFIXSET', 'b:', 'GROUP', 'g'), 'OK')
     await high.start()
     await must(cluster, 'add', '--shard', high.address, spare.address)
     await have([low, high, spare], 'a:', 'b:')

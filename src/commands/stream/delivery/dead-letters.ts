@@ -12,14 +12,15 @@ import type { GroupDelivery } from '../../../types/stream/delivery/group-deliver
 import { letterTargetOf } from '../../../types/stream/prefix/resolve.js'
 import { Stream } from '../../../types/stream/stream-api.js'
 import type { Count, WireSlice } from '../../../types/stream/stream-api.js'
-import { keepLettersFrom } from '../prefix/letter-targets.js'
+import { adoptStream } from '../prefix/adoption.js'
+import { sourcesOf } from '../prefix/letter-targets.js'
 import { nodeLimits, pagedStream } from '../stream-arguments.js'
 import { backlogRefusal } from '../stream-policy.js'
 import { letterRefusal } from './disk-limits.js'
+import { HEADER, headersOf, takeHeader } from './letter-header.js'
 import type { PolicyOutcome } from './policy-outcome.js'
 import { checkDeadLetterSlot } from '../../cluster/restrictions.js'
 
-const HEADER = ['stream', 'id', 'group', 'consumer', 'deliveries', 'reason', 'job'].map(name => `dead.${name}`)
 export const LAST_REFUSAL = 'dead-letter-error'
 const ORIGINS = 'origins'
 const ORIGINS_MAX = 8
@@ -80,6 +81,11 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   if (key === target.key) throw new ReplyError('ERR the stream is its own DEADLETTER target')
   checkDeadLetterSlot(ctx, target.key, key)
   const existing = pagedStream(ctx, key)
+  const sources = [target.key, ...sourcesOf(headersOf(entry))]
+  // It leaves the work queues first, so that their MAXBACKLOG does not refuse the letter.
+  if (existing !== undefined && !adoptStream(ctx, key, ctx.db, sources)) {
+    throw new ReplyError('TRYAGAIN the DEADLETTER stream cannot be changed at present')
+  }
   const refusal = (existing && backlogRefusal(existing)) ?? letterRefusal(ctx, existing, entry.bytesOf(1))
   if (refusal !== undefined) throw new ReplyError(refusal)
   const id = existing === undefined ? idOf(Math.max(ctx.nowMs, 1)) : existing.idAt(ctx.nowMs)
@@ -101,7 +107,7 @@ function append(outcome: PolicyOutcome, key: string, failure: Failure, entry: Wi
   ctx.effect('XADD', key, formatId(id), words)
   ctx.touched(key)
   ctx.notify('t', 'xadd', key)
-  keepLettersFrom(ctx, target, key)
+  if (existing === undefined) adoptStream(ctx, key, ctx.db, sources)
 }
 
 /** The worker's default job ID. */
@@ -118,14 +124,10 @@ export function originalOf(
   group: Buffer,
 ): { id: StreamId; entry: Buffer } | undefined {
   const words = wordsOf(letter)
-  const values: Buffer[] = []
-  for (const name of HEADER) {
-    const field = words.next().value
-    if (field?.length !== name.length || field.toString('latin1') !== name) return undefined
-    values.push(words.next().value!)
-  }
-  if (!keys.some(key => key.equals(values[0])) || !group.equals(values[2])) return undefined
-  const id = parseId(values[1], 0, values[1].length)
+  const header = takeHeader(words)
+  if (header === undefined || !keys.some(key => key.equals(header.stream)) || !group.equals(header.group))
+    return undefined
+  const id = parseId(header.id, 0, header.id.length)
   const payload = Array.from(words)
   return id === undefined || isZeroId(id) || payload.length === 0 ? undefined : { id, entry: encodeWords(payload, id) }
 }

@@ -7,14 +7,17 @@ import { GROUP, SECTION } from '../../../types/stream/packed/layout.js'
 import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
 import { bindPaged } from '../../../types/stream/prefix/binding.js'
 import { enter, leave, recount } from '../../../types/stream/prefix/counting.js'
+import { letterOriginsOf } from '../../../types/stream/prefix/letter-origins.js'
+import type { LetterOrigins } from '../../../types/stream/prefix/letter-origins.js'
 import { membershipBytes, NO_PROFILE } from '../../../types/stream/prefix/membership.js'
 import type { Profile } from '../../../types/stream/prefix/membership.js'
-import type { PrefixSpace } from '../../../types/stream/prefix/prefix-space.js'
+import type { Pass, PrefixSpace } from '../../../types/stream/prefix/prefix-space.js'
 import { INHERITED } from '../../../types/stream/prefix/resolve.js'
 import { PackedStream } from '../../../types/stream/stream-api.js'
 import type { Stream, StreamValue } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import type { Server } from '../../table/server.js'
+import { newOrigins, ORIGINS_EFFECT_BYTES, sourcesOfNewest, storeOrigins } from './letter-targets.js'
 
 export const APPLY_COMMAND = 'XPREFIXAPPLY'
 export const ADOPTED_COMMAND = 'XPREFIXADOPTED'
@@ -28,25 +31,63 @@ export function profileOf(ctx: CommandContext, { membership }: StreamValue): Pro
   return membership && ctx.keyspace.prefixes.profiles.get(membership.profile)
 }
 
+interface Adoption {
+  readonly entry: KeyEntry
+  readonly profile: Profile | undefined
+  /** The groups to create. */
+  readonly missing: readonly string[]
+  /** Undefined if they stay. */
+  readonly origins: LetterOrigins | undefined
+}
+
 /**
  * Adopts the stream of a key if it needs that. What was looked up of it before is void afterwards.
+ * @param sources the keys that a dead letter for this stream has been through
  * @returns false when it has to wait: it belongs to another shard, or the journal has no room
  * @throws PageMiss, CorruptionError
  */
-export function adoptStream(ctx: CommandContext, key: string, db: Database = ctx.db): boolean {
+export function adoptStream(ctx: CommandContext, key: string, db = ctx.db, sources: readonly string[] = []): boolean {
+  const adoption = planAdoption(ctx, db, key, sources)
+  return adoption === undefined || carryOut(ctx, db, adoption)
+}
+
+/** Undefined if there is nothing to do. @throws PageMiss, CorruptionError */
+function planAdoption(
+  ctx: CommandContext,
+  db: Database,
+  key: string,
+  sources: readonly string[],
+): Adoption | undefined {
   const space = db.prefixes
   const entry = db.held(key)
-  if (space === undefined || entry?.type !== 'stream') return true
+  if (space === undefined || entry?.type !== 'stream') return undefined
   const stream = entry.value as StreamValue
-  const profile = space.profileOf(key)
-  const missing = [...(profile?.groups.keys() ?? [])].filter(name => stream.group(name) === undefined)
+  const planFor = (origins: LetterOrigins | undefined): Adoption => {
+    const profile = space.profileOf(key, origins ?? letterOriginsOf(stream))
+    const missing = [...(profile?.groups.keys() ?? [])].filter(name => stream.group(name) === undefined)
+    return { entry, profile, missing, origins }
+  }
+  const plan = planFor(newOrigins(space, key, stream, sources))
   // A replica has the same strays, and needs the effect even if it changes nothing.
-  if (missing.length === 0 && isBound(stream, profile) && !space.strays.has(key)) return true
+  const isStray = space.strays.has(key)
+  if (plan.origins === undefined && plan.missing.length === 0 && isBound(stream, plan.profile) && !isStray) {
+    return undefined
+  }
+  // What a producer adds is a job, whatever its fields.
+  const isProduced = isStray && ctx.request.argc > 0 && ctx.request.is(0, 'XADD')
+  const found = isProduced ? [] : sourcesOfNewest(key, stream)
+  return found.length === 0 ? plan : planFor(newOrigins(space, key, stream, [...sources, ...found]))
+}
+
+function carryOut(ctx: CommandContext, db: Database, { entry, missing, origins }: Adoption): boolean {
+  const key = entry.name
   const bytes = missing.reduce((sum, name) => sum + FRAMING_BYTES + name.length, FRAMING_BYTES + key.length)
-  if (!db.mayChange(key) || !ctx.reserveSideEffect(bytes)) return false
+  const originsBytes = origins === undefined ? 0 : ORIGINS_EFFECT_BYTES + key.length
+  if (!db.mayChange(key) || !ctx.reserveSideEffect(bytes + originsBytes)) return false
   // Corruption shows here, before the first change.
-  if (!entry.isPacked) stream.groups()
+  if (!entry.isPacked) (entry.value as StreamValue).groups()
   ctx.keyspace.rows.misses.disarm()
+  if (origins !== undefined) storeOrigins(ctx, db, entry, origins)
   applyProfile(ctx, db, entry, missing)
   ctx.sideEffect(db.index, [APPLY_COMMAND, key, ...missing])
   return true
@@ -62,8 +103,8 @@ function isBound(stream: StreamValue, profile: Profile | undefined): boolean {
 /** What XPREFIXAPPLY does. @param groups to create, unless they exist */
 export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry, groups: readonly string[]): void {
   const key = entry.name
-  const profile = db.prefixes?.profileOf(key)
   let stream = entry.value as StreamValue
+  const profile = db.prefixes?.profileOf(key, letterOriginsOf(stream))
   if (stream instanceof PackedStream && !fits(stream, profile, groups)) stream = db.promote(entry) as Stream
   leave(db, key, stream)
   for (const name of groups) {
@@ -105,9 +146,23 @@ export function savePolicies(db: Database, entry: KeyEntry): StreamValue {
   return stream instanceof PackedStream && stream.policies?.save() === false ? (db.promote(entry) as Stream) : stream
 }
 
-/** Whether adoptSome() has work that it may do. A group takes space, so it waits when the disk reserve is used up. */
+/** Whether adoptSome() has work that it may do. */
 export function mayAdopt(server: Server, space: PrefixSpace): boolean {
-  return space.isAdopting && !space.isStalled && server.durability?.headroom?.exhausted !== true
+  return space.isAdopting && !space.isStalled && !(space.needsRoom && isExhausted(server))
+}
+
+function isExhausted({ durability }: Server): boolean {
+  return durability?.headroom?.exhausted === true
+}
+
+/**
+ * Whether it waits while the disk reserve is used up. New options go through, since they may be what lets a backlog
+ * drain. So does all else for a stream that has such a backlog.
+ */
+function needsRoom({ entry, profile, missing }: Adoption): boolean {
+  const { membership } = entry.value as StreamValue
+  if (membership === undefined) return profile !== undefined
+  return missing.length > 0 && membership.marks.every(({ lag, pending }) => lag + pending === 0)
 }
 
 /** A step of the background work in the selected database, of about `max` streams. Reads block. */
@@ -117,7 +172,7 @@ export function adoptSome(ctx: CommandContext, max: number): void {
   let left = max
   for (const key of space.strays) {
     if (left === 0) return
-    if (!adoptIfReadable(ctx, key)) continue
+    if (!ifReadable(ctx, key, () => adoptStream(ctx, key))) continue
     space.removeStray(key)
     left--
   }
@@ -127,41 +182,52 @@ export function adoptSome(ctx: CommandContext, max: number): void {
 }
 
 function continuePass(ctx: CommandContext, space: PrefixSpace, max: number): void {
-  const pass = (space.pass ??= { cursor: 0n, hasSkipped: false })
+  const pass = (space.pass ??= { cursor: 0n, hasSkipped: false, lacksRoom: false, changed: [], hasLostTrack: false })
   let names = max * NAMES_PER_STREAM
   do {
     const found = ctx.db.look(pass.cursor, NAMES_PER_STREAM)
     pass.cursor = found.cursor
     names -= Math.max(found.entries.length, 1)
     for (const { name, type } of found.entries) {
-      if (type !== 'stream' || !space.awaitsPass(name)) continue
+      if (type !== 'stream' || !space.needsVisit(name)) continue
       names -= NAMES_PER_STREAM
-      if (!adoptIfReadable(ctx, name)) pass.hasSkipped = true
+      if (!ifReadable(ctx, name, () => visit(ctx, pass, name))) pass.hasSkipped = true
     }
   } while (pass.cursor !== 0n && names > 0)
   // Corruption may have started it over.
   if (pass.cursor !== 0n || space.pass !== pass) return
   space.pass = undefined
-  space.isStalled = pass.hasSkipped && ctx.keyspace.scope !== undefined
-  if (pass.hasSkipped) return
+  const isCurrent = pass.changed.length === 0 && !pass.hasLostTrack
+  space.needsRoom = isCurrent && pass.lacksRoom
+  space.isStalled = isCurrent && !pass.lacksRoom && pass.hasSkipped && ctx.keyspace.scope !== undefined
+  if (pass.hasSkipped || pass.lacksRoom || !space.completePass(pass)) return
   space.endPass(true)
   ctx.sideEffect(ctx.db.index, [ADOPTED_COMMAND])
 }
 
+/** Returns as adoptStream(). */
+function visit(ctx: CommandContext, pass: Pass, key: string): boolean {
+  const adoption = planAdoption(ctx, ctx.db, key, [])
+  if (adoption === undefined) return true
+  if (!isExhausted(ctx.server) || !needsRoom(adoption)) return carryOut(ctx, ctx.db, adoption)
+  pass.lacksRoom = true
+  return true
+}
+
 /** A corrupt stream is adopted after its repair. */
-function adoptIfReadable(ctx: CommandContext, key: string): boolean {
-  const adopt = (): boolean => {
+function ifReadable(ctx: CommandContext, key: string, adopt: () => boolean): boolean {
+  const packAndAdopt = (): boolean => {
     // A stream in pages cannot be packed once it has a policy.
-    if (ctx.db.mayChange(key)) ctx.db.pack(key)
-    return adoptStream(ctx, key)
+    if (ctx.db.mayChange(key) && !isExhausted(ctx.server)) ctx.db.pack(key)
+    return adopt()
   }
-  return ctx.keyspace.rows.misses.suspended(() => unlessDamaged(adopt, true))
+  return ctx.keyspace.rows.misses.suspended(() => unlessDamaged(packAndAdopt, true))
 }
 
 /** Keys that could not be changed may be now: they are served and adopted again. */
 export function scopeChanged(ctx: CommandContext): void {
   for (const [index, space] of ctx.keyspace.prefixes.spaces) {
-    space.isStalled = false
+    space.isStalled = space.needsRoom = false
     if (space.pass?.hasSkipped === true) space.pass = undefined
     for (const queue of space.queues) {
       queue.unpark()

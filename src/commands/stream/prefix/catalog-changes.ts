@@ -3,7 +3,7 @@
 import { ReplyError } from '../../../base/errors.js'
 import { weightsOf } from '../../../types/stream/delivery/group-policy.js'
 import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
-import { definitionOf, encodeDefinition } from '../../../types/stream/prefix/catalog.js'
+import { definitionOf, encodeDefinition, PREFIX_BYTES_MAX } from '../../../types/stream/prefix/catalog.js'
 import type { Catalog, Definition } from '../../../types/stream/prefix/catalog.js'
 import { inherit, overlay } from '../../../types/stream/prefix/resolve.js'
 import { ownAfter } from '../group-options.js'
@@ -13,7 +13,7 @@ import type { StreamConfig } from '../stream-config.js'
 
 export const PREFIX_LIMITS = {
   /** Of a prefix, and of the names of a group and a consumer, which every stream stores. */
-  nameBytes: 1024,
+  nameBytes: PREFIX_BYTES_MAX,
   prefixes: 1024,
   groups: 1024,
   groupsPerStream: 16,

@@ -7,7 +7,7 @@ import type { GroupOptions } from '../../../base/policy-options.js'
 import type { Reply } from '../../../resp/reply.js'
 import { optionsOf, weightsOf } from '../../../types/stream/delivery/group-policy.js'
 import type { GroupPolicy } from '../../../types/stream/delivery/group-policy.js'
-import { EMPTY_CATALOG, encodeCatalog } from '../../../types/stream/prefix/catalog.js'
+import { definitionOf, EMPTY_CATALOG, encodeCatalog } from '../../../types/stream/prefix/catalog.js'
 import type { Catalog } from '../../../types/stream/prefix/catalog.js'
 import type { ReadyQueue } from '../../../types/stream/prefix/ready-queue.js'
 import { mayAccessPrefix, requireKeyAccess, requirePrefixAccess } from '../../acl/implied-access.js'
@@ -70,17 +70,26 @@ function parseSet(a: Args): { prefix: string; config: GroupConfig | StreamConfig
   return { prefix, config: changes }
 }
 
-/** @param change may throw ReplyError */
+/**
+ * @param change may throw ReplyError
+ * @param isUrgent whether a shard that lacks the result could lose entries
+ */
 function changeCatalog(
   ctx: CommandContext,
   change: (catalog: Catalog) => Catalog,
   write: (reply: Reply, changed: boolean) => void,
+  isUrgent: (before: Catalog, changed: boolean) => boolean = () => false,
 ): void {
   const { db, server } = ctx
   if (server.cluster !== undefined && !ctx.replaying) {
     if (!ctx.mayBlock) throw new ReplyError('ERR in cluster mode, prefixes cannot be changed inside MULTI or a script')
-    let changed = false
-    const changing = server.cluster.prefixes.change(change).then(result => (changed = result))
+    let [changed, mustReachAll] = [false, false]
+    const changeShared = (before: Catalog): Catalog => {
+      const after = change(before)
+      mustReachAll = isUrgent(before, encodeCatalog(after) !== encodeCatalog(before))
+      return after
+    }
+    const changing = server.cluster.prefixes.change(changeShared, () => mustReachAll).then(result => (changed = result))
     return server.later(ctx.session, changing, reply => write(reply, changed))
   }
   const before = db.prefixes?.catalog ?? EMPTY_CATALOG
@@ -92,7 +101,20 @@ function changeCatalog(
   ctx.changed()
   if (ctx.replaying || db.size > ADOPTED_AT_ONCE) return
   ctx.journalRequest?.()
-  if (db.prefixes !== undefined && mayAdopt(ctx.server, db.prefixes)) adoptSome(ctx, Infinity)
+  if (db.prefixes === undefined || !mayAdopt(ctx.server, db.prefixes)) return
+  db.prefixes.pass = undefined
+  adoptSome(ctx, Infinity)
+}
+
+/**
+ * A full disk takes no new prefix or group. Other changes may be what lets a backlog drain.
+ * Transactions and scripts are judged before they begin. @throws ReplyError
+ */
+function requireDefinitionRoom(ctx: CommandContext, prefix: string, group: string | undefined): void {
+  const space = ctx.db.prefixes
+  const exists = (group === undefined ? space?.definition(prefix) : space?.queue(prefix, group)) !== undefined
+  const refusal = exists || ctx.replaying || !ctx.mayBlock ? undefined : ctx.server.durability.growthRefusal?.(0)
+  if (refusal !== undefined) throw new ReplyError(refusal)
 }
 
 /** @throws ReplyError */
@@ -118,6 +140,8 @@ export const xprefixset = defineCommand({
   run(ctx, { prefix, config }) {
     const deadLetter = config instanceof Map ? undefined : config.changes.deadLetter
     if (typeof deadLetter === 'string') checkDeadLetter(ctx, prefix, deadLetter)
+    const group = config instanceof Map ? undefined : config.group
+    requireDefinitionRoom(ctx, prefix, group)
     const { nowMs } = ctx
     changeCatalog(
       ctx,
@@ -126,6 +150,10 @@ export const xprefixset = defineCommand({
           ? setStreamOptions(catalog, prefix, config)
           : setGroupOptions(catalog, prefix, config, nowMs),
       reply => reply.ok(),
+      // Retention spares nothing for a group that a shard does not know. What changes nothing may be a second attempt.
+      (before, changed) =>
+        group !== undefined &&
+        (!changed || definitionOf(before, prefix)?.groups.some(({ name }) => name === group) !== true),
     )
   },
 })
@@ -158,7 +186,7 @@ function replyPrefix(ctx: CommandContext, prefix: string): void {
     ...names.map(name => [name, definition.settings[name]] as const),
     ['groups', definition.groups.map(({ name }) => name)],
     ['streams', space.streamCount(prefix)],
-    ['adopting', Number(space.isAdopting)],
+    ['adopting', Number(space.isAdoptingUnder(prefix))],
   ])
 }
 
@@ -179,7 +207,7 @@ function replyGroup(ctx: CommandContext, queue: ReadyQueue): void {
     ['lag', queue.lag],
     ['pending', queue.pending],
     ['oldest-ready-ms', queue.oldestReadyMs(nowMs)],
-    ['adopting', Number(ctx.db.prefixes!.isAdopting)],
+    ['adopting', Number(ctx.db.prefixes!.isAdoptingUnder(queue.prefix))],
   ])
 }
 

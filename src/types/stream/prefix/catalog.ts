@@ -25,6 +25,8 @@ export interface Catalog {
   readonly definitions: readonly Definition[]
 }
 
+export const PREFIX_BYTES_MAX = 1024
+
 export const EMPTY_CATALOG: Catalog = { stamp: 0, definitions: [] }
 
 const encodings = new WeakMap<Definition, string>()

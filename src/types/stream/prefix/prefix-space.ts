@@ -7,6 +7,7 @@ import type { TreeOwner } from '../policy/item-tree.js'
 import type { Scalars } from '../policy/policy-codec.js'
 import { decodeCatalog, EMPTY_CATALOG, encodeCatalog, encodeDefinition, sorted } from './catalog.js'
 import type { Catalog, Definition, GroupDefinition } from './catalog.js'
+import { closestTo, commonPrefix, hasOriginUnder, NO_ORIGINS } from './letter-origins.js'
 import type { Profile } from './membership.js'
 import { queueKey, ReadyQueue } from './ready-queue.js'
 import type { StoredQueue } from './ready-queue.js'
@@ -47,17 +48,35 @@ interface Branch {
   readonly chain: readonly Definition[]
   /** The groups whose dead letters must not come back to them through these keys. */
   readonly senders: readonly GroupDefinition[]
-  /** By the names of the groups that a dead-letter target goes without. */
+  /** By the prefixes and groups that a dead-letter stream goes without. */
   readonly profiles: Map<string, CountedProfile>
+}
+
+/** A group's DEADLETTER that may lie under a prefix of the streams that it serves. */
+interface OwnTarget extends GroupDefinition {
+  readonly prefix: string
+}
+
+/** One walk over the keys. A change does not start it over, but is left to the next. */
+export interface Pass {
+  cursor: bigint
+  /** It has left out a stream: one that it may not change now, or one that needs disk space. */
+  hasSkipped: boolean
+  lacksRoom: boolean
+  /** What has happened since it began. */
+  changed: string[]
+  hasLostTrack: boolean
 }
 
 export class PrefixSpace {
   /** Keys that have got a stream which is not adopted yet. */
   readonly strays = new Set<string>()
   /** Where the pass over the keys goes on. It starts over after a restart, which changes their order. */
-  pass: { cursor: bigint; hasSkipped: boolean } | undefined
+  pass: Pass | undefined
   /** All that is left to adopt belongs to another shard at present. */
   isStalled = false
+  /** All that is left to adopt would take disk space. */
+  needsRoom = false
   readonly #owner: SpaceOwner
   #catalog = EMPTY_CATALOG
   #definitions = new Map<string, Definition>()
@@ -68,8 +87,11 @@ export class PrefixSpace {
   #queues = new Map<string, ReadyQueue>()
   /** By content. */
   readonly #profiles = new Map<string, CountedProfile>()
-  /** Prefixes whose streams may have an outdated profile. */
+  #ownTargets: OwnTarget[] = []
+  /** Prefixes whose streams may have an outdated profile. Replicas have the same, so they are forgotten all at once. */
   #changed: string[] = []
+  /** The part of them that this process has not passed over since. */
+  #unvisited: string[] = []
   /** Any stream may be uncounted here, whatever the primary has adopted. */
   #hasLostTrack = false
 
@@ -81,7 +103,7 @@ export class PrefixSpace {
     this.#index(decodeCatalog(catalog), queues.values())
     for (const [number, streams, content] of profiles) this.#addProfile(number, content).streams = streams
     for (const key of strays) this.strays.add(key)
-    this.#changed = changed
+    this.#changed = this.#unvisited = changed
     this.#hasLostTrack = hasLostTrack
   }
 
@@ -105,6 +127,17 @@ export class PrefixSpace {
     return this.needsPass || this.strays.size > 0
   }
 
+  isAdoptingUnder(prefix: string): boolean {
+    if (this.#hasLostTrack || this.#unvisited.some(other => overlap(other, prefix))) return true
+    return [...this.strays].some(key => key.startsWith(prefix))
+  }
+
+  /** Whether the stream may need adoption before a write or its timer. */
+  mayBeOutdated(key: string): boolean {
+    // Earlier releases stored no origins.
+    return this.isAdopting || this.expectedOrigin(key) !== undefined
+  }
+
   get isUnused(): boolean {
     return this.#catalog.stamp === 0 && this.#definitions.size === 0 && !this.isAdopting
   }
@@ -118,8 +151,8 @@ export class PrefixSpace {
   }
 
   /** The longest prefix comes last. */
-  queuesOf(key: string): ReadyQueue[] {
-    return this.profileOf(key)?.queues.map(id => this.#owner.queues.get(id)!) ?? []
+  queuesOf(key: string, origins = NO_ORIGINS): ReadyQueue[] {
+    return this.profileOf(key, origins)?.queues.map(id => this.#owner.queues.get(id)!) ?? []
   }
 
   /** Whether a stream with this key is under a prefix, or may still think so. */
@@ -132,6 +165,30 @@ export class PrefixSpace {
     return this.#hasLostTrack && this.#longest(key) !== undefined
   }
 
+  /** As awaitsPass(), unless a pass of this process has been there since. */
+  needsVisit(key: string): boolean {
+    if (this.#unvisited.some(prefix => key.startsWith(prefix))) return true
+    return this.#hasLostTrack && this.#longest(key) !== undefined
+  }
+
+  sharesPrefix(a: string, b: string): boolean {
+    return this.#longest(commonPrefix(a, b)) !== undefined
+  }
+
+  /** Of a key that a prefix group names as its DEADLETTER: the closest prefix that the group serves. */
+  expectedOrigin(key: string): string | undefined {
+    let origin: string | undefined
+    for (const { prefix, name, settings } of this.#ownTargets) {
+      if (!isLetterTarget(this.#catalog, settings, key) || !this.sharesPrefix(key, prefix)) continue
+      // A nested prefix with this group has work queues too, unless it was made for the letters.
+      const nested = this.#branchOf(key)!.chain.findLast(
+        one => !one.prefix.startsWith(settings.deadLetter!) && one.groups.some(group => group.name === name),
+      )
+      origin = closestTo(key, [origin, prefix, nested?.prefix.startsWith(prefix) === true ? nested.prefix : undefined])
+    }
+    return origin
+  }
+
   /** The streams that have adopted the prefix. */
   streamCount(prefix: string): number {
     let streams = 0
@@ -140,17 +197,18 @@ export class PrefixSpace {
     return streams
   }
 
-  /** What the definitions give a stream with this key; undefined outside all prefixes. */
-  profileOf(key: string): CountedProfile | undefined {
-    const longest = this.#longest(key)
-    if (longest === undefined) return undefined
-    const branch = this.#branches.get(longest) ?? this.#addBranch(longest)
+  /** What the definitions give a stream with this key; undefined if no prefix applies. */
+  profileOf(key: string, origins = NO_ORIGINS): CountedProfile | undefined {
+    const branch = this.#branchOf(key)
+    const skipped = branch?.chain.findIndex(({ prefix }) => !hasOriginUnder(origins, prefix)) ?? -1
+    if (branch === undefined || skipped < 0) return undefined
     const excluded = branch.senders
       .filter(({ settings }) => isLetterTarget(this.#catalog, settings, key))
       .map(({ name }) => name)
-    const variant = excluded.length === 0 ? '' : JSON.stringify(excluded)
+    const variant = skipped + excluded.length === 0 ? '' : JSON.stringify([skipped, excluded])
     let profile = branch.profiles.get(variant)
-    if (profile === undefined) branch.profiles.set(variant, (profile = this.#resolve(branch.chain, excluded)))
+    if (profile === undefined)
+      branch.profiles.set(variant, (profile = this.#resolve(branch.chain.slice(skipped), excluded)))
     return profile
   }
 
@@ -180,11 +238,11 @@ export class PrefixSpace {
 
   addStray(key: string): void {
     this.#owner.touch()
-    this.isStalled = false
+    this.isStalled = this.needsRoom = false
     if (this.strays.add(key).size <= STRAYS_MAX) return
     this.strays.clear()
     this.#hasLostTrack = true
-    this.pass = undefined
+    if (this.pass !== undefined) this.pass.hasLostTrack = true
   }
 
   removeStray(key: string): void {
@@ -193,10 +251,18 @@ export class PrefixSpace {
     this.strays.delete(key)
   }
 
+  /** After a pass that has left out no stream. Returns whether no other is needed. */
+  completePass({ changed, hasLostTrack }: Pass): boolean {
+    this.#owner.touch()
+    this.#unvisited = changed
+    this.#hasLostTrack = hasLostTrack
+    return changed.length === 0 && !hasLostTrack
+  }
+
   /** @param isOwn this server has made the pass, and not its primary */
   endPass(isOwn: boolean): void {
     this.#owner.touch()
-    this.#changed = []
+    this.#changed = this.#unvisited = []
     this.pass = undefined
     if (isOwn) this.#hasLostTrack = false
     this.#forgetProfiles()
@@ -206,7 +272,7 @@ export class PrefixSpace {
   rebuild(): void {
     this.#renewQueues()
     this.#hasLostTrack = true
-    this.isStalled = false
+    this.isStalled = this.needsRoom = false
   }
 
   /** The database has been emptied. */
@@ -242,11 +308,10 @@ export class PrefixSpace {
   }
 
   #noteChange(prefix: string): void {
-    const changed = this.#changed.filter(other => !other.startsWith(prefix))
-    if (!changed.some(other => prefix.startsWith(other))) changed.push(prefix)
-    this.#changed = changed.length > CHANGED_MAX ? [changed.reduce(commonPrefix)] : changed
-    this.pass = undefined
-    this.isStalled = false
+    this.#changed = withPrefix(this.#changed, prefix)
+    this.#unvisited = withPrefix(this.#unvisited, prefix)
+    if (this.pass !== undefined) this.pass.changed = withPrefix(this.pass.changed, prefix)
+    this.isStalled = this.needsRoom = false
   }
 
   #index(catalog: Catalog, stored?: Iterator<StoredQueue, undefined>): void {
@@ -255,6 +320,13 @@ export class PrefixSpace {
     this.#definitions = new Map(definitions.map(definition => [definition.prefix, definition]))
     this.#lengths = [...new Set(definitions.map(({ prefix }) => prefix.length))].sort((a, b) => b - a)
     this.#branches = new Map()
+    this.#ownTargets = definitions.flatMap(({ prefix, groups }) =>
+      groups.flatMap(group => {
+        const { deadLetter } = group.settings
+        const isOwn = deadLetter !== undefined && (this.sharesPrefix(deadLetter, prefix) || overlap(deadLetter, prefix))
+        return isOwn ? [{ ...group, prefix }] : []
+      }),
+    )
     const queues = definitions.flatMap(({ prefix, groups }) =>
       groups.map(({ name }) => {
         const state = stored?.next().value
@@ -271,6 +343,11 @@ export class PrefixSpace {
       if (definition !== undefined) return definition
     }
     return undefined
+  }
+
+  #branchOf(key: string): Branch | undefined {
+    const longest = this.#longest(key)
+    return longest && (this.#branches.get(longest) ?? this.#addBranch(longest))
   }
 
   #addBranch(longest: Definition): Branch {
@@ -332,8 +409,9 @@ function overlap(a: string, b: string): boolean {
   return a.startsWith(b) || b.startsWith(a)
 }
 
-function commonPrefix(a: string, b: string): string {
-  let length = 0
-  while (length < a.length && a[length] === b[length]) length++
-  return a.slice(0, length)
+/** No item of the result begins with another. */
+function withPrefix(prefixes: readonly string[], prefix: string): string[] {
+  const all = prefixes.filter(other => !other.startsWith(prefix))
+  if (!all.some(other => prefix.startsWith(other))) all.push(prefix)
+  return all.length > CHANGED_MAX ? [all.reduce(commonPrefix)] : all
 }

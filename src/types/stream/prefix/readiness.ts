@@ -13,7 +13,7 @@ import { Queue } from '../scheduler/hold.js'
 import type { StreamGroup, StreamValue } from '../stream-value.js'
 import type { Profile } from './membership.js'
 
-/** In the state of a group that has sent dead letters to this very stream from another one. */
+/** Only read: earlier releases set it in the state of a prefix group on a stream that has got that group's letters. */
 export const HOLDS_LETTERS = 'holds-letters'
 export const DEAD_LETTER_RETRY_MS = 1000
 
