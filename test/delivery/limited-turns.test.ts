@@ -30,7 +30,7 @@ t.test('a weighted tenant at its cap leaves a quiet one its turns', async t => {
   t.match(order, /^(a{0,3}q){2}(aaaq){18}a*$/)
 })
 
-for (const limit of ['MAXPENDINGPER 1', 'RATEPER 1 1000']) {
+for (const limit of ['MAXPENDINGPER 1', 'RATEPER 1 1000', 'ORDERBY k']) {
   t.test(`weights count under ${limit}, also across restarts`, async t => {
     const f = await TimerFixture.start(t)
     await queue(f, `WEIGHT a 3 WEIGHT b 2 ${limit}`, { a: 20, b: 20, c: 20 })

@@ -146,8 +146,9 @@ export class PolicyOutcome {
   /** Counts deliveries against their tenants, and takes the entries out of their sub-queues. */
   serve(ids: readonly StreamId[], noAck: boolean): void {
     if (ids.length === 0) return
-    const { limitsTenants, record } = this.delivery
-    if (limitsTenants && record.value(KEEPS_TURNS) === undefined) this.setValue(KEEPS_TURNS, '1')
+    const { limitsTenants, policy, scheduler } = this.delivery
+    if ((limitsTenants || policy.orderBy !== undefined) && !scheduler.tenants.keepsTurns)
+      this.setValue(KEEPS_TURNS, '1')
     this.#add(['serve', encodeIds(ids), noAck], ids.length * STREAM_ID_BYTES)
   }
 

@@ -15,7 +15,7 @@ export interface Level {
   count: number
   /** Deliveries in the current turn. */
   served: number
-  /** Its place in the order of turns, which it keeps while its tenant is at a limit. Empty before it has one. */
+  /** Its place in the order of turns, which it keeps while its turn is suspended. Empty before it has one. */
   place: string
   /** Where the ready set has it. Empty when it is not ready. */
   storedPlace: string
@@ -45,7 +45,7 @@ export class Tenant implements Usage {
     for (let left = reader.varint(); left > 0; left--) {
       const [level, count, served] = [String.fromCharCode(reader.u8()), reader.varint(), reader.varint()]
       const place = reader.sizedText()
-      if (count === 0) tenant.level(level).place = place
+      if (count === 0) Object.assign(tenant.level(level), { served, place })
       else tenant.levels.push({ level, count, served, place, storedPlace: place })
     }
     if (reader.u8() === 1) {
@@ -64,7 +64,9 @@ export class Tenant implements Usage {
     writer.u8(this.limit)
     // A kept place is an item without members, because every release takes the place of the others to be in the tree.
     const kept = this.levels.filter(({ place, storedPlace }) => place !== storedPlace)
-    const items = [...this.levels, ...kept.map(one => ({ ...one, count: 0, served: 0, storedPlace: one.place }))]
+    const items = this.levels
+      .filter(({ count }) => count > 0)
+      .concat(kept.map(one => ({ ...one, count: 0, storedPlace: one.place })))
     writer.varint(items.length)
     for (const { level, count, served, storedPlace } of items) {
       writer.u8(level.charCodeAt(0))

@@ -1,8 +1,8 @@
 // The tenants of a group, and the ready set: the sub-queues in the order of their turns.
 //
 // Invariant, after flush(): a sub-queue is in the ready set exactly when it has members and its tenant was within its
-// limits when it last changed. A limit only suspends a turn: the sub-queue comes back to the same place, with what it
-// had left. Everything here follows from journaled changes and their time alone.
+// limits when it last changed. A limit or ORDERBY only suspends a turn: the sub-queue comes back to the same place,
+// with what it had left. Everything here follows from journaled changes and their time alone.
 
 import type { Rate } from '../../../base/policy-options.js'
 import { tenantRate } from '../delivery/group-policy.js'
@@ -20,7 +20,7 @@ import type { Weights } from './weights.js'
 const TURNS = 'turns'
 const ARRIVALS = 'arrivals'
 const LIMITED = { [Limit.InFlight]: 'tenants-at-maxpendingper', [Limit.Rate]: 'tenants-at-rateper' } as const
-/** In the policy's state. Effects that were journaled without it are replayed with a limit ending the turn. */
+/** In the policy's state. Effects that were journaled without it are replayed with no turn suspended. */
 export const KEEPS_TURNS = 'keeps-turns'
 
 export class Tenants {
@@ -42,6 +42,10 @@ export class Tenants {
 
   get #policy(): GroupPolicy {
     return this.#record.settings
+  }
+
+  get keepsTurns(): boolean {
+    return this.#record.value(KEEPS_TURNS) !== undefined
   }
 
   /** Those with entries, or with a token bucket that is not full. */
@@ -104,10 +108,15 @@ export class Tenants {
   served(subQueue: string): void {
     const tenant = this.change(tenantOf(subQueue))
     const level = tenant.level(subQueue[0])
-    if (++level.served < this.#weights.of(tenant.key) && level.count > 0) return
+    if (++level.served < this.#weights.of(tenant.key) && (level.count > 0 || this.#isHeldBack(tenant))) return
     level.served = 0
     this.#record.count(TURNS)
     level.place = numberKey(this.#record.counter(TURNS)) + numberKey(0)
+  }
+
+  /** Whether a sub-queue of the tenant may be empty only for the moment. */
+  #isHeldBack({ waiting }: Tenant): boolean {
+    return waiting > 0 && this.#policy.orderBy !== undefined && this.keepsTurns
   }
 
   /** Takes tokens from its bucket. Taking none brings it up to date with the time and the limits. */
@@ -131,9 +140,9 @@ export class Tenants {
     const lacksToken = rate !== undefined && tokensLeft(tenant, rate, tenant.usedAtMs) < 1
     const isFull = tenant.inFlight >= (this.#policy.maxPendingPer ?? Infinity)
     for (const level of tenant.levels) this.#place(tenant, level, level.count > 0 && !isFull && !lacksToken)
-    tenant.levels = tenant.levels.filter(({ count }) => count > 0)
+    tenant.levels = tenant.levels.filter(({ count, served }) => count > 0 || (served > 0 && this.#isHeldBack(tenant)))
     const limit = isFull ? Limit.InFlight : lacksToken ? Limit.Rate : Limit.None
-    this.#setLimit(tenant, tenant.levels.length === 0 ? Limit.None : limit)
+    this.#setLimit(tenant, tenant.levels.some(({ count }) => count > 0) ? limit : Limit.None)
     if (rate === undefined) tenant.used = 0
     if (rate === undefined || tenant.used === 0) this.#setRefill(tenant, 0)
     else if (lacksToken) this.#setRefill(tenant, refilledAtMs(tenant, rate, 1))
@@ -144,7 +153,7 @@ export class Tenants {
   }
 
   #place({ key }: Tenant, level: Level, isReady: boolean): void {
-    if (!isReady && this.#record.value(KEEPS_TURNS) === undefined) {
+    if (!isReady && !this.keepsTurns) {
       level.place = ''
       level.served = 0
     } else if (isReady && level.place === '') {
