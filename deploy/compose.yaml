@@ -16,6 +16,8 @@ services:
     volumes:
       - data:/data
       - archive:/archive
+      # restore-stream puts the whole data set here, which a tmpfs would charge to mem_limit.
+      - tmp:/tmp
     healthcheck:
       test: [CMD, node, -e, "fetch('http://127.0.0.1:8080/readyz').then(reply => process.exit(reply.ok ? 0 : 1))"]
       interval: 10s
@@ -33,10 +35,10 @@ services:
       options: { max-size: 20m, max-file: '5' }
     init: true
     read_only: true
-    tmpfs: [/tmp]
     cap_drop: [ALL]
     security_opt: ['no-new-privileges:true']
 
 volumes:
   data:
   archive:
+  tmp:

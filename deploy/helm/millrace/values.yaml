@@ -29,6 +29,7 @@ persistence:
 
 archive:
   # For point-in-time recovery: a PersistentVolumeClaim that you made. In a cluster all pods mount it (ReadWriteMany).
+  # User 1000 must own its root directory: fsGroup usually does not apply to such a volume.
   existingClaim: ''
 
 cluster:
