@@ -8,7 +8,7 @@ import { printable } from '../base/printable.js'
 import type { ConfigValues } from '../config/config.js'
 import { volumeOf } from '../storage/disk/volume.js'
 import { Bases } from './bases.js'
-import type { Moment, Place } from './jobs.js'
+import type { Jobs, Moment, Place } from './jobs.js'
 import type { OutgoingTimeline } from './outbox.js'
 import type { ArchiveParts } from './parts.js'
 import { Timelines } from './timelines.js'
@@ -216,20 +216,16 @@ export class Archiver {
   async #ship(timeline: OutgoingTimeline, isStop: boolean): Promise<boolean> {
     const { outbox } = this.#timelines
     if (timeline.state.demoted !== undefined) await this.#shipDemotion(timeline, timeline.state.demoted)
-    const { origin, shards, last } = timeline.state
+    const { shards, last } = timeline.state
     if (!outbox.timelines.includes(timeline) || (last === undefined && !this.#isOpen)) return false
     const moment = last ?? this.#timelines.moment(timeline)
     const [held, basesBefore] = [[...timeline.held.keys()], this.#bases.taken]
-    const job = { origin, moment, shards, isStop: isStop && last === undefined, held: timeline.folder }
-    const result = await this.#writer.run('ship', { ...this.#placeOf(timeline), ...job })
-    const { broken, lastBaseMs = 0, foundNoBase } = result
+    const { broken, lastBaseMs = 0 } = await this.#shipUpTo(timeline, moment, isStop && last === undefined)
     if (this.#writer.isClosed) return false
     if (last !== undefined) outbox.remove(timeline)
     if (timeline !== outbox.current) return false
-    const isEmptied = foundNoBase === true && basesBefore === this.#bases.taken && (this.#bases.lastMs ?? 0) > 0
-    const why = isEmptied ? `The bases of timeline ${timeline.name} have disappeared. Is its disk mounted?` : broken
-    if (why !== undefined) {
-      this.#giveUp(why)
+    if (broken !== undefined) {
+      this.#giveUp(broken)
       return false
     }
     timeline.release(held)
@@ -241,10 +237,21 @@ export class Archiver {
 
   /** Whether the timeline is broken is left to the shipment that follows. */
   async #shipDemotion(timeline: OutgoingTimeline, moment: Moment): Promise<void> {
-    const { origin, shards } = timeline.state
-    const job = { origin, moment, shards, isStop: false, held: timeline.folder }
-    await this.#writer.run('ship', { ...this.#placeOf(timeline), ...job })
+    await this.#shipUpTo(timeline, moment, false)
     if (this.#timelines.outbox.timelines.includes(timeline)) timeline.update({ demoted: undefined })
+  }
+
+  async #shipUpTo(timeline: OutgoingTimeline, moment: Moment, isStop: boolean): Promise<Jobs['ship']['result']> {
+    const { origin, shards } = timeline.state
+    const hadBase = timeline === this.#timelines.outbox.current && (this.#bases.lastMs ?? 0) > 0
+    const job = { origin, moment, shards, isStop, held: timeline.folder, hadBase, nowMs: this.#parts.clock.nowMs() }
+    const result = await this.#writer.run('ship', { ...this.#placeOf(timeline), ...job })
+    if (result.lost !== undefined) {
+      this.#gaps++
+      const remedy = result.lastBaseMs === undefined ? 'A new base backup is taken.' : 'Later times can be restored.'
+      this.#parts.log.warning(`The archive has a gap: ${result.lost} ${remedy}`)
+    }
+    return result
   }
 
   /** A working archive frees the space within moments, so only one that is failing or slow makes this drop anything. */

@@ -22,7 +22,7 @@ export class BaseBackup {
     this.done = this.#run(store, writer, place)
   }
 
-  /** How long the copy has not advanced. */
+  /** How long the copy has held pages without advancing. */
   get stalledMs(): number {
     return Math.max(this.#clock.monotonicUs() - this.#progressUs, 0) / 1000
   }
@@ -41,7 +41,9 @@ export class BaseBackup {
     const base = { ...place, sequence, atMs: sequence === askedSequence ? askedMs : this.#clock.nowMs() }
     const onProgress = (done: number): void => {
       this.fraction = Math.min(done / bytes, 1)
-      this.#progressUs = this.#clock.monotonicUs()
+      this.#progressUs = done < bytes ? this.#clock.monotonicUs() : Infinity
+      // The last sync may upload the whole file, and needs no page.
+      if (done >= bytes) this.#release?.()
     }
     this.#release = () => snapshot.close()
     this.bytes = bytes

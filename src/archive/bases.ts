@@ -14,7 +14,7 @@ const REPORT_MS = 10_000
 
 export class Bases {
   running: BaseBackup | undefined
-  /** Of the current timeline: undefined until the archive has been read, and 0 if it has no base. */
+  /** Of the current timeline: undefined until the archive has been read, and 0 if no base leads to its end. */
   lastMs: number | undefined
   baseError: string | undefined
   pruneError: string | undefined
@@ -103,7 +103,9 @@ export class Bases {
     this.#isPruning = true
     this.#prunedMs = this.#monotonicMs
     try {
-      await this.#writer.run('prune', { ...place, nowMs: this.#parts.clock.nowMs(), retentionMs })
+      const { clock, config } = this.#parts
+      const intervalMs = config.values.archiveInterval * 1000
+      await this.#writer.run('prune', { ...place, nowMs: clock.nowMs(), retentionMs, intervalMs })
       this.pruneError = undefined
     } catch (error) {
       this.pruneError = `old files cannot be deleted: ${(error as Error).message}`

@@ -15,7 +15,7 @@ export type Segment = SegmentName & { readonly path: string }
 export interface Timeline extends TimelineName {
   readonly name: string
   readonly path: string
-  /** Both in the order in which they were written, whatever the clock did. */
+  /** Both in order of position, whatever the clock did. */
   readonly bases: readonly Base[]
   readonly segments: readonly Segment[]
 }
@@ -30,16 +30,20 @@ export function readCatalog(archive: string): Timeline[] {
 
 /** One that does not exist is empty. */
 export function readTimeline(archive: string, name: string): Timeline {
+  return timelineOf(archive, name, namesIn(join(archive, name)))
+}
+
+export function timelineOf(archive: string, name: string, files: Iterable<string>): Timeline {
   const path = join(archive, name)
   const bases: Base[] = []
   const segments: Segment[] = []
-  for (const file of namesIn(path)) {
+  for (const file of files) {
     const [base, segment] = [parseBaseName(file), parseSegmentName(file)]
     if (base !== undefined) bases.push({ ...base, path: join(path, file) })
     if (segment !== undefined) segments.push({ ...segment, path: join(path, file) })
   }
   bases.sort((a, b) => a.sequence - b.sequence || a.atMs - b.atMs)
-  segments.sort((a, b) => a.serial - b.serial || a.end - b.end)
+  segments.sort((a, b) => a.end - b.end || a.first - b.first || a.serial - b.serial)
   return { ...parseTimelineName(name)!, name, path, bases, segments }
 }
 
@@ -50,12 +54,6 @@ export function namesIn(folder: string): string[] {
     if (hasCode(error, 'ENOENT')) return []
     throw error
   }
-}
-
-/** The latest time that any of its files mentions. */
-export function lastMsOf({ bases, segments }: Timeline): number {
-  const ofBases = bases.reduce((max, { atMs }) => Math.max(max, atMs), 0)
-  return segments.reduce((max, { maxMs, throughMs }) => Math.max(max, maxMs, throughMs), ofBases)
 }
 
 /** Of the last segment that has a readable one. */

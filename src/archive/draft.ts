@@ -4,12 +4,15 @@ import { randomBytes } from 'node:crypto'
 import { mkdir, open, rename, rm, stat, statfs } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { DIRECTORY_MODE, FILE_MODE, hasCode } from '../base/durable-file.js'
+import { volumeOf } from '../storage/disk/volume.js'
 import { namesIn } from './catalog.js'
 import type { OnProgress, Place } from './jobs.js'
 import { INCOMING_NAME, parseTimelineName } from './names.js'
 
 /** Keeps a large file from piling up in the kernel's cache, and from going silent in its last sync. */
 const SYNC_BYTES = 32 << 20
+/** As statfs reports it. A mounted bucket takes a sync for the end of the file, or uploads all of it again. */
+const FUSE_TYPE = 0x65735546
 
 /** Returns the hidden path. @param bytes about how many `chunks` has */
 export async function writeDraft(
@@ -21,6 +24,7 @@ export async function writeDraft(
   const folder = join(place.archive, INCOMING_NAME)
   await makeFolder(folder)
   await requireRoom(place, bytes)
+  const syncsParts = bytes >= SYNC_BYTES && (await statfs(folder)).type !== FUSE_TYPE
   const path = join(folder, `${prefixOf(place)}${randomBytes(8).toString('hex')}.partial`)
   const file = await open(path, 'wx', FILE_MODE)
   try {
@@ -29,7 +33,7 @@ export async function writeDraft(
       await file.writeFile(chunk)
       onProgress((written += chunk.length))
       if (written - synced < SYNC_BYTES) continue
-      await file.datasync()
+      if (syncsParts) await file.datasync()
       await requireRoom(place, bytes - (synced = written))
     }
     await file.sync()
@@ -67,10 +71,8 @@ function prefixOf({ timeline }: Place): string {
 }
 
 async function requireRoom({ archive, journal, keepFreeBytes }: Place, bytes: number): Promise<void> {
-  const { bavail, blocks, bsize } = await statfs(archive)
   const isShared = (await stat(archive)).dev === (await stat(journal)).dev
-  // A mounted bucket may report no size at all.
-  if (blocks === 0 || bavail * bsize >= bytes + (isShared ? keepFreeBytes : 0)) return
+  if (volumeOf(archive).freeBytes >= bytes + (isShared ? keepFreeBytes : 0)) return
   const why = isShared ? `; ${keepFreeBytes} bytes stay free for the data directory on the same disk` : ''
   throw new Error(`no space left for ${bytes} bytes${why}`)
 }

@@ -12,7 +12,7 @@ import { encodeSegmentHeader, segmentName } from '../storage/wal/journal-segment
 import type { Base, Segment } from './catalog.js'
 import { ArchiveFile, readSegmentHeader } from './file-format.js'
 import type { BaseHeader, SegmentHeader } from './file-format.js'
-import type { Point } from './routes.js'
+import { SKEW_MS } from './readings.js'
 
 const SEGMENT_BYTES = 64 << 20
 const WRITE_BYTES = 1 << 20
@@ -27,13 +27,6 @@ export class ArchiveFault extends CorruptionError {
   ) {
     super(message)
   }
-}
-
-export interface Extracted {
-  /** The first record that was left out. It is below the base's position if the base is already past the point. */
-  readonly end: number
-  /** The latest time among the records that were taken, or that of the base. */
-  readonly lastMs: number
 }
 
 export function missingRecords(first: number, { first: end, path }: Segment): string {
@@ -57,32 +50,32 @@ export function* recordsOf(segment: Segment): Generator<{ record: Buffer; epoch:
   }
 }
 
-/** Writes the records from the base up to the point. @throws ArchiveFault */
+/** Writes the records from the base up to `end`. Returns the last one's time, or the base's. @throws ArchiveFault */
 export function extractJournal(
   folder: string,
   base: Base,
   segments: readonly Segment[],
-  { untilMs, before }: Point,
+  end: number,
   onRecord: () => void,
-): Extracted {
+): number {
   mkdirSync(folder, DIRECTORY_MODE)
   const writer = new SegmentWriter(folder)
-  let { sequence: end, atMs: lastMs } = base
+  let { sequence: next, atMs: lastMs } = base
   try {
     for (const segment of segments) {
-      if (segment.first > end) throw new ArchiveFault(missingRecords(end, segment))
-      if (segment.first === segment.end || (segment.end <= end && segment.maxMs <= untilMs)) continue
+      if (next === end) break
+      if (segment.first > next) throw new ArchiveFault(missingRecords(next, segment))
+      if (segment.end <= next) continue
       for (const { record, epoch } of recordsOf(segment)) {
-        const sequence = sequenceAt(record, 0)
-        if (nowMsAt(record, 0) > untilMs || sequence >= before) return { end: sequence, lastMs }
-        if (sequence < end) continue
-        writer.add(record, sequence, epoch)
-        lastMs = Math.max(lastMs, nowMsAt(record, 0))
+        if (sequenceAt(record, 0) < next) continue
+        writer.add(record, next, epoch)
+        lastMs = nowMsAt(record, 0)
         onRecord()
-        if (++end === before) return { end, lastMs }
+        if (++next === end) break
       }
     }
-    return { end, lastMs }
+    if (next < end) throw new ArchiveFault(`The archive lacks the records ${next} to ${end - 1}, after ${base.path}.`)
+    return lastMs
   } finally {
     writer.close()
     syncPath(folder)
@@ -117,11 +110,15 @@ export function extractStore(folder: string, { path }: Base, onProgress: (bytes:
 /** What a cluster node knew of its shard at a time that the last of `segments` covers. @throws ArchiveFault */
 export function evidenceAt(segments: readonly Segment[], ms: number): ShardEvidence | undefined {
   let earliest: ShardEvidence | undefined
-  for (const { path, kind } of segments.toReversed()) {
+  for (const { path, kind, throughMs, maxMs, primaryMs } of segments.toReversed()) {
     try {
       const { shards } = readSegmentHeader(path)
       const known = shards.findLast(({ atMs }) => atMs <= ms)
       if (known !== undefined || shards.length === 0) return known?.evidence ?? earliest
+      // A note from before this file that is later than the file itself was made while the clock was ahead.
+      const isMisdated =
+        throughMs > 0 && shards[0].atMs > throughMs + (primaryMs > 0 && maxMs <= throughMs ? 1 : SKEW_MS)
+      if (isMisdated) return shards[0].evidence
       // A replica covers a time seconds later, when its header may have only newer notes.
       earliest = shards[0].evidence
     } catch (error) {

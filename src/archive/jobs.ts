@@ -3,6 +3,7 @@
 import type { Epoch, History } from '../storage/wal/history.js'
 import type { ShardNote } from './file-format.js'
 import type { BaseName } from './names.js'
+import type { Retention } from './retention.js'
 
 export interface Place {
   readonly archive: string
@@ -44,11 +45,20 @@ export interface Jobs {
       readonly isStop: boolean
       /** Segments that have left the journal. */
       readonly held: string
+      /** The server has seen a base in this timeline. */
+      readonly hadBase: boolean
+      readonly nowMs: number
     }
-    /** `broken` says why the timeline cannot go on. */
-    readonly result: { readonly broken?: string; readonly lastBaseMs?: number; readonly foundNoBase?: boolean }
+    readonly result: {
+      /** Why the timeline cannot go on. */
+      readonly broken?: string
+      /** What somebody has deleted from it. Said once. */
+      readonly lost?: string
+      /** Of the last base from which the records lead to the end. */
+      readonly lastBaseMs?: number
+    }
   }
-  /** Copies a store whose pages the server holds in place. The copy stays hidden. */
+  /** Copies a store whose pages the server holds in place. The copy stays hidden. Progress is the bytes read. */
   readonly copy: {
     readonly job: Place & BaseName & { readonly store: string; readonly bytes: number; readonly metaPages: string }
     readonly result: { readonly draft: string }
@@ -56,7 +66,7 @@ export interface Jobs {
   /** The server has held the pages throughout, so the copy is good. */
   readonly publish: { readonly job: Place & BaseName & { readonly draft: string }; readonly result: object }
   readonly prune: {
-    readonly job: Place & { readonly nowMs: number; readonly retentionMs: number }
+    readonly job: Place & Retention
     readonly result: object
   }
 }

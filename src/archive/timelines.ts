@@ -21,6 +21,8 @@ export class Timelines {
   #address = ''
   /** A role that was lost while the server was down says nothing about that time. */
   #hasFollowed = false
+  /** The last timeline that this process began. */
+  #begun: OutgoingTimeline | undefined
 
   /** @throws the system's error, as do the methods */
   constructor(parts: ArchiveParts) {
@@ -40,6 +42,7 @@ export class Timelines {
     const origin = { first, atMs: clock.nowMs(), epoch: epochOf(history, first - 1), isEmpty }
     const { primaryMs = 0, shards = [] } = before?.state ?? {}
     const begun = this.outbox.begin({ historyId, origin, primaryMs, shards: shards.slice(-1) })
+    this.#begun = begun
     this.isBroken = false
     if (before !== undefined) this.outbox.remove(before)
     return begun
@@ -54,8 +57,9 @@ export class Timelines {
     const wasDown = this.#hasFollowed ? {} : { throughMs: 0 }
     this.#hasFollowed = true
     const isPrimary = clusterNode === undefined ? !replication.isReplica : clusterNode.role === 'primary'
-    const sinceMs =
-      Math.max(replication.promotedAtMs, state.primaryMs) || (clusterNode ? clock.nowMs() : state.origin.atMs)
+    // A replica that is restarted without a primary is promoted by that start.
+    const startMs = clusterNode === undefined && timeline === this.#begun ? state.origin.atMs : clock.nowMs()
+    const sinceMs = Math.max(replication.promotedAtMs, state.primaryMs) || startMs
     const primaryMs = isPrimary ? sinceMs : 0
     const evidence = clusterNode?.evidence && JSON.parse(JSON.stringify(clusterNode.evidence))
     const isNews = evidence !== undefined && !isDeepStrictEqual(evidence, state.shards.at(-1)?.evidence)

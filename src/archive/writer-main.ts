@@ -1,21 +1,23 @@
 // The child process that does all reading and writing in the archive. A file system that hangs stops only this process,
 // where in the server it would take the threads that sync the journal.
 
-import { open, rm, rmdir } from 'node:fs/promises'
-import { readCatalog } from './catalog.js'
-import { publishDraft, removeDrafts, writeDraft } from './draft.js'
+import { open } from 'node:fs/promises'
+import { removeDrafts, writeDraft } from './draft.js'
 import { BLOCK_BYTES, blockChecksum, encodeHeader } from './file-format.js'
 import type { JobAnswer, JobMessage, Jobs, OnProgress } from './jobs.js'
+import { Listings } from './listing.js'
 import { baseName } from './names.js'
-import { outdatedFiles } from './retention.js'
+import { Pruner } from './pruner.js'
 import { Shipper } from './shipper.js'
 
-const shipper = new Shipper()
+const listings = new Listings()
+const shipper = new Shipper(listings)
+const pruner = new Pruner(listings)
 /** The ids of the jobs that run and are still wanted. */
 const wanted = new Set<number>()
 let cleaning: Promise<void> | undefined
 
-async function* baseChunks(job: Jobs['copy']['job']): AsyncGenerator<Buffer, void, undefined> {
+async function* baseChunks(job: Jobs['copy']['job'], onProgress: OnProgress): AsyncGenerator<Buffer, void, undefined> {
   yield encodeHeader({ name: baseName(job), bytes: job.bytes })
   const store = await open(job.store, 'r')
   try {
@@ -25,6 +27,7 @@ async function* baseChunks(job: Jobs['copy']['job']): AsyncGenerator<Buffer, voi
       // LMDB never writes last pages that it allocated and freed in one transaction.
       block.fill(0, (await store.read(block, 0, block.length, at)).bytesRead)
       if (at === 0) block.write(job.metaPages, 'base64')
+      onProgress(at + block.length)
       yield block
       yield blockChecksum(block)
     }
@@ -33,26 +36,15 @@ async function* baseChunks(job: Jobs['copy']['job']): AsyncGenerator<Buffer, voi
   }
 }
 
-async function prune(job: Jobs['prune']['job'], onProgress: OnProgress): Promise<object> {
-  const { files, folders } = outdatedFiles(readCatalog(job.archive), job.timeline, job.nowMs, job.retentionMs)
-  for (const path of files) {
-    await rm(path, { force: true })
-    onProgress(0)
-  }
-  // One that holds somebody else's files stays.
-  for (const path of folders) await rmdir(path).catch(() => undefined)
-  return {}
-}
-
 async function perform(message: JobMessage & { kind: keyof Jobs }, onProgress: OnProgress): Promise<object> {
   await (cleaning ??= removeDrafts(message.job).catch(() => void (cleaning = undefined)))
   if (message.kind === 'ship') return shipper.ship(message.job, onProgress)
-  if (message.kind === 'prune') return prune(message.job, onProgress)
   if (message.kind === 'copy') {
-    return { draft: await writeDraft(message.job, message.job.bytes, baseChunks(message.job), onProgress) }
+    const chunks = baseChunks(message.job, onProgress)
+    return { draft: await writeDraft(message.job, message.job.bytes, chunks, () => undefined) }
   }
-  await publishDraft(message.job, message.job.draft, baseName(message.job))
-  shipper.forget()
+  if (message.kind === 'prune') await pruner.prune(message.job, onProgress)
+  else await shipper.publish(message.job, message.job.draft, baseName(message.job))
   return {}
 }
 

@@ -5,9 +5,9 @@ import { restoreTool } from '../../src/cli/admin/backup.js'
 import { restoreStreamTool } from '../../src/cli/admin/stream-restore.js'
 import { runTool } from '../cli/admin/tool-run.js'
 import { needsEtcd, startCluster, until } from '../cluster/harness.js'
-import { add, idsOf, killAll, LONG, must, PATIENT, startAll } from '../cluster/recovery/support.js'
+import { add, idsOf, killAll, LONG, move, must, PATIENT, startAll } from '../cluster/recovery/support.js'
 import { tempDir } from '../support/temp-dir.js'
-import { moment } from './support.js'
+import { history, moment } from './support.js'
 
 t.test('a cluster', { ...needsEtcd, ...LONG }, async t => {
   const archive = tempDir(t)
@@ -42,6 +42,30 @@ t.test('a cluster', { ...needsEtcd, ...LONG }, async t => {
     }
     await t.rejects(bring('{a}own', '--until', good, '--as', 'b'), /not in the slot of "b".*same hash tag/)
     t.same(await say('b', 'KEYS b*'), [])
+  })
+
+  await t.test('a slot move is no deletion, and a record is one of the shard that wrote it', async t => {
+    const source = await cluster.primaryOf('q')
+    const ids = await add(cluster, 'q', 5)
+    await moment()
+    await say('q', 'XTRIM q MAXLEN 1')
+    await move(
+      cluster,
+      'q',
+      nodes.find(node => node !== source)!,
+    )
+    await archived()
+    const [trim, ...others] = await history(archive, '--key', 'q')
+    t.same([trim.command, others], ['XTRIM q MAXLEN 1', []])
+    const all = await history(archive, '--key', 'q', '--all')
+    const moved = all.filter(one => one.moved)
+    t.same(new Set(moved.map(({ command }) => command.split(' ')[0])), new Set(['XIMPORT', 'UNLINK']))
+    const copied = moved.find(({ command }) => command.includes('COUNTERS'))!
+    const flags = ({ record, timeline }: typeof trim) => ['--before-record', record, '--timeline', timeline]
+    await t.rejects(bring('q', ...flags(copied), '--as', '{q}part'), /At that point the key "q" was in shard/)
+    await bring('q', ...flags(trim), '--as', '{q}saved')
+    t.same(await idsOf(cluster, '{q}saved'), ids)
+    await move(cluster, 'q', source)
   })
 
   await t.test('a wrong XPREFIXSET is not repeated', async t => {

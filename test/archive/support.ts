@@ -56,10 +56,19 @@ export async function askAt(t: Teardown, archive: string, point: number | string
   return replies
 }
 
+interface Listed {
+  readonly timeMs: number
+  readonly record: number
+  readonly timeline: string
+  readonly command: string
+  readonly expired: boolean
+  readonly moved: boolean
+}
+
 export async function history(archive: string, ...flags: string[]) {
   const { out } = await runTool(historyTool, archive, '--json', ...flags)
   const lines = out.split('\n').filter(line => line !== '')
-  return lines.map(line => JSON.parse(line) as { timeMs: number; record: number; command: string; expired: boolean })
+  return lines.map(line => JSON.parse(line) as Listed)
 }
 
 export function onlyTimeline(archive: string): Timeline {

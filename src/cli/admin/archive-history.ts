@@ -4,7 +4,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { lastHeaderOf } from '../../archive/catalog.js'
 import type { Segment, Timeline } from '../../archive/catalog.js'
 import { ArchiveFault, missingRecords, recordsOf } from '../../archive/extract.js'
-import { gapsBetween, spansOf } from '../../archive/reach.js'
+import { gapsBetween, gapsIn, spansOf } from '../../archive/reach.js'
+import { firstMsOf, lastMsOf } from '../../archive/readings.js'
 import { LATEST } from '../../archive/routes.js'
 import { systemClock } from '../../base/clock.js'
 import { CorruptionError } from '../../base/errors.js'
@@ -16,6 +17,7 @@ import { wholeNumber } from '../../sdk/client/tool-connection.js'
 import { sequenceAt } from '../../storage/wal/journal-record.js'
 import { RecordReader } from '../../storage/wal/record-reader.js'
 import { openArchive, reachText } from './archive-point.js'
+import { SlotOwnership } from './archive-shards.js'
 import { DestructiveEffects } from './destructive-effects.js'
 import { Progress } from './progress.js'
 import { parsed, toolCommand } from './tool-arguments.js'
@@ -40,8 +42,7 @@ export const historyTool: ToolRun = async (argv, output) => {
     .option('--json', 'one JSON object a line')
   if (!parsed(command, argv)) return 0
   const options = command.opts<Options>()
-  const startOf = ({ segments, bases }: Timeline): number => bases[0]?.atMs ?? segments[0]?.throughMs ?? 0
-  const timelines = openArchive(command.args[0]).sort((a, b) => startOf(a) - startOf(b))
+  const timelines = openArchive(command.args[0]).sort((a, b) => firstMsOf(a) - firstMsOf(b))
   if (options.key === undefined) for (const timeline of timelines) printTimeline(timeline, options, output)
   else await new KeyHistory(timelines, Buffer.from(options.key).latin1Slice(), options, output).print()
   return 0
@@ -53,12 +54,16 @@ function printTimeline(timeline: Timeline, { json }: Options, output: ToolOutput
   const [shard, slots] = [evidence?.shard.id, evidence?.held && formatSpans(evidence.held.slots)]
   const role = timeline.segments.at(-1)?.primaryMs ? 'primary' : 'replica'
   const [spans, bases] = [spansOf(timeline), timeline.bases.length]
+  const gaps = gapsIn(timeline).map(({ first, next }) => ({ first, last: timeline.segments[next].first - 1 }))
   if (json === true) {
-    return output.out(`${JSON.stringify({ timeline: timeline.name, address, role, shard, slots, bases, spans })}\n`)
+    const entry = { timeline: timeline.name, address, role, shard, slots, bases, spans, gaps }
+    return output.out(`${JSON.stringify(entry)}\n`)
   }
   const ofShard = shard === undefined ? '' : ` of shard ${shard} (slots ${slots || 'none'})`
   output.out(`timeline ${timeline.name}: ${address ?? 'a node'}, last a ${role}${ofShard}; base backups: ${bases}\n`)
   for (const { fromMs, toMs } of spans) output.out(`  restores ${timeText(fromMs)} to ${timeText(toMs)}\n`)
+  for (const { first, last } of gaps)
+    output.out(`  has a gap: the file with the records ${first} to ${last} is missing\n`)
 }
 
 class KeyHistory {
@@ -73,12 +78,14 @@ class KeyHistory {
   readonly #seen = new Map<string, { first: number; end: number }[]>()
   /** Each with a time that it keeps its timeline from reaching. */
   readonly #faults: { readonly fault: ArchiveFault; readonly timeline: Timeline; readonly untilMs: number }[] = []
+  readonly #ownership: SlotOwnership
   #listed = 0
 
   constructor(timelines: readonly Timeline[], key: string, options: Options, output: ToolOutput) {
     const { db, since, until } = options
     this.#timelines = timelines
     this.#key = key
+    this.#ownership = new SlotOwnership(timelines, key)
     this.#database = wholeNumber('--db', db, 2 ** 31 - 1)
     this.#options = options
     this.#output = output
@@ -116,19 +123,22 @@ class KeyHistory {
 
   /** Those in the period, each with a time that keeps them in their order whatever the clock did. Notes gaps. */
   #segmentsOf(timeline: Timeline): { timeline: Timeline; segment: Segment; orderMs: number }[] {
-    let end = timeline.bases[0]?.sequence ?? Infinity
-    let [orderMs, lastMs] = [0, 0]
-    return timeline.segments.flatMap(segment => {
-      const { first, minMs, maxMs, throughMs, kind } = segment
-      const untilMs = Math.max(maxMs, throughMs)
-      if (first > end && untilMs >= this.#sinceMs && lastMs < this.#untilMs) {
-        this.#faults.push({ fault: new ArchiveFault(missingRecords(end, segment)), timeline, untilMs })
-      }
-      end = end === Infinity ? segment.end : Math.max(end, segment.end)
-      lastMs = throughMs
-      orderMs = Math.max(orderMs, minMs)
-      return kind === 'data' && maxMs >= this.#sinceMs && minMs <= this.#untilMs ? { timeline, segment, orderMs } : []
+    const { segments } = timeline
+    for (const { first, next } of gapsIn(timeline)) {
+      const [fromMs, segment] = [segments[next - 1]?.throughMs ?? 0, segments[next]]
+      const untilMs = Math.max(segment.maxMs, segment.throughMs)
+      if (fromMs <= untilMs && (untilMs < this.#sinceMs || fromMs >= this.#untilMs)) continue
+      this.#faults.push({ fault: new ArchiveFault(missingRecords(first, segment)), timeline, untilMs })
+    }
+    let orderMs = Infinity
+    const startMs = Math.min(firstMsOf(timeline), lastMsOf(timeline))
+    const wanted = segments.toReversed().flatMap(segment => {
+      const { minMs, maxMs, throughMs, kind } = segment
+      if ((minMs || throughMs) >= startMs) orderMs = Math.min(orderMs, minMs || throughMs)
+      const isWanted = kind === 'data' && maxMs >= this.#sinceMs && minMs <= this.#untilMs
+      return isWanted ? { timeline, segment, orderMs: Math.min(orderMs, Number.MAX_SAFE_INTEGER) } : []
     })
+    return wanted.reverse()
   }
 
   #noteGapsBetweenTimelines(): void {
@@ -148,12 +158,14 @@ class KeyHistory {
       const reader = new RecordReader(record)
       if (!reader.nextRecord()) continue
       const { nowMs: timeMs, sequence } = reader
-      for (const { command, isExpiry } of effects.in(reader)) {
+      for (const { name, command, isExpiry } of effects.in(reader)) {
         if (timeMs < this.#sinceMs || timeMs > this.#untilMs) continue
+        const moved = this.#ownership.isElsewhere(timeline, segment, { sequence, timeMs, name })
+        if (moved && (this.#options.all !== true || name.startsWith('flush'))) continue
         const time = timeText(timeMs)
         const where = `record ${sequence}${this.#timelines.length > 1 ? ` of ${timeline.name}` : ''}`
-        const entry = { time, timeMs, record: sequence, timeline: timeline.name, command, expired: isExpiry }
-        const line = `${time}  ${where}  ${command}${isExpiry ? '  (expired)' : ''}`
+        const entry = { time, timeMs, record: sequence, timeline: timeline.name, command, expired: isExpiry, moved }
+        const line = `${time}  ${where}  ${command}${moved ? '  (slot move)' : isExpiry ? '  (expired)' : ''}`
         this.#output.out(`${this.#options.json === true ? JSON.stringify(entry) : line}\n`)
         this.#listed++
       }

@@ -4,28 +4,28 @@ import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { lastMsOf, namesIn, readCatalog, shardOf } from '../../archive/catalog.js'
+import { namesIn, readCatalog } from '../../archive/catalog.js'
 import type { Timeline } from '../../archive/catalog.js'
-import { evidenceAt } from '../../archive/extract.js'
 import { parseTimelineName } from '../../archive/names.js'
-import { segmentAt, spansOf, upToRecord } from '../../archive/reach.js'
+import { spansOf, upToRecord } from '../../archive/reach.js'
 import type { Faults } from '../../archive/reach.js'
+import { lastMsOf, SKEW_MS } from '../../archive/readings.js'
 import { LATEST, routesTo } from '../../archive/routes.js'
-import type { Point, Route } from '../../archive/routes.js'
+import type { Point } from '../../archive/routes.js'
+import type { View } from '../../archive/views.js'
 import { systemClock } from '../../base/clock.js'
 import { hasCode } from '../../base/durable-file.js'
 import { UsageError } from '../../base/errors.js'
 import { parseTime, timeText } from '../../base/time-text.js'
 import type { ToolOutput } from '../../base/tool.js'
-import { compareVersions } from '../../cluster/evidence/shard-evidence.js'
 import { wholeNumber } from '../../sdk/client/tool-connection.js'
 import { FORMAT_NAME } from '../../storage/data-folder.js'
+import { selectTimelines } from './archive-shards.js'
+import type { WantedKey } from './archive-shards.js'
 
 /** A running server needs about so long to archive a moment. */
 const ARRIVAL_MS = 11_000
 const ARRIVAL_POLL_MS = 250
-/** Clocks of two machines may differ by so much. */
-const SKEW_MS = 60_000
 
 export interface PointFlags {
   readonly until?: string
@@ -39,7 +39,7 @@ export interface PointFlags {
 export interface FoundPoint extends Point {
   readonly timelines: readonly Timeline[]
   /** At least one. */
-  readonly routes: readonly Route[]
+  readonly routes: readonly View[]
 }
 
 export function addPointOptions(command: Command): Command {
@@ -87,30 +87,29 @@ function isFolder(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true
 }
 
-/** @param slot chooses the shard, unless a flag does @throws UsageError */
+/** @param key chooses the shard, unless a flag does @throws UsageError */
 export async function findPoint(
   archive: string,
   flags: PointFlags,
   output: ToolOutput,
-  slot?: number,
+  key?: WantedKey,
 ): Promise<FoundPoint> {
   const point = pointOf(flags)
   for (let waitedMs = 0; ; waitedMs += ARRIVAL_POLL_MS) {
-    const timelines = selected(openArchive(archive), flags, point ?? LATEST, slot)
+    const timelines = selectTimelines(openArchive(archive), flags, point ?? LATEST, key)
     const refuse = (why: string): UsageError => new UsageError(`${why} ${reachText(timelines, point)}`)
     if (point === undefined) throw refuse(`${archive} is an archive: say which time to restore with --until.`)
     const { untilMs, before } = point
     const nowMs = systemClock.nowMs()
-    const lastMs = timelines.reduce((max, one) => Math.max(max, lastMsOf(one)), 0)
-    if (untilMs < Infinity && untilMs > Math.max(nowMs + SKEW_MS, lastMs)) {
+    const routes = routesTo(timelines, point)
+    if (untilMs < Infinity && untilMs > nowMs + SKEW_MS && routes[0]?.isLive !== true) {
       throw refuse(`${timeText(untilMs)} is in the future; "--until latest" restores all that there is.`)
     }
-    const routes = routesTo(timelines, point)
     if (routes.length > 0) return { ...point, timelines, routes }
     if (before < Infinity) throw refuse(`The archive cannot restore the state before record ${before}.`)
-    if (untilMs === Infinity) throw refuse('The archive cannot be restored.')
-    const mayArrive = untilMs >= lastMs && nowMs - lastMs < ARRIVAL_MS && waitedMs < ARRIVAL_MS
-    if (!mayArrive) throw refuse(`The archive does not cover ${timeText(untilMs)}.`)
+    if (untilMs === Infinity) throw refuse('The latest records have no base backup; --timeline selects others.')
+    const mayArrive = timelines.map(lastMsOf).some(lastMs => untilMs >= lastMs && nowMs - lastMs < ARRIVAL_MS)
+    if (!mayArrive || waitedMs >= ARRIVAL_MS) throw refuse(`The archive does not cover ${timeText(untilMs)}.`)
     if (waitedMs === 0) output.err('waiting for the server to archive that time\n')
     await sleep(ARRIVAL_POLL_MS)
   }
@@ -142,32 +141,4 @@ function pointOf({ until, beforeRecord }: PointFlags): Point | undefined {
   }
   if (until === undefined) return undefined
   return until === 'latest' ? LATEST : { ...LATEST, untilMs: parseTime('--until', until) }
-}
-
-function selected(all: readonly Timeline[], flags: PointFlags, point: Point, slot: number | undefined): Timeline[] {
-  if (flags.timeline !== undefined) {
-    const named = all.filter(({ name }) => name === flags.timeline)
-    if (named.length > 0) return named
-    throw new UsageError(`The archive has no timeline '${flags.timeline}'; millrace history lists them.`)
-  }
-  const shards = new Map(all.map(timeline => [timeline, shardOf(timeline)]))
-  const ids = [...new Set(shards.values())].filter(id => id !== undefined)
-  if (ids.length <= 1 && flags.shard === undefined) return [...all]
-  const wanted = flags.shard ?? (slot === undefined ? undefined : ownerOf(slot, all, point.untilMs))
-  const matching = ids.filter(id => wanted !== undefined && id.startsWith(wanted))
-  if (matching.length !== 1) {
-    const has = ids.length === 0 ? 'is not of a cluster' : `has the shards ${ids.join(', ')}. Choose one with --shard`
-    throw new UsageError(`The archive ${has}.`)
-  }
-  const histories = new Set(all.filter(one => shards.get(one) === matching[0]).map(({ history }) => history))
-  return all.filter(one => shards.get(one) === matching[0] || (!shards.get(one) && histories.has(one.history)))
-}
-
-/** By the latest slot map that any node had at that time. */
-function ownerOf(slot: number, timelines: readonly Timeline[], ms: number): string | undefined {
-  const maps = timelines
-    .filter(({ bases }) => bases.some(({ atMs }) => atMs <= ms))
-    .flatMap(one => evidenceAt(one.segments.slice(0, segmentAt(one, ms) + 1 || undefined), ms)?.map ?? [])
-  const ranges = maps.sort(compareVersions).at(-1)?.ranges
-  return ranges?.find(({ from, to }) => from <= slot && slot <= to)?.shard
 }

@@ -3,12 +3,11 @@
 
 import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Base, Segment } from '../../archive/catalog.js'
-import { ArchiveFault, evidenceAt, extractJournal, extractStore, recordsOf } from '../../archive/extract.js'
-import type { Extracted } from '../../archive/extract.js'
-import type { Route } from '../../archive/routes.js'
+import type { Base } from '../../archive/catalog.js'
+import { ArchiveFault, evidenceAt, extractJournal, extractStore } from '../../archive/extract.js'
+import type { View } from '../../archive/views.js'
 import { systemClock } from '../../base/clock.js'
-import { CorruptionError, UsageError } from '../../base/errors.js'
+import { CorruptionError } from '../../base/errors.js'
 import { silentLog } from '../../base/log.js'
 import { timeText } from '../../base/time-text.js'
 import type { ToolOutput } from '../../base/tool.js'
@@ -16,7 +15,6 @@ import { formatSpans } from '../../cluster/reshard/plan.js'
 import { Config } from '../../config/config.js'
 import { MillraceServer } from '../../server/server.js'
 import { DataFolder } from '../../storage/data-folder.js'
-import { nowMsAt, sequenceAt } from '../../storage/wal/journal-record.js'
 import { reachText } from './archive-point.js'
 import type { FoundPoint, PointFlags } from './archive-point.js'
 import { isUsable } from './check.js'
@@ -49,26 +47,25 @@ class Restore {
   }
 
   async run(): Promise<string> {
-    const { routes, timelines, untilMs, before } = this.#point
+    const { routes, timelines } = this.#point
     for (const route of routes) {
-      const { bases } = route.timeline
-      const baseAlone = bases.filter(({ atMs }) => atMs === untilMs)
-      const usable = bases.filter(({ atMs, sequence }) => atMs <= untilMs && sequence <= before)
-      const words = (await this.#follow(route, usable)) ?? (await this.#follow({ ...route, last: -1 }, baseAlone))
+      if (route.fault !== undefined) this.#faults.push(route.fault)
+      const words = route.fault === undefined ? await this.#follow(route) : undefined
       if (words !== undefined) return words
     }
     const faults = new Map(this.#faults.map(({ path = '', goodMs }) => [path, goodMs]))
     const why = [...new Set(this.#faults.map(({ message }) => message))].join(' ')
-    if (why === '') throw new UsageError(`The clock was set back, and no base backup is from before that time.`)
     throw new CorruptionError(`${why} ${reachText(timelines, this.#point, faults)}`)
   }
 
-  async #follow(route: Route, bases: readonly Base[]): Promise<string | undefined> {
-    for (const base of bases.toReversed()) {
+  async #follow(route: View): Promise<string | undefined> {
+    const usable = route.timeline.bases.filter(({ sequence }) => sequence <= route.end)
+    // One from after the time has the same records, but only stands in for a first base whose clock was ahead.
+    const earlier = usable.filter(({ sequence, atMs }) => sequence < route.end || atMs <= this.#point.untilMs)
+    for (const base of (earlier.length > 0 ? earlier : usable).reverse()) {
       for (const name of readdirSync(this.#dir)) rmSync(join(this.#dir, name), { recursive: true })
       try {
-        const words = await this.#build(route, base)
-        if (words !== undefined) return words
+        return await this.#build(route, base)
       } catch (error) {
         if (!(error instanceof ArchiveFault)) throw error
         this.#faults.push(error)
@@ -79,18 +76,12 @@ class Restore {
     return undefined
   }
 
-  /** Undefined if the base is past the point. */
-  async #build({ timeline, last, notes }: Route, base: Base): Promise<string | undefined> {
+  async #build({ timeline, end, last, atMs: routeMs, notes }: View, base: Base): Promise<string> {
     const [dir, output, point] = [this.#dir, this.#output, this.#point]
-    const segments = timeline.segments.slice(0, last + 1)
-    const end = segments.at(-1)?.end ?? base.sequence
-    if (end < base.sequence && point.untilMs < Infinity) return undefined
     const records = new Progress(output, systemClock, 'read % journal records', end - base.sequence)
-    const journal = extractJournal(join(dir, 'journal'), base, segments, point, () => records.step())
-    if (journal.end < base.sequence) return undefined
-    const atMs = point.untilMs < Infinity ? point.untilMs : journal.lastMs
-    const noted = last < 0 ? timeline.segments.filter(({ first }) => first < base.sequence) : segments
-    const evidence = evidenceAt(noted, point.before < Infinity ? atMs : point.untilMs)
+    const lastMs = extractJournal(join(dir, 'journal'), base, timeline.segments, end, () => records.step())
+    const atMs = point.untilMs < Infinity ? point.untilMs : lastMs
+    const evidence = evidenceAt(timeline.segments.slice(0, last + 1), point.before < Infinity ? routeMs : point.untilMs)
     let copying: Progress | undefined
     extractStore(join(dir, 'store'), base, (bytes, total) => {
       copying ??= new Progress(output, systemClock, 'copied % bytes of the base backup', total)
@@ -99,12 +90,11 @@ class Restore {
     const keys = await this.#replay(base)
     copyEvidence(evidence, dir, 'backup')
     const passedOver = this.#faults.map(({ message }) => `${message} It was not needed.`)
-    const step = clockStepNote(timeline.segments.slice(Math.max(last, 0)), journal, point.untilMs)
-    for (const note of new Set([...passedOver, ...notes, ...step])) output.err(`note: ${note}\n`)
+    for (const note of new Set([...passedOver, ...notes])) output.err(`note: ${note}\n`)
     const slots = evidence?.held && `; shard ${evidence.shard.id}, slots ${formatSpans(evidence.held.slots) || 'none'}`
     return (
       `${keys} keys as of ${timeText(atMs)}, from the base backup of ${timeText(base.atMs)} and ` +
-      `${journal.end - base.sequence} journal records of timeline ${timeline.name}${slots ?? ''}`
+      `${end - base.sequence} journal records of timeline ${timeline.name}${slots ?? ''}`
     )
   }
 
@@ -131,22 +121,4 @@ class Restore {
       await server.close({ save: false, now: true })
     }
   }
-}
-
-/** Says how to get the records that come after the cut although their times are before it. */
-function clockStepNote(segments: readonly Segment[], { end }: Extracted, untilMs: number): string[] {
-  const segment = segments.findLast(one => one.kind === 'data' && one.end > end && one.minMs <= untilMs)
-  let later = 0
-  try {
-    for (const { record } of segment === undefined ? [] : recordsOf(segment)) {
-      if (nowMsAt(record, 0) <= untilMs) later = sequenceAt(record, 0)
-    }
-  } catch (error) {
-    if (!(error instanceof ArchiveFault)) throw error
-  }
-  if (later < end) return []
-  return [
-    'A clock was set back, so this time occurs more than once. This is its first occurrence; ' +
-      `--before-record ${later + 1} gives the last.`,
-  ]
 }

@@ -12,22 +12,11 @@ import type { RecordReader } from '../../storage/wal/record-reader.js'
 
 const WORDS_MAX = 10
 const WORD_BYTES_MAX = 64
-/** Beyond those whose key specifications say `delete` or `OW`. */
-const ALSO = new Set([
-  'xgroup|setid',
-  'xsetid',
-  'set',
-  'getset',
-  'move',
-  'pexpireat',
-  'persist',
-  'hpexpireat',
-  'xackdel',
-])
-/** They overwrite only a key that does not exist. */
-const CREATING = new Set(['setnx', 'msetnx', 'renamenx'])
+/** Beyond those that their key specifications give away. Most `update`s of a stream are adding and delivering. */
+const ALSO = new Set(['xgroup|setid', 'xsetid'])
 
 export interface Effect {
+  readonly name: string
   /** The start of the command, for a terminal. */
   readonly command: string
   /** A deletion that came when the key's time had. */
@@ -63,7 +52,7 @@ export class DestructiveEffects {
       if (isDue || !this.#concerns(row, request, reader.database)) continue
       const isExpiry = row.name === 'del' && request.argc === 2 && reader.nowMs >= this.#expireAtMs
       this.#followExpiry(row, request)
-      yield { command: commandText(request), isExpiry }
+      yield { name: row.name, command: commandText(request), isExpiry }
     }
   }
 
@@ -77,11 +66,11 @@ export class DestructiveEffects {
     if (!keys.some(({ written }, i) => written && isOurs(i))) return false
     if (this.#wantsAll) return true
     if (name === 'xadd') return trims(request)
-    if (ALSO.has(name)) return isOurs(0)
+    if (ALSO.has(name) || name === 'move') return isOurs(0)
+    const destroys = ({ flags }: (typeof row.spec.keys)[number]): boolean =>
+      flags.includes('delete') || (flags.includes('update') && row.spec.group !== 'stream')
     return row.spec.keys.some(
-      spec =>
-        (spec.flags.includes('delete') || (spec.flags.includes('OW') && !CREATING.has(name))) &&
-        keysOf({ keys: [spec] }, request)?.some(at => request.text(at) === this.#key),
+      spec => destroys(spec) && keysOf({ keys: [spec] }, request)?.some(at => request.text(at) === this.#key),
     )
   }
 

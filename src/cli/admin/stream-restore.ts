@@ -1,13 +1,14 @@
 // `millrace restore-stream`: restores a point of an archive into a temporary directory, and loads one of its streams
 // into a running server.
 
-import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import { hashSlot } from '../../base/hash-slot.js'
 import { timeText } from '../../base/time-text.js'
 import type { ToolOutput, ToolRun } from '../../base/tool.js'
+import { readEvidence } from '../../cluster/evidence/shard-evidence.js'
 import { quoted } from '../../integrity/finding-text.js'
 import { addConnectionOptions, serverTarget, wholeNumber } from '../../sdk/client/tool-connection.js'
 import type { ConnectionFlags, ServerTarget } from '../../sdk/client/tool-connection.js'
@@ -15,12 +16,15 @@ import { Environment } from '../../storage/lmdb/environment.js'
 import { addPointOptions, findPoint } from './archive-point.js'
 import type { PointFlags } from './archive-point.js'
 import { restorePoint } from './archive-restore.js'
+import { ownerIn } from './archive-shards.js'
 import { Endpoint } from './endpoint.js'
 import { dumpStream } from './stream-dump.js'
 import { StreamLoad, verified } from './stream-load.js'
 import { parsed, toolCommand } from './tool-arguments.js'
 
 const LOAD_REPORT_MS = 2000
+/** As statfs reports it. */
+const TMPFS_TYPE = 0x01021994
 
 interface Options extends ConnectionFlags, PointFlags {
   readonly as?: string
@@ -46,7 +50,7 @@ export const restoreStreamTool: ToolRun = async (argv, output) => {
   const [key, name] = [given, options.as ?? given].map(text => Buffer.from(text).latin1Slice())
   const target = serverTarget(options)
   const database = options.fromDb === undefined ? (target.db ?? 0) : wholeNumber('--from-db', options.fromDb, 2 ** 31)
-  const point = await findPoint(archive, options, output, hashSlot(key))
+  const point = await findPoint(archive, options, output, { key, database })
   // Before the long part.
   await withOwner(target, name, async client => {
     if (options.replace === true || (await client.exists(Buffer.from(name, 'latin1'))) === 0) return
@@ -54,11 +58,15 @@ export const restoreStreamTool: ToolRun = async (argv, output) => {
   })
   const { tempDir = tmpdir() } = options
   if (!existsSync(tempDir)) throw new UsageError(`The folder ${tempDir} does not exist. Name another with --temp-dir.`)
+  if (options.tempDir === undefined && statfsSync(tempDir).type === TMPFS_TYPE) {
+    output.err(`warning: ${tempDir} is in memory, and takes the whole data set. --temp-dir names a disk instead.\n`)
+  }
   const temporary = mkdtempSync(join(tempDir, 'millrace-restore-'))
   try {
     const [dir, file] = [join(temporary, 'data'), join(temporary, 'stream')]
     mkdirSync(dir)
     output.err(`read from the archive: ${await restorePoint(point, dir, options, output)}\n`)
+    requireSlot(dir, key)
     const environment = new Environment(join(dir, 'store'), 'read')
     try {
       dumpStream(environment, database, key, file, output)
@@ -72,6 +80,17 @@ export const restoreStreamTool: ToolRun = async (argv, output) => {
     rmSync(temporary, { recursive: true, force: true })
   }
   return 0
+}
+
+/** What a shard has of another's slot is part of a copy, or left over from one. @throws UsageError */
+function requireSlot(dir: string, key: string): void {
+  const evidence = readEvidence(dir)
+  const owner = evidence && ownerIn(evidence.map, hashSlot(key))
+  if (owner === undefined || owner === evidence!.shard.id) return
+  throw new UsageError(
+    `At that point the key ${quoted(key)} was in shard ${owner}, not in ${evidence!.shard.id}. ` +
+      'Choose that one with --shard, and a time or one of its own records.',
+  )
 }
 
 async function load(
