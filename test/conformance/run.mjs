@@ -39,8 +39,6 @@ async function startServer(dir) {
   args.push('--stream-exact-lag', 'no')
   // It also counts the fields of XINFO STREAM.
   args.push('--reported-redis-version', '7.2.4')
-  // It sets every directive but Redis' own protected ones, and so archive-dir too.
-  args.push('--enable-protected-configs', 'local')
   if (process.env.PACKED_BOUND) args.push('--packed-max-bytes', process.env.PACKED_BOUND)
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   let text = ''
