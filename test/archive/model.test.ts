@@ -75,8 +75,7 @@ class Life {
     for (const { flags, state, mayRefuse } of this.probes) {
       const got = await restored(this.world, flags).catch((error: Error) => `refused: ${error.message}`)
       const isChoice = mayRefuse && /^refused: .*Choose one with --(timeline|shard)/.test(got)
-      if (got !== state && !isChoice)
-        found.push(`${JSON.stringify(flags)} gave "${got}" for "${state}"`)
+      if (got !== state && !isChoice) found.push(`${JSON.stringify(flags)} gave "${got}" for "${state}"`)
     }
     return found.slice(0, 1).map(text => `seed ${this.random.seed}, after ${this.events.join(', ')}: ${text}`)
   }
