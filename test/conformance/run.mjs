@@ -50,9 +50,11 @@ async function startServer(dir) {
     })
     child.on('exit', code => reject(new Error(`the server exited with ${code}`)))
   })
-  const stop = () => {
-    child.removeAllListeners('exit')
+  const exited = once(child, 'exit')
+  // It writes to its directory until it has ended.
+  const stop = async () => {
     child.kill('SIGTERM')
+    await exited
   }
   return { target: String(port), stop }
 }
@@ -81,7 +83,7 @@ const run = spawn('bash', [suite, server.target, ...files], {
   env: { ...process.env, SUITE_OUT: out, SUITE_MIN: '0', SUITE_ARGS: `--skipfile ${skipFile}` },
 })
 const [status] = await once(run, 'exit')
-server.stop()
+await server.stop()
 if (status !== 0 && status !== 1) process.exit(2)
 
 const lines = readFileSync(join(out, 'lines'), 'utf8').trim().split('\n')
