@@ -20,6 +20,7 @@ import type { CommandClock } from './command-clock.js'
 import { NO_REQUEST } from './context.js'
 import type { ExecContext } from './context.js'
 import type { Failures } from './failures.js'
+import { fenceIfTorn } from './quarantine.js'
 import type { ColdWakeups } from './scheduler/cold-wakeups.js'
 import type { Tick } from './tick.js'
 
@@ -130,6 +131,7 @@ export class BlockedCommands {
       } else {
         failed = true
         host.failures.answer(error, session, position, command.row.name, command.request)
+        fenceIfTorn(host.keyspace, error, command.row, command.request, waiter.database)
       }
     }
     host.keyspace.rows.misses.disarm()

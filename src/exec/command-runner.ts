@@ -27,7 +27,7 @@ import { keyspaceHooks, keyspaceNotifier } from './clients/keyspace-events.js'
 import type { Monitors } from './clients/monitors.js'
 import type { Pause } from './clients/pause.js'
 import type { PubSub } from './clients/pubsub.js'
-import { refuseQuarantined } from './quarantine.js'
+import { fenceIfTorn, refuseQuarantined } from './quarantine.js'
 import { Removals } from './removals.js'
 import type { ReplyStreams } from './scheduler/reply-streams.js'
 import type { ClientSession } from './clients/session.js'
@@ -130,6 +130,10 @@ export class CommandRunner implements ContextParts {
     this.notifier = keyspaceNotifier(letters, this.#services.pubsub)
     const wanted = this.notifier === undefined ? '' : letters
     this.keyspace.hooks = keyspaceHooks(wanted, this.removals, (...event) => this.context.notify(...event))
+    this.keyspace.hooks.onFenced = (db, key, error) => {
+      this.context.touchedByNobody(key, db)
+      this.#parts.fenced?.(db.index, key, error)
+    }
   }
 
   /** Unix ms of the running command, or of now. */
@@ -227,6 +231,7 @@ export class CommandRunner implements ContextParts {
         return error
       }
       this.failures.answer(error, session, position, row.name, request)
+      fenceIfTorn(this.keyspace, error, row, request, context.db.index)
       context.settle(true)
     }
     if (!row.isData) this.tick.interruptRun()
@@ -246,6 +251,7 @@ export class CommandRunner implements ContextParts {
     assert(!this.running, 'background work runs between commands')
     this.running = true
     this.keyspace.releaseCursors()
+    this.keyspace.rows.misses.journaled()
     work()
     this.keyspace.timers.settleWrites(this.context.nowMs)
     this.keyspace.prefixes.needsSync = false

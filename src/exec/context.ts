@@ -3,7 +3,8 @@
 //
 // Invariants: (1) a journal record is opened at the first effect and closed by settle() of the outermost command, so
 // that a transaction or script is one record; (2) an error keeps the effects named before it, which are true (keys that
-// were found expired, deliveries made), and never journals the request itself.
+// were found expired, deliveries made), and never journals the request itself. Keys with changes that no effect
+// names are then quarantined.
 
 import { assert } from '../base/assert.js'
 import { ReplyError } from '../base/errors.js'
@@ -94,6 +95,7 @@ export class ExecContext implements CommandContext {
     this.#commandDirty = 0
     this.#explicitEffects = 0
     this.#reservedBytes = 0
+    this.keyspace.rows.misses.journaled()
   }
 
   /** Commands that follow belong to the running one, until leaveGroup(). */
@@ -144,6 +146,7 @@ export class ExecContext implements CommandContext {
   }
 
   #addRequest(): void {
+    this.keyspace.rows.misses.journaled()
     if (this.#commandDirty === 0 || this.#explicitEffects > 0 || this.replaying) return
     const request = this.request
     assert(request.argc > 0, 'a command without a request of its own names its effects')
@@ -178,6 +181,7 @@ export class ExecContext implements CommandContext {
   effect(...args: (EffectArgument | LargeArgument)[]): void {
     this.#explicitEffects++
     this.changed()
+    this.keyspace.rows.misses.journaled()
     if (!this.replaying) this.#record(args)
   }
 

@@ -38,6 +38,12 @@ export class Damages {
     return `CORRUPT ${message}${keys}`
   }
 
+  fenced(database: number, key: string, { message }: CorruptionError): void {
+    const what = `key ${shownKey(key)} of database ${database} is quarantined`
+    this.#log.warning(`The ${what}, because a write to it failed in the middle: ${message}`)
+    this.#report(what)
+  }
+
   #keysIn(request: Request | undefined): string {
     const row = request === undefined || request.argc === 0 ? undefined : this.#table.lookup(request)
     if (request === undefined || row === undefined) return ''

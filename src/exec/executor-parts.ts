@@ -42,4 +42,6 @@ export interface ExecutorParts {
   stalled(session: ClientSession): void
   /** A damaged piece of data was met: notes it and gives the text of the reply. */
   damaged(error: CorruptionError, doing: string, request: Request): string
+  /** A write has failed in the middle, and its key was quarantined. */
+  fenced?(database: number, key: string, error: CorruptionError): void
 }

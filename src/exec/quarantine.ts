@@ -1,6 +1,8 @@
-// The one rule that keeps both clients and journal replay away from quarantined keys.
+// The one rule that keeps both clients and journal replay away from quarantined keys, and the quarantine of the keys
+// that a failed write has left half changed.
 
 import { CorruptionError } from '../base/errors.js'
+import { Flag } from '../commands/table/spec.js'
 import type { TableRow } from '../commands/table/table.js'
 import type { Request } from '../resp/request.js'
 import { QUARANTINED } from '../keyspace/key-entry.js'
@@ -21,4 +23,20 @@ export function meetsQuarantine(keyspace: Keyspace, row: TableRow, request: Requ
 /** @throws CorruptionError when meetsQuarantine() */
 export function refuseQuarantined(keyspace: Keyspace, row: TableRow, request: Request, database: number): void {
   if (meetsQuarantine(keyspace, row, request, database)) throw new CorruptionError(QUARANTINED)
+}
+
+/** After a command has failed with `error`: as Database.fenceIfTorn(), for all keys that the command may write. */
+export function fenceIfTorn(
+  keyspace: Keyspace,
+  error: unknown,
+  row: TableRow,
+  request: Request,
+  database: number,
+): void {
+  const { misses } = keyspace.rows
+  if (!(error instanceof CorruptionError) || !misses.hasUnjournaled || (row.flags & Flag.Write) === 0) return
+  for (const key of namedKeys(row, request, database)) {
+    if (key.written && keyspace.hasDatabase(key.database)) keyspace.database(key.database).fence(key.name, error)
+  }
+  misses.journaled()
 }

@@ -4,7 +4,7 @@
 // it; (3) a removed entry is in no table and no heap, and its value was dropped or handed to the caller.
 
 import { assert } from '../base/assert.js'
-import { ReplyError, replyErrors, unlessDamaged } from '../base/errors.js'
+import { CorruptionError, ReplyError, replyErrors, unlessDamaged } from '../base/errors.js'
 import { SLOT_COUNT } from '../base/hash-slot.js'
 import { PACKED_NAME_BYTES_MAX } from '../storage/packed/block-format.js'
 import type { HashValue } from '../types/hash/hash-value.js'
@@ -260,6 +260,8 @@ export class Database {
     const entry = this.#slot.keys.find(key)
     if (entry === undefined) return undefined
     const taken = { value: entry.value, expireAtMs: entry.expireAtMs, stamp: entry.stamp }
+    // What put() reads is read before the first change.
+    if (entry.type === 'hash') void (taken.value as HashValue).soonestExpiryMs
     this.#removeEntry(entry, true)
     return taken
   }
@@ -479,6 +481,39 @@ export class Database {
     return true
   }
 
+  /**
+   * After `error` has ended work on a key. If it has left a change that the journal lacks, the key is quarantined,
+   * so that nothing serves that change or builds on it.
+   */
+  fenceIfTorn(error: unknown, key: string): void {
+    const { misses } = this.#slot.rows
+    if (!(error instanceof CorruptionError) || !misses.hasUnjournaled) return
+    this.fence(key, error)
+    misses.journaled()
+  }
+
+  fence(key: string, error: CorruptionError): void {
+    if (this.quarantine(key)) this.#keyspace.hooks.onFenced?.(this, key, error)
+  }
+
+  /**
+   * Runs work that changes only this key, and that is journaled if it ends. Its caller may go on after an error.
+   * See fenceIfTorn().
+   */
+  fenced<T>(key: string, work: () => T): T {
+    const { misses } = this.#slot.rows
+    const { hasUnjournaled } = misses
+    misses.hasUnjournaled = false
+    try {
+      return work()
+    } catch (error) {
+      this.fenceIfTorn(error, key)
+      throw error
+    } finally {
+      misses.hasUnjournaled = hasUnjournaled
+    }
+  }
+
   #quarantine(entry: KeyEntry, isStored: boolean): void {
     this.#slot.quarantine(entry, isStored)
     this.#keyspace.hasQuarantined = true
@@ -522,6 +557,10 @@ export class Database {
   #expireFields(entry: KeyEntry, max: number): boolean {
     const deadline = entry.fieldDeadline
     if (deadline === undefined || !this.#isFieldDue(deadline) || !this.mayChange(entry.name)) return true
+    return this.fenced(entry.name, () => this.#removeDueFields(entry, max))
+  }
+
+  #removeDueFields(entry: KeyEntry, max: number): boolean {
     const hash = entry.value as HashValue
     const due = hash.dueFields(this.#keyspace.nowMs, max)
     if (this.#keyspace.hooks.reserveExpiry?.(entry.name, due) === false) return true
@@ -548,8 +587,10 @@ export class Database {
   /** False when the key has to stay for now. */
   #expire(entry: KeyEntry): boolean {
     if (!this.mayChange(entry.name) || this.#keyspace.hooks.reserveExpiry?.(entry.name) === false) return false
-    this.#removeEntry(entry)
-    this.#dropValue(entry)
+    this.fenced(entry.name, () => {
+      this.#removeEntry(entry)
+      this.#dropValue(entry)
+    })
     this.#keyspace.hooks.onExpired(this, entry.name)
     return true
   }

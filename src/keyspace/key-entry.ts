@@ -24,7 +24,7 @@ export function entryBytes(nameBytes: number): number {
 }
 
 export const QUARANTINED =
-  'The key is quarantined: its last changes needed damaged data, and are set aside in the data folder.'
+  'The key is quarantined: its last changes needed damaged data. Delete it, or repair the data folder.'
 
 function refuse(): never {
   throw new CorruptionError(QUARANTINED)

@@ -3,6 +3,7 @@
 
 import { assert } from '../base/assert.js'
 import type { Clock } from '../base/clock.js'
+import type { CorruptionError } from '../base/errors.js'
 import { hashSlot } from '../base/hash-slot.js'
 import type { Rows } from '../storage/rows.js'
 import { stampOf } from './access.js'
@@ -40,6 +41,8 @@ export interface KeyspaceHooks {
    * notify 'hexpired', count them.
    */
   onFieldsExpired?(db: Database, key: string, fields: readonly string[], emptied: boolean): void
+  /** A write has failed in the middle, and its key was quarantined. */
+  onFenced?(db: Database, key: string, error: CorruptionError): void
   /** A key appeared; for the 'new' notification. */
   onCreated?(db: Database, key: string): void
   /** find() met no key; for the 'keymiss' notification. */

@@ -8,7 +8,7 @@ import { Flag } from '../commands/table/spec.js'
 import type { TableRow } from '../commands/table/table.js'
 import type { ClientSession } from '../exec/clients/session.js'
 import type { ExecContext } from '../exec/context.js'
-import { refuseQuarantined } from '../exec/quarantine.js'
+import { fenceIfTorn, refuseQuarantined } from '../exec/quarantine.js'
 import { SinkReply } from '../recovery/sink-reply.js'
 import type { Request } from '../resp/request.js'
 import type { Epoch } from '../storage/wal/history.js'
@@ -208,6 +208,9 @@ export class Applier {
     context.begin()
     try {
       row.perform(context, request)
+    } catch (error) {
+      fenceIfTorn(keyspace, error, row, request, database)
+      throw error
     } finally {
       context.settlePrefixes()
     }

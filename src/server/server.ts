@@ -380,6 +380,7 @@ export class MillraceServer implements Server {
       preamble: () => this.#dataset.preamble(),
       panic: (error, doing) => this.#shutdown.panic(error, doing),
       damaged: (error, doing, request) => this.#damages.refuse(error, doing, request),
+      fenced: (database, key, error) => this.#damages.fenced(database, key, error),
       streamTimeoutMs: () => values.replyStallTimeout * 1000,
       stalled: ({ id, address }) =>
         log.notice(`Client id=${id} addr=${address} takes nothing of a long reply: closed.`),

@@ -282,16 +282,18 @@ export class Store implements Rows {
   }
 
   newId(): number {
-    return this.#ids.allocate()
+    const id = this.#ids.allocate()
+    this.misses.created(id)
+    return id
   }
 
   touch(row: Row): void {
-    this.misses.disarm()
+    this.misses.changing(row.owner)
     this.#dirty.touch(row)
   }
 
   touchNew(row: Row): void {
-    this.misses.disarm()
+    this.misses.changing(row.owner)
     this.#dirty.touchNew(row)
   }
 
@@ -310,7 +312,7 @@ export class Store implements Rows {
 
   withdraw(row: Row): boolean {
     // It stands in for touch(): the command is changing something and must not be retried.
-    this.misses.disarm()
+    this.misses.changing(row.owner)
     return this.#dirty.withdraw(row)
   }
 
@@ -357,7 +359,7 @@ export class Store implements Rows {
   }
 
   drop(object: StoreObject, treeIds: readonly number[]): void {
-    this.misses.disarm()
+    this.misses.changing(object)
     assert(object.droppedEpoch === 0, 'an object is dropped once')
     object.droppedEpoch = this.#dirty.epoch
     // An id has one deletion marker, and only a tree's marker deletes pages.

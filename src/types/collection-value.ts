@@ -2,7 +2,7 @@
 // key's entry. From packed-max-bytes on it has an object and a head row, which holds the same bytes for as long as
 // Redis keeps such a value compact, and the roots of trees of pages afterwards. Compact contents of a head row are
 // evictable: resident while dirty, read again on demand; of trees the head stays.
-// Invariants: (1) the head is touched before any change; (2) contents are resident while the row is dirty; (3) the
+// Invariants: (1) the head is touched before it changes; (2) contents are resident while the row is dirty; (3) the
 // cache is told of every change of `cachedBytes`; (4) no value is empty between commands: its key goes with its last
 // item.
 
@@ -13,7 +13,7 @@ import type { PackedRecord } from '../storage/packed/packed-record.js'
 import { idKey, Row, StoreObject, Table } from '../storage/row.js'
 import type { Evictable, Rows } from '../storage/rows.js'
 import { COLLECTION, COLLECTION_VERSION, recordOf } from './compact-record.js'
-import { packedBytesMax } from './key-value.js'
+import { filledOrDropped, packedBytesMax } from './key-value.js'
 import type { KeyValue, TypeName } from './key-value.js'
 
 /** Objects around the contents of a head row in memory, as measured. */
@@ -40,6 +40,8 @@ export interface Contents {
 
 export interface Trees {
   readonly ids: readonly number[]
+  /** Adds copies of the pages of `other`, of the same form, to these empty trees. */
+  fillFrom(other: Contents): void
   /** Their pages leave the cache; the trees are not used afterwards. */
   release(): void
   /** As KeyValue.check(), of the trees; true when they are whole. */
@@ -99,8 +101,8 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
   protected abstract decode(form: number, bytes: Buffer, what: string): C
   /** As decode(), of a record that is known to be well formed. */
   protected abstract cursorOver(record: PackedRecord): C
-  /** New trees with what `trees` holds. */
-  protected abstract copyOfTrees(trees: C, home: TreeHome): C
+  /** New, empty trees that can take the pages of `trees`. */
+  protected abstract treesLike(trees: C, home: TreeHome): C
 
   get count(): number {
     return this.contents.count
@@ -132,12 +134,13 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
   }
 
   /**
-   * Before a change of `contents`, which are those of this value.
+   * Before a change of `contents`, which are those of this value. Trees touch the head themselves, after their reads.
    * @param growth bytes that it may add, about
    */
   protected willChange(contents: C, growth = 0): void {
     if (growth > 0 && this.record !== undefined && this.record.length + growth > packedBytesMax(this.rows)) this.paged()
     if (this.record !== undefined) return this.record.willChange()
+    if (contents.trees !== undefined) return
     this.rows.touch(this)
     this.#contents = contents // a full cache may have taken them back before they were dirty
   }
@@ -197,10 +200,13 @@ export abstract class CollectionValue<C extends Contents> extends Row implements
     const source = this.contents
     const twin = this.blank()
     if (source.trees === undefined) return twin.asNew(this.cursorOver(recordOf(source.form, source.encode()))) as this
-    twin.asStored(this.rows.newId())
-    this.rows.touchNew(twin)
-    twin.didChange(this.copyOfTrees(source, twin.home))
-    return twin as this
+    const make = (): this => {
+      twin.asStored(this.rows.newId())
+      this.rows.touchNew(twin)
+      twin.didChange(this.treesLike(source, twin.home))
+      return twin as this
+    }
+    return filledOrDropped(this.rows, make, copy => copy.contents.trees!.fillFrom(source))
   }
 
   #decodeRow(row: Buffer | undefined, what: string): C {

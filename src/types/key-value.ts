@@ -94,3 +94,17 @@ export function packedIfSmall(value: KeyValue): KeyValue {
   if (packed !== undefined) value.drop()
   return packed ?? value
 }
+
+/** Fills a new value that no key has yet. If that fails, the value is dropped, and nothing has changed. */
+export function filledOrDropped<V extends KeyValue>({ misses }: Rows, make: () => V, fill: (value: V) => void): V {
+  const { hasUnjournaled } = misses
+  const value = make()
+  try {
+    fill(value)
+    return value
+  } catch (error) {
+    value.drop()
+    misses.hasUnjournaled = hasUnjournaled
+    throw error
+  }
+}

@@ -1,6 +1,6 @@
 // The crash simulation's command line:
 // npm run simulate -- [--crashes N] [--seed N] [--trace] [--no-verify] [--unload] [--bound BYTES]
-//                     [--model | --fair | --prefix]
+//                     [--model | --fair | --prefix | --read-errors]
 // Runs consecutive seeds, each on an empty directory, and prints counts of what happened as JSON.
 
 import { seedCrypto } from './seeded-crypto.js'
@@ -12,6 +12,7 @@ import { DeliveryModel } from './delivery-model.js'
 import { EventLoop } from './event-loop.js'
 import { FairModel } from './fair-model.js'
 import { PrefixModel } from './prefix-model.js'
+import { ReadErrorSimulation } from './read-errors.js'
 import { Simulation } from './simulation.js'
 import type { Command } from './workload.js'
 
@@ -31,6 +32,7 @@ const { values } = parseArgs({
     model: { type: 'boolean' },
     fair: { type: 'boolean' },
     prefix: { type: 'boolean' },
+    'read-errors': { type: 'boolean' },
     bound: { type: 'string' },
     trace: { type: 'boolean' },
     'always-verify': { type: 'boolean' },
@@ -65,6 +67,7 @@ process.on('exit', code => {
     (values.model === true ? ' --model' : '') +
     (values.fair === true ? ' --fair' : '') +
     (values.prefix === true ? ' --prefix' : '') +
+    (values['read-errors'] === true ? ' --read-errors' : '') +
     (values.bound === undefined ? '' : ` --bound ${values.bound}`)
   if (code === 1)
     writeSync(2, `Repeat with: npm run simulate -- --seed ${seed} --crashes ${CRASHES_PER_SEED} --trace${mode}\n`)
@@ -76,7 +79,7 @@ for (; counts.crashes < crashes; seed++) {
   const dir = join(root, String(seed))
   loop.reset()
   seedCrypto(seed)
-  await new Simulation({
+  await new (values['read-errors'] === true ? ReadErrorSimulation : Simulation)({
     seed,
     crashes: CRASHES_PER_SEED,
     dir,

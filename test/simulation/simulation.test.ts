@@ -66,6 +66,15 @@ t.test('the same holds with everything unloaded after every command', async t =>
   for (const event of ['unloading', 'everything unloaded', 'cold read']) t.ok(counts[event] > counts.crashes, event)
 })
 
+t.test('after a read error in a write, the server equals the replay of its journal or has fenced the key', async t => {
+  const rounds = String(Math.ceil(CRASHES / 5))
+  const { status, stdout, stderr } = simulate(['--read-errors', '--crashes', rounds, '--seed', String(SEED)])
+  if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
+  t.comment(stdout)
+  const counts = JSON.parse(stdout) as Record<string, number>
+  t.ok(counts['read error'] > counts.crashes, 'reads fail')
+})
+
 t.test('delivery policies follow their model through crashes', async t => {
   const crashes = String(Math.ceil(CRASHES / 2))
   const { status, stdout, stderr } = simulate(['--model', '--crashes', crashes, '--seed', String(SEED)])

@@ -7,9 +7,11 @@ import { EMPTY_CATALOG, encodeCatalog } from '../../src/types/stream/prefix/cata
 import type { Stream, StreamGroup, StreamValue } from '../../src/types/stream/stream-api.js'
 import { assertPrefixesRight } from '../prefix/invariants.js'
 
-export function assertSameState(actual: MillraceServer, expected: MillraceServer): void {
-  assertPrefixesRight(actual.keyspace)
-  const [ours, theirs] = [describe(actual), describe(expected)]
+/** @param ignored keys, as `database/name` */
+export function assertSameState(actual: MillraceServer, expected: MillraceServer, ignored?: ReadonlySet<string>): void {
+  // The totals of a prefix keep what they knew of a stream that could not be read.
+  if (ignored === undefined) assertPrefixesRight(actual.keyspace)
+  const [ours, theirs] = [describe(actual, ignored), describe(expected, ignored)]
   for (const key of new Set([...ours.keys(), ...theirs.keys()])) {
     assertSameText(`key ${key}`, ours.get(key) ?? '(missing)', theirs.get(key) ?? '(missing)')
   }
@@ -23,12 +25,14 @@ export function assertSameText(what: string, actual: string, expected: string): 
   throw new Error(`${what} differs at byte ${at}\n  actual   ${excerpt(actual)}\n  expected ${excerpt(expected)}`)
 }
 
-function describe({ keyspace }: MillraceServer): Map<string, string> {
+function describe({ keyspace }: MillraceServer, ignored?: ReadonlySet<string>): Map<string, string> {
   const state = new Map<string, string>()
   for (const db of keyspace.databases) {
     const catalog = db.prefixes?.catalog ?? EMPTY_CATALOG
     if (catalog.definitions.length > 0) state.set(`${db.index} (prefixes)`, encodeCatalog(catalog))
-    for (const { name, type, expireAtMs, value } of db.keys()) {
+    for (const key of db.keys()) {
+      if (ignored?.has(`${db.index}/${key.name}`) === true) continue
+      const { name, type, expireAtMs, value } = key
       const contents = type === 'stream' ? describeStream(value as StreamValue) : describeValue(value)
       state.set(`${db.index}/${name}`, `${type} ${expireAtMs} ${contents.join(type === 'string' ? '' : '|')}`)
     }

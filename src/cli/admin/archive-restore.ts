@@ -115,7 +115,14 @@ class Restore {
     try {
       const snapshot = await store.snapshot()
       snapshot.close()
-      return Array.from(server.keyspace.allDatabases()).reduce((sum, db) => sum + db.size, 0)
+      const databases = Array.from(server.keyspace.allDatabases())
+      const quarantined = databases.reduce((sum, db) => sum + db.quarantinedCount, 0)
+      if (quarantined > 0) {
+        const finding = `A restore from ${path} leaves ${quarantined} keys quarantined.`
+        if (this.#checks) throw new ArchiveFault(`${finding} --no-check restores the other keys.`, path)
+        output.err(`warning: ${finding}\n`)
+      }
+      return databases.reduce((sum, db) => sum + db.size, 0)
     } finally {
       clearInterval(timer)
       await server.close({ save: false, now: true })

@@ -129,7 +129,8 @@ class Repair {
         encodeDirectoryKey(slot, row.name),
         encodeDirectoryValue({ ...row, objectId: twin.object!.id, quarantined: false }),
       )
-      this.#done.push(`key ${quoted(row.name)}: what is whole was saved (${twin.type})`)
+      const caveat = row.quarantined ? '; it was quarantined, so it may lack writes or hold part of a failed one' : ''
+      this.#done.push(`key ${quoted(row.name)}: what is whole was saved (${twin.type})${caveat}`)
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
       this.#lose(directoryKey, directoryKey.latin1Slice(5))

@@ -79,6 +79,7 @@ const hgetdel = defineCommand({
   parse: (args: Args) => ({ key: args.key(), fields: attempt(args, parseFields) }),
   run(ctx, { key, fields }) {
     const hash = hashToWrite(ctx, key)
+    hash?.readMembers(granted(fields))
     const found = replyValues(ctx, hash, granted(fields), true)
     if (hash !== undefined && found.length > 0) removeFields(ctx, key, hash, found)
   },
@@ -96,6 +97,7 @@ const hgetex = defineCommand({
     const hash = hashToWrite(ctx, key)
     const { fields, expiry } = granted(options)
     const atMs = typeof expiry === 'object' ? fieldExpiryMs(expiry, ctx.nowMs, 'hgetex') : undefined
+    if (expiry !== undefined) hash?.readForExpiry(fields, atMs)
     const found = replyValues(ctx, hash, fields, atMs !== undefined && isPast(ctx, atMs))
     if (hash === undefined || found.length === 0 || expiry === undefined) return
     if (atMs !== undefined) return expireFields(ctx, key, hash, found, atMs)
@@ -121,6 +123,7 @@ const hsetex = defineCommand({
     if (condition !== undefined && fields.some(field => (found?.has(field) === true) !== (condition === 'FXX'))) {
       return ctx.reply.integer(0)
     }
+    found?.readForExpiry(fields, atMs)
     const keepsExpiry = expiry === 'KEEPTTL'
     const expiring = keepsExpiry && found !== undefined ? fields.filter(field => found.expiryOf(field) !== 0) : []
     const requestBytes = ctx.request.to - ctx.request.from

@@ -42,6 +42,7 @@ function runExpire(ctx: CommandContext, key: string, hash: HashValue, options: E
   const { condition, fields } = options
   const set: string[] = []
   const removed: string[] = []
+  hash.readForExpiry(fields, atMs)
   ctx.reply.array(fields.length)
   for (const field of fields) {
     const answer = expireField(ctx, hash, field, atMs, condition)
@@ -157,6 +158,7 @@ const hpersist = defineCommand({
     const fields = granted(rest)
     if (hash === undefined) return answerAll(ctx, fields, NO_FIELD)
     const persisted: string[] = []
+    hash.readMembers(fields)
     ctx.reply.array(fields.length)
     for (const field of fields) {
       if (hash.persist(field)) persisted.push(field)

@@ -92,7 +92,11 @@ function withLettersInPages(ctx: CommandContext, targets: readonly Target[]): Ta
 export function useConsumer(ctx: CommandContext, key: string, group: StreamGroup, name: string): UsedConsumer {
   const used = group.ensureConsumer(name, ctx.nowMs)
   if (used.created) ctx.notify('t', 'xgroup-createconsumer', key)
+  const { misses } = ctx.keyspace.rows
+  const { hasUnjournaled } = misses
   used.consumer.setSeen(ctx.nowMs)
+  // The journal may lack a seen time anyway, as it does after a poll that finds nothing.
+  misses.hasUnjournaled = hasUnjournaled
   return used
 }
 
@@ -272,8 +276,9 @@ function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readon
   if (targets.some(hasDelivery)) targets = prepareTargets(ctx, options, targets)
   const replies: StreamReply[] = []
   const budget = budgetOf(options)
+  let i = 0
   try {
-    for (let i = 0; i < targets.length; i++) {
+    for (; i < targets.length; i++) {
       if (budget?.spent === true) break
       budget?.begin(targets[i].key, ctx.reply.protocol)
       const reply = take(ctx, options, targets[i], budget)
@@ -281,6 +286,7 @@ function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readon
     }
   } catch (error) {
     closeReplies(replies)
+    ctx.db.fenceIfTorn(error, targets[i].key)
     throw error
   }
   if (replies.length === 0) return false

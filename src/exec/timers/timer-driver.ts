@@ -291,6 +291,7 @@ export class TimerDriver implements PolicyTimers {
       this.count('timer-runs', 1)
     } catch (error) {
       if (error instanceof PageMiss) return this.#fetch(keyspace, timer, error, found)
+      found?.db.fenceIfTorn(error, found.key)
       if (error instanceof CorruptionError) this.#host.onCorruption(error)
       else if (!(error instanceof ReplyError || (misses.armed && isAllocationFailure(error)))) {
         context.abandonRecord()

@@ -1,10 +1,11 @@
 // Says whether the running command may wait for the device. If not, a read of a cold row throws a PageMiss, and the
-// command is retried once the row is fetched. The executor arms it for a command; the first change disarms it.
+// command is retried once the row is fetched. The executor arms it for a command; the first change disarms it. It also
+// knows whether the journal lacks a change, for a command that fails in the middle.
 //
 // Invariant: a PageMiss is thrown only while the running command has changed nothing.
 
 import { CorruptionError } from '../../base/errors.js'
-import type { Table } from '../row.js'
+import type { StoreObject, Table } from '../row.js'
 import { SequentialReads } from './sequential-reads.js'
 
 export interface RowRef {
@@ -44,6 +45,10 @@ export class PageMisses {
   #arrived: ReadonlySet<string> | undefined
   #mayScan = false
   #directReadsLeft = 0
+  /** The running work has changed something since its last effect. */
+  hasUnjournaled = false
+  /** Objects from this id on were made since then. No key has them yet, or that was a change too. */
+  #firstNewId = Infinity
 
   /**
    * @param arrived what was fetched for this command (nameOf each), and so is not missed again
@@ -71,6 +76,22 @@ export class PageMisses {
     return this.#armed && this.#mayScan
   }
 
+  /** Before a change to stored data. @param owner the object that changes, if it is one */
+  changing(owner?: StoreObject): void {
+    this.#armed = false
+    if (!this.hasUnjournaled) this.hasUnjournaled = owner === undefined || owner.id < this.#firstNewId
+  }
+
+  created(objectId: number): void {
+    if (objectId < this.#firstNewId) this.#firstNewId = objectId
+  }
+
+  /** Work begins, or its changes so far have their effects. */
+  journaled(): void {
+    this.hasUnjournaled = false
+    this.#firstNewId = Infinity
+  }
+
   /** Undoes disarm() for a command that has changed nothing since. */
   rearm(): void {
     this.#armed = true
@@ -89,11 +110,16 @@ export class PageMisses {
   suspended<T>(work: () => T, mayYield = false): T {
     const armed = this.#armed
     const mayRest = this.#mayRest
+    const { hasUnjournaled } = this
+    const firstNewId = this.#firstNewId
     this.#armed = false
     this.#mayRest = mayYield
     try {
-      return work()
+      const result = work()
+      this.hasUnjournaled = hasUnjournaled
+      return result
     } finally {
+      this.#firstNewId = firstNewId
       this.#armed = armed
       this.#mayRest = mayRest
     }

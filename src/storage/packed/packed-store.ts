@@ -180,7 +180,7 @@ export class PackedStore implements CellKeeper, CutParts {
 
   /** Call before the record, or what the directory says about its key, changes. */
   touch(cell: Cell): void {
-    this.#host.misses.disarm()
+    this.#host.misses.changing()
     const { words, size } = this.arena.chunkOf(cell)
     const at = wordOf(cell)
     if (words[at + Header.Epoch] === this.#epoch) return
@@ -199,7 +199,7 @@ export class PackedStore implements CellKeeper, CutParts {
 
   /** Deletes a record. The directory must still describe its key. */
   remove(cell: Cell): void {
-    this.#host.misses.disarm()
+    this.#host.misses.changing()
     const { words, size } = this.arena.chunkOf(cell)
     const at = wordOf(cell)
     if (words[at + Header.Epoch] === this.#epoch) {
@@ -213,7 +213,7 @@ export class PackedStore implements CellKeeper, CutParts {
 
   /** Deletes a record that is not in the arena, without reading it. */
   removeStored({ block, place, length }: StoredPlace, nameBytes: number): void {
-    this.#host.misses.disarm()
+    this.#host.misses.changing()
     this.#markDead(block, place, weightOf(length, nameBytes))
   }
 

@@ -71,10 +71,10 @@ export class ExpiringFields implements Fields {
     return whole
   }
 
-  /** New trees with what those of `other` hold, page by page. */
-  static copyOf(other: ExpiringFields, { rows, object, touchHead }: TreeHome): ExpiringFields {
-    const fields = FieldTree.copyOf(other.fields as FieldTree, rows, object, touchHead)
-    return new ExpiringFields(fields, ScoreTree.copyOf(other.#expiries as ScoreTree, rows, object, touchHead))
+  /** New, empty trees that can take the pages of `other`. */
+  static like(other: ExpiringFields, home: TreeHome): ExpiringFields {
+    const fields = FieldTree.like(other.fields as FieldTree, home)
+    return new ExpiringFields(fields, ScoreTree.like(other.#expiries as ScoreTree, home))
   }
 
   /** These expiries beside the same fields in another form. */
@@ -100,6 +100,11 @@ export class ExpiringFields implements Fields {
   /** Unix ms at which the field expires; 0 for never. */
   expiryOf(field: string): number {
     return this.#expiries.scoreOf(field) ?? 0
+  }
+
+  /** Reads the pages that a change of the field's expiry needs. @param atMs the new one, unless it is removed */
+  readExpiry(field: string, atMs: number | undefined): void {
+    if (this.#expiries instanceof ScoreTree) this.#expiries.readMember(field, atMs)
   }
 
   /** @param field one of the fields */
@@ -152,6 +157,10 @@ export class ExpiringFields implements Fields {
     if (trees === undefined || others === undefined) return undefined
     return {
       ids: [...trees.ids, ...others.ids],
+      fillFrom(other: ExpiringFields) {
+        trees.fillFrom(other.fields)
+        others.fillFrom(other.#expiries)
+      },
       release() {
         trees.release()
         others.release()

@@ -88,7 +88,16 @@ export class HashValue extends FieldsValue {
   }
 
   protected override readMember(field: string): void {
-    if (this.has(field)) this.expiryOf(field)
+    if (this.has(field)) expiringOf(this.contents)?.readExpiry(field, undefined)
+  }
+
+  /** As readMembers(), for fields that will expire at `atMs`, if that is given. */
+  readForExpiry(fields: readonly string[], atMs: number | undefined): void {
+    if (!this.mayHaveColdPages) return
+    this.rows.misses.readFirst(fields.length, i => {
+      this.has(fields[i])
+      expiringOf(this.contents)?.readExpiry(fields[i], atMs)
+    })
   }
 
   /** Unix ms at which a field expires; 0 for never, also when there is no such field. */
@@ -203,8 +212,8 @@ export class HashValue extends FieldsValue {
     }
   }
 
-  protected override copyOfTrees(fields: Fields, home: TreeHome): Fields {
-    return fields instanceof ExpiringFields ? ExpiringFields.copyOf(fields, home) : super.copyOfTrees(fields, home)
+  protected override treesLike(fields: Fields, home: TreeHome): Fields {
+    return fields instanceof ExpiringFields ? ExpiringFields.like(fields, home) : super.treesLike(fields, home)
   }
 
   protected cursorOverOther(record: PackedRecord): Fields {

@@ -14,7 +14,7 @@ import { checkTree } from '../../storage/btree/tree-check.js'
 import { wholePages } from '../../storage/btree/whole-pages.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
-import type { Trees } from '../collection-value.js'
+import type { TreeHome, Trees } from '../collection-value.js'
 import { TreeRead } from '../long-read.js'
 import type { LongRead } from '../long-read.js'
 import { copyPages } from '../stream/tree-copy.js'
@@ -57,11 +57,13 @@ export class FieldTree implements Fields, Trees {
     return new FieldTree(rows, owner, hash, touchHead, bytes.subarray(hash.clustered ? SEED_BYTES + 1 : SEED_BYTES))
   }
 
-  /** A new tree with the fields of `other`, page by page. */
-  static copyOf(other: FieldTree, rows: Rows, owner: StoreObject, touchHead: () => void): FieldTree {
-    const copy = new FieldTree(rows, owner, new FieldHash(other.#hash.seed, other.#hash.clustered), touchHead)
-    copyPages(CODEC, other.#pages, copy.#pages)
-    return copy
+  /** A new, empty tree that orders its fields as `other` does. */
+  static like(other: FieldTree, { rows, object, touchHead }: TreeHome): FieldTree {
+    return new FieldTree(rows, object, new FieldHash(other.#hash.seed, other.#hash.clustered), touchHead)
+  }
+
+  fillFrom(other: FieldTree): void {
+    copyPages(CODEC, other.#pages, this.#pages)
   }
 
   get count(): number {

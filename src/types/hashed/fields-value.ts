@@ -92,9 +92,9 @@ export abstract class FieldsValue extends CollectionValue<Fields> {
     return FieldTree.create(rows, object, touchHead)
   }
 
-  protected copyOfTrees(fields: Fields, { rows, object, touchHead }: TreeHome): Fields {
+  protected treesLike(fields: Fields, home: TreeHome): Fields {
     assert(fields instanceof FieldTree, 'of these forms one is a tree')
-    return FieldTree.copyOf(fields, rows, object, touchHead)
+    return FieldTree.like(fields, home)
   }
 
   protected decode(form: number, bytes: Buffer, what: string): Fields {

@@ -48,14 +48,10 @@ export class ListTree implements ListContents {
     this.#pages = pages
     this.trees = {
       ids: [pages.treeId],
+      fillFrom: (other: ListTree) => copyPages(elementCodec, other.#pages, pages),
       release: () => pages.release(),
       check: (inspection: Inspection) => checkTree(pages, inspection, { items: 'elements' }),
     }
-  }
-
-  /** Adds copies of the pages of `other` to this empty tree. */
-  fillFrom(other: ListTree): void {
-    copyPages(elementCodec, other.#pages, this.#pages)
   }
 
   /** The pages that can be read, in order. */
@@ -150,6 +146,8 @@ export class ListTree implements ListContents {
     let node = pages.last()
     if (node === undefined || isFullFor(node, value)) {
       const full = node
+      // What may fail comes before the first change.
+      if (full !== undefined && this.#poppedLast) pages.page(full)
       node = pages.appendNode(undefined)
       if (full !== undefined && this.#poppedLast) this.#shareLast(full, node)
       this.#poppedLast = false
@@ -164,6 +162,7 @@ export class ListTree implements ListContents {
     let node = pages.first()!
     if (isFullFor(node, value)) {
       const full = node
+      if (this.#poppedFirst) pages.page(full)
       node = pages.prependNode(undefined)
       if (this.#poppedFirst) this.#shareFirst(full, node)
       this.#poppedFirst = false

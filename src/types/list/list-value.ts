@@ -170,10 +170,8 @@ export class ListValue extends CollectionValue<ListContents> {
     return new PackedList(record)
   }
 
-  protected copyOfTrees(trees: ListContents, { rows, object, touchHead }: TreeHome): ListContents {
-    const copy = new ListTree(rows, object, touchHead)
-    copy.fillFrom(trees as ListTree)
-    return copy
+  protected treesLike(_trees: ListContents, { rows, object, touchHead }: TreeHome): ListContents {
+    return new ListTree(rows, object, touchHead)
   }
 
   /** `contents`, or the tree they must become to take an element of `length` bytes. */

@@ -10,7 +10,7 @@ import type { Inspection } from '../../storage/btree/inspection.js'
 import { idKey, StoreObject, Table } from '../../storage/row.js'
 import { PackedRecord } from '../../storage/packed/packed-record.js'
 import type { Rows } from '../../storage/rows.js'
-import { packedBytesMax } from '../key-value.js'
+import { filledOrDropped, packedBytesMax } from '../key-value.js'
 import type { TypeSpec } from '../key-value.js'
 import type { LongRead } from '../long-read.js'
 import { addCounts } from './count.js'
@@ -414,12 +414,13 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
   }
 
   copy(): Stream {
-    const copy = Stream.create(this.rows)
-    copy.copyRecord(this)
-    for (const group of this.groups()) {
-      group.copyTo(copy.createGroup(group.name, group.lastDeliveredId, group.entriesRead))
-    }
-    return copy
+    const make = (): Stream => Stream.create(this.rows)
+    return filledOrDropped(this.rows, make, copy => {
+      copy.copyRecord(this)
+      for (const group of this.groups()) {
+        group.copyTo(copy.createGroup(group.name, group.lastDeliveredId, group.entriesRead))
+      }
+    })
   }
 
   packed(): PackedStream | undefined {

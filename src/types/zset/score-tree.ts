@@ -5,6 +5,7 @@
 
 import { assert } from '../../base/assert.js'
 import { CorruptionError, unlessDamaged } from '../../base/errors.js'
+import type { PageMisses } from '../../storage/cache/page-misses.js'
 import { ByteReader } from '../../storage/pages/byte-reader.js'
 import { ByteWriter } from '../../storage/pages/byte-writer.js'
 import { itemCodec } from '../../storage/pages/item-page.js'
@@ -18,7 +19,7 @@ import { checkTree } from '../../storage/btree/tree-check.js'
 import { wholePages } from '../../storage/btree/whole-pages.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
-import type { Trees } from '../collection-value.js'
+import type { TreeHome, Trees } from '../collection-value.js'
 import { FieldTree } from '../hashed/field-tree.js'
 import type { Content } from '../hashed/fields.js'
 import { TreeRead } from '../long-read.js'
@@ -81,12 +82,16 @@ export class ScoreTree implements ScoredMembers, Trees {
     return new ScoreTree(byMember, byScore, leftovers)
   }
 
-  /** New trees with the members of `other`, page by page. */
-  static copyOf(other: ScoreTree, rows: Rows, owner: StoreObject, touchHead: () => void): ScoreTree {
-    const byScore = new ItemPages(rows, owner, CODEC, touchHead)
-    copyPages(CODEC, other.#byScore, byScore)
-    const leftovers = other.#leftovers && Leftovers.decode(other.#leftovers.encode(), 'a copy')
-    return new ScoreTree(FieldTree.copyOf(other.#byMember, rows, owner, touchHead), byScore, leftovers)
+  /** New, empty trees that order their members as `other` does. */
+  static like(other: ScoreTree, home: TreeHome): ScoreTree {
+    const byScore = new ItemPages(home.rows, home.object, CODEC, home.touchHead)
+    return new ScoreTree(FieldTree.like(other.#byMember, home), byScore)
+  }
+
+  fillFrom(other: ScoreTree): void {
+    copyPages(CODEC, other.#byScore, this.#byScore)
+    this.#byMember.fillFrom(other.#byMember)
+    this.#leftovers = other.#leftovers && Leftovers.decode(other.#leftovers.encode(), 'a copy')
   }
 
   get form(): ZsetForm {
@@ -152,6 +157,17 @@ export class ScoreTree implements ScoredMembers, Trees {
     const old = this.scoreOf(member)
     if (old !== undefined) this.#byScore.find(scoreKey(old, member, oldKeys))
     if (score !== undefined) this.#byScore.prepareInsert(scoreKey(score, member, newKeys))
+  }
+
+  /** Reads the pages that removeRange() needs. */
+  readRange(from: number, to: number, misses: PageMisses): void {
+    if (to - from > REMOVED_AT_ONCE_MAX) {
+      for (const rank of [from, to - 1]) this.each(rank, rank + 1, () => undefined)
+      return
+    }
+    const members: string[] = []
+    this.each(from, to, member => void members.push(member))
+    misses.readFirst(members.length, i => void this.#byMember.has(members[i]))
   }
 
   #isLeftover(member: string, score: number): boolean {

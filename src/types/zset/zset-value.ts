@@ -66,16 +66,17 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
     this.rows.misses.readFirst(members.length, i => tree.readMember(members[i], scores?.[i]))
   }
 
-  /** Trees mark their own rows dirty, after their reads. */
-  #willChange(contents: ScoredMembers, growth = 0): void {
-    if (contents.form !== ZSET_FORM.tree) this.willChange(contents, growth)
+  /** Every write sweeps some leftovers, and the head says how far that has come. */
+  protected override willChange(contents: ScoredMembers, growth = 0): void {
+    if (contents.form === ZSET_FORM.treeWithLeftovers) this.rows.touch(this)
+    else super.willChange(contents, growth)
   }
 
   /** Adds a member or gives it another score. @param old what scoreOf(member) says now */
   set(member: string, score: number, old: number | undefined, limits: ZsetLimits): void {
     assert(score === score, 'a score is a number')
     const contents = this.contents
-    this.#willChange(contents, old === undefined ? member.length + MEMBER_BYTES : 0)
+    this.willChange(contents, old === undefined ? member.length + MEMBER_BYTES : 0)
     const isNewInPack = old === undefined && contents instanceof PackedScores
     const target = isNewInPack ? this.#formFor(contents, member, limits) : contents
     target.set(member, score, old)
@@ -87,7 +88,7 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
     const contents = this.contents
     const score = contents.scoreOf(member)
     if (score === undefined) return false
-    this.#willChange(contents)
+    this.willChange(contents)
     contents.delete(member, score)
     this.didChange(contents)
     return true
@@ -97,7 +98,10 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
   removeRange(from: number, to: number): void {
     if (from >= to) return
     const contents = this.contents
-    this.willChange(contents)
+    if (this.mayHaveColdPages) (contents as ScoreTree).readRange(from, to, this.rows.misses)
+    // A long range leaves leftovers, which are noted in the head.
+    if (contents instanceof ScoreTree) this.rows.touch(this)
+    else this.willChange(contents)
     contents.removeRange(from, to)
     this.didChange(contents)
   }
@@ -206,9 +210,9 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
     return new PackedScores(record)
   }
 
-  protected copyOfTrees(contents: ScoredMembers, { rows, object, touchHead }: TreeHome): ScoredMembers {
+  protected treesLike(contents: ScoredMembers, home: TreeHome): ScoredMembers {
     assert(contents instanceof ScoreTree, 'of these forms one is a tree')
-    return ScoreTree.copyOf(contents, rows, object, touchHead)
+    return ScoreTree.like(contents, home)
   }
 }
 

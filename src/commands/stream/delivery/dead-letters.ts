@@ -48,7 +48,7 @@ export function deadLetter(outcome: PolicyOutcome, failure: Failure, entry: Wire
   }
   try {
     if (key === undefined) throw new ReplyError('ERR the group has no DEADLETTER stream')
-    append(outcome, key, failure, entry)
+    outcome.ctx.db.fenced(key, () => append(outcome, key, failure, entry))
   } catch (error) {
     if (!(error instanceof ReplyError || error instanceof CorruptionError)) throw error
     if (delivery.record.value(LAST_REFUSAL) !== error.message) outcome.setValue(LAST_REFUSAL, error.message)

@@ -59,11 +59,11 @@ export class PolicyOutcome {
     readonly target: KeyedGroup,
   ) {}
 
-  /** Whatever `work` has changed is journaled, even if it throws. */
+  /** Whatever `work` has changed is journaled, even if it throws; if that is impossible, the key is quarantined. */
   static record<T>(ctx: CommandContext, target: KeyedGroup, work: (outcome: PolicyOutcome) => T): T {
     const outcome = new PolicyOutcome(ctx, target)
     try {
-      return work(outcome)
+      return ctx.db.fenced(target.key, () => work(outcome))
     } finally {
       outcome.#flush()
     }
@@ -177,8 +177,12 @@ export class PolicyOutcome {
     const neededBytes = this.#unwrittenBytes + CHANGE_BYTES + bytes
     // The context adds up all reservations, so they grow geometrically.
     if (neededBytes > this.#reservedBytes) this.#reserveChanges(neededBytes + this.#unwrittenBytes)
-    this.ctx.keyspace.rows.misses.disarm()
+    const { misses } = this.ctx.keyspace.rows
+    const { hasUnjournaled } = misses
+    misses.disarm()
     applyChange(this.ctx, this.target, change)
+    // A change that is complete will be journaled, whatever follows.
+    misses.hasUnjournaled = hasUnjournaled
     this.#changes.push(change)
     this.#unwrittenBytes = neededBytes
   }

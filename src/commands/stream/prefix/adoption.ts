@@ -87,8 +87,10 @@ function carryOut(ctx: CommandContext, db: Database, { entry, missing, origins }
   // Corruption shows here, before the first change.
   if (!entry.isPacked) (entry.value as StreamValue).groups()
   ctx.keyspace.rows.misses.disarm()
-  if (origins !== undefined) storeOrigins(ctx, db, entry, origins)
-  applyProfile(ctx, db, entry, missing)
+  db.fenced(key, () => {
+    if (origins !== undefined) storeOrigins(ctx, db, entry, origins)
+    applyProfile(ctx, db, entry, missing)
+  })
   ctx.sideEffect(db.index, [APPLY_COMMAND, key, ...missing])
   return true
 }

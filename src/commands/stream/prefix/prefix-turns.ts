@@ -149,13 +149,14 @@ export class PrefixTurns {
     let notBeforeMs = 0
     try {
       if (group !== undefined && ctx.db.mayChange(key)) {
-        const slices = this.#take({ key, stream, group }, share)
+        const slices = ctx.db.fenced(key, () => this.#take({ key, stream, group }, share))
         if (slices === undefined) return settleMember(ctx, entry)
         if (slices.length > 0) this.#add(key, slices)
         else notBeforeMs = ctx.nowMs + nextLookMs(ctx, group, { ...this.#options, noAck: false })
       }
     } catch (error) {
       if (!(error instanceof ReplyError || error instanceof CorruptionError)) throw error
+      if (entry.quarantined) throw error
       this.#failure = error
       notBeforeMs = ctx.nowMs + (error instanceof ReplyError ? SPACE_POLL_MS : CORRUPT_RETRY_MS)
     }
