@@ -22,7 +22,7 @@ const FULL_SYNC = 'A full sync starts at once, is streamed, and keeps the old da
 const CLUSTER = 'There is no cluster bus: etcd holds the topology, and each shard fails over by itself.'
 const ALLOCATOR = 'Memory is managed by the JavaScript engine and the page cache.'
 const LAZY = 'Dropped objects are always reclaimed in background slices.'
-const THREADS = 'The threads are fixed: commands, journal, LMDB, prefetch.'
+const THREADS = 'The threads are fixed: commands, journal, LMDB and those of cold-read-threads.'
 const SYSLOG = 'The log goes to standard output or to a file.'
 const PROCESS = 'The process is left to the service manager.'
 
