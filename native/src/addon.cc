@@ -15,6 +15,7 @@
 #include "storage/bus_error.h"
 #include "storage/crc32c.h"
 #include "door.h"
+#include "storage/file_cache_binding.h"
 #include "storage/file_lock.h"
 #include "storage/file_system.h"
 #include "runtime/heap_trim_door.h"
@@ -481,7 +482,7 @@ napi_value Exchange(napi_env env, napi_callback_info info) {
 }
 
 napi_value Init(napi_env env, napi_value exports) {
-  const bool complete = Export(env, exports, "crc32c", Crc32cOf) &&
+  const bool complete = Export(env, exports, "crc32c", Crc32cOf) && millrace::ExportFileCache(env, exports) &&
                         Export(env, exports, "huffmanEncode", HuffmanEncode) &&
                         Export(env, exports, "huffmanDecode", HuffmanDecode) &&
                         Export(env, exports, "writeRecords", WriteRecords) &&

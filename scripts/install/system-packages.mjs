@@ -27,6 +27,7 @@ export const OPTIONAL_TEST_TOOLS = {
   prometheus: () => runs('promtool'),
   'python3-redis': () =>
     ['python3', '/usr/bin/python3'].some(name => spawnSync(name, ['-c', 'import redis']).status === 0),
+  'util-linux-extra': () => runs('fincore'),
 }
 export const CONFORMANCE_TOOLS = {
   'dpkg-dev': () => runs('dpkg-source'),

@@ -4,13 +4,12 @@ import { randomBytes } from 'node:crypto'
 import { mkdir, open, rename, rm, stat, statfs } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { DIRECTORY_MODE, FILE_MODE, hasCode } from '../base/durable-file.js'
+import { dropFromCache, UNSYNCED_BYTES_MAX } from '../storage/disk/uncached-file.js'
 import { volumeOf } from '../storage/disk/volume.js'
 import { namesIn } from './catalog.js'
 import type { OnProgress, Place } from './jobs.js'
 import { INCOMING_NAME, parseTimelineName } from './names.js'
 
-/** Keeps a large file from piling up in the kernel's cache, and from going silent in its last sync. */
-const SYNC_BYTES = 32 << 20
 /** As statfs reports it. A mounted bucket takes a sync for the end of the file, or uploads all of it again. */
 const FUSE_TYPE = 0x65735546
 
@@ -24,7 +23,7 @@ export async function writeDraft(
   const folder = join(place.archive, INCOMING_NAME)
   await makeFolder(folder)
   await requireRoom(place, bytes)
-  const syncsParts = bytes >= SYNC_BYTES && (await statfs(folder)).type !== FUSE_TYPE
+  const syncsParts = bytes >= UNSYNCED_BYTES_MAX && (await statfs(folder)).type !== FUSE_TYPE
   const path = join(folder, `${prefixOf(place)}${randomBytes(8).toString('hex')}.partial`)
   const file = await open(path, 'wx', FILE_MODE)
   try {
@@ -32,11 +31,15 @@ export async function writeDraft(
     for await (const chunk of chunks) {
       await file.writeFile(chunk)
       onProgress((written += chunk.length))
-      if (written - synced < SYNC_BYTES) continue
-      if (syncsParts) await file.datasync()
+      if (written - synced < UNSYNCED_BYTES_MAX) continue
+      if (syncsParts) {
+        await file.datasync()
+        await dropFromCache(file.fd)
+      }
       await requireRoom(place, bytes - (synced = written))
     }
     await file.sync()
+    await dropFromCache(file.fd)
     await file.close()
     return path
   } catch (error) {

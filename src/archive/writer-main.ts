@@ -1,7 +1,7 @@
 // The child process that does all reading and writing in the archive. A file system that hangs stops only this process,
 // where in the server it would take the threads that sync the journal.
 
-import { open } from 'node:fs/promises'
+import { readStoreFile } from '../storage/lmdb/read-store-file.js'
 import { removeDrafts, writeDraft } from './draft.js'
 import { BLOCK_BYTES, blockChecksum, encodeHeader } from './file-format.js'
 import type { JobAnswer, JobMessage, Jobs, OnProgress } from './jobs.js'
@@ -19,20 +19,11 @@ let cleaning: Promise<void> | undefined
 
 async function* baseChunks(job: Jobs['copy']['job'], onProgress: OnProgress): AsyncGenerator<Buffer, void, undefined> {
   yield encodeHeader({ name: baseName(job), bytes: job.bytes })
-  const store = await open(job.store, 'r')
-  try {
-    const buffer = Buffer.allocUnsafe(BLOCK_BYTES)
-    for (let at = 0; at < job.bytes; at += BLOCK_BYTES) {
-      const block = buffer.subarray(0, Math.min(BLOCK_BYTES, job.bytes - at))
-      // LMDB never writes last pages that it allocated and freed in one transaction.
-      block.fill(0, (await store.read(block, 0, block.length, at)).bytesRead)
-      if (at === 0) block.write(job.metaPages, 'base64')
-      onProgress(at + block.length)
-      yield block
-      yield blockChecksum(block)
-    }
-  } finally {
-    await store.close()
+  let readBytes = 0
+  for await (const block of readStoreFile(job.store, job.bytes, Buffer.from(job.metaPages, 'base64'), BLOCK_BYTES)) {
+    onProgress((readBytes += block.length))
+    yield block
+    yield blockChecksum(block)
   }
 }
 

@@ -49,6 +49,16 @@ export class CgroupMemory {
     return isNew && !isSoft() ? [...limits, { limitBytes: runtimeLimit, usedBytes: 0 }] : limits
   }
 
+  /** What can be charged before any of the cgroups must give up cached file pages. */
+  unusedBytes(): number {
+    const { isV1, directories } = this.#hierarchy()
+    const unused = directories.flatMap(directory => {
+      const limits = (isV1 ? ['limit_in_bytes'] : ['max', 'high']).map(name => this.#number(directory, name))
+      return limits.filter(isLimit).map(limit => limit - this.#number(directory, isV1 ? 'usage_in_bytes' : 'current'))
+    })
+    return Math.max(Math.min(...unused), 0)
+  }
+
   #number(directory: string, name: string): number {
     return Number(this.#read(`${directory}/memory.${name}`))
   }

@@ -34,6 +34,11 @@ export function availableMemory(): number {
   )
 }
 
+/** Memory that holds nothing, not even cached files, within the machine and the cgroups. */
+export function unusedMemory(): number {
+  return Math.min(statusBytes(readText('/proc/meminfo'), 'MemFree'), cgroup.unusedBytes())
+}
+
 /** What `ulimit -v` leaves; Infinity without it. */
 export function spareAddressSpace(): number {
   return softLimit(readProc('limits'), 'address space') - statusBytes(readProc('status'), 'VmSize')

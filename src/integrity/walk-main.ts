@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { systemClock } from '../base/clock.js'
 import { CorruptionError } from '../base/errors.js'
 import { childMain } from '../runtime/child-process.js'
-import { Environment } from '../storage/lmdb/environment.js'
+import { UncachedEnvironment } from '../storage/lmdb/uncached-environment.js'
 import { StoreWalk } from './store-walk.js'
 import type { WalkHost } from './store-walk.js'
 import type { WalkEvent, WalkJob } from './walk-process.js'
@@ -21,7 +21,7 @@ const FINDINGS_MAX = 100
 const FINDING_CHARS_MAX = 1000
 
 class Walker implements WalkHost {
-  environment: Environment
+  environment: UncachedEnvironment
   readonly isStatic: boolean
   readonly #job: WalkJob
   readonly #send: (event: WalkEvent) => void
@@ -34,7 +34,11 @@ class Walker implements WalkHost {
     this.#job = job
     this.#send = send
     this.isStatic = job.bytesPerSecond === undefined
-    this.environment = new Environment(job.store, 'read')
+    this.environment = this.#open()
+  }
+
+  #open(): UncachedEnvironment {
+    return UncachedEnvironment.open(this.#job.store, this.isStatic ? 'fast' : 'paced')
   }
 
   found(what: string): void {
@@ -53,10 +57,10 @@ class Walker implements WalkHost {
       if (this.#findings >= (this.isStatic ? 1 : FINDINGS_MAX)) break
       const cost = Math.max(this.#bytes - bytes, (cpuTimeUs() - cpuUs) * BYTES_PER_CPU_US)
       dueMs = Math.max(dueMs, nowMs() - BURST_SECONDS * 1000) + (1000 * cost) / rate
-      if ((costSinceOpen += cost) >= REOPEN_BYTES) {
+      if ((costSinceOpen += cost) >= Math.max(REOPEN_BYTES, this.environment.keepBytes)) {
         costSinceOpen = 0
         await this.environment.close()
-        this.environment = new Environment(this.#job.store, 'read')
+        this.environment = this.#open()
       }
       await this.#pauseUntil(dueMs)
       bytes = this.#bytes
@@ -103,8 +107,7 @@ await childMain<WalkJob>(async (job, { write }) => {
   send({ fraction: 0, bytes: 0 })
   try {
     const walker = new Walker(job, send)
-    await walker.run()
-    await walker.environment.close()
+    await walker.run().finally(() => walker.environment.close())
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error
     send({ finding: error.message })

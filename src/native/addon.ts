@@ -6,6 +6,7 @@ import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { UsageError } from '../base/errors.js'
 import type { BusErrorAddon } from './bus-error.js'
+import type { FileCacheAddon } from './file-cache.js'
 import type { JournalVerifyAddon } from './journal-verify.js'
 import type { LibmAddon } from './libm.js'
 import type { LuaAddon } from './lua.js'
@@ -20,6 +21,7 @@ import type { TurnMeterAddon } from './turn-meter.js'
 export interface Addon
   extends
     BusErrorAddon,
+    FileCacheAddon,
     JournalVerifyAddon,
     LibmAddon,
     LuaAddon,

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CHILD_SHARE } from '../memory/memory-budget.js'
+import { UNSYNCED_BYTES_MAX } from '../storage/disk/uncached-file.js'
 import type { StoreSnapshot } from '../storage/lmdb/store-snapshot.js'
 import type { CommandStream } from './command-stream.js'
 import { encodeSnapshot } from './redis-formats.js'
@@ -91,8 +92,17 @@ export class CommandSender extends Sender {
 
   async #sendWithLength(snapshot: StoreSnapshot): Promise<void> {
     const file = new Spool(this.parts.config.values.dir)
+    let cachedBytes = 0
+    const passed = async (bytes: number): Promise<void> => {
+      if ((cachedBytes += bytes) < UNSYNCED_BYTES_MAX) return
+      cachedBytes = 0
+      await file.evict()
+    }
     try {
-      await this.#produce(snapshot, chunk => file.append(chunk))
+      await this.#produce(snapshot, chunk => {
+        file.append(chunk)
+        return passed(chunk.length)
+      })
       this.state = 'send_bulk'
       this.send(`$${file.end}\r\n`)
       for (let at = 0; at < file.end;) {
@@ -100,15 +110,16 @@ export class CommandSender extends Sender {
         const length = file.read(this.buffer, at)
         this.sendBuffer(length)
         file.discardBefore((at += length))
+        await passed(length)
       }
     } finally {
       file.close()
     }
   }
 
-  async #produce(snapshot: StoreSnapshot, take: (chunk: Buffer) => void): Promise<void> {
+  async #produce(snapshot: StoreSnapshot, take: (chunk: Buffer) => unknown): Promise<void> {
     for await (const chunk of encodeSnapshot(this.parts, snapshot, this.parts.handshake, this.#closing.signal)) {
-      if (chunk.length > 0) take(chunk)
+      if (chunk.length > 0) await take(chunk)
       await this.writable()
     }
     snapshot.close()

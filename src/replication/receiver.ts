@@ -3,6 +3,7 @@
 import { open, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { FILE_MODE, makeDirectory } from '../base/durable-file.js'
+import { dropFromCache, UNSYNCED_BYTES_MAX } from '../storage/disk/uncached-file.js'
 import { volumeOf } from '../storage/disk/volume.js'
 import { incomingPaths } from '../storage/store-swap.js'
 import type { Applier } from './applier.js'
@@ -35,9 +36,6 @@ export interface Receiver {
   /** The position no longer describes the data. */
   forget(): void
 }
-
-/** Spreads the write-back, which would otherwise delay the journal's syncs at the end. */
-const SYNC_BYTES = 64 << 20
 
 /**
  * Has `fill` build the incoming store, installs it, and deletes what is left either way.
@@ -77,11 +75,13 @@ export async function receiveFile(
     for await (const chunk of chunks) {
       await file.writeFile(chunk)
       transfer.readBytes += chunk.length
-      if (transfer.readBytes - syncedBytes < SYNC_BYTES) continue
+      if (transfer.readBytes - syncedBytes < UNSYNCED_BYTES_MAX) continue
       await file.datasync()
+      await dropFromCache(file.fd)
       syncedBytes = transfer.readBytes
     }
     await file.sync()
+    await dropFromCache(file.fd)
   } finally {
     await file.close()
   }

@@ -3,14 +3,14 @@
 import { exportRdb } from '../rdb/rdb-export.js'
 import { NEEDS_REDIS_8_8 } from '../rdb/stream-rdb.js'
 import { placesIn } from '../storage/data-folder.js'
-import { Environment } from '../storage/lmdb/environment.js'
 import { decodePosition, POSITION_KEY } from '../storage/lmdb/store-position.js'
+import { UncachedEnvironment } from '../storage/lmdb/uncached-environment.js'
 import { Table } from '../storage/row.js'
 import { childMain } from '../runtime/child-process.js'
 import type { SnapshotJob } from './snapshot-rdb.js'
 
 await childMain<SnapshotJob>(async ({ dir, sequence, dialect, functionsOnly }, { write, warn }) => {
-  const environment = new Environment(placesIn(dir).store, 'read')
+  const environment = UncachedEnvironment.open(placesIn(dir).store)
   try {
     const position = environment.read(Table.Meta, POSITION_KEY)
     if (position === undefined || decodePosition(position).sequence !== sequence) {

@@ -1,9 +1,11 @@
 // A queue of bytes on disk, addressed by offset. Its files have no names, so they go with the process.
 
 import { randomUUID } from 'node:crypto'
-import { close, openSync, readSync, unlinkSync } from 'node:fs'
+import { close, fdatasync, openSync, readSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { FILE_MODE, writeAll } from '../base/durable-file.js'
+import { dropFromCache } from '../storage/disk/uncached-file.js'
 
 const FILE_BYTES_MIN = 1 << 20
 /** Files grow with the queue, which keeps their number small. */
@@ -40,6 +42,14 @@ export class Spool {
     const file = this.#files.findLast(({ start }) => start <= offset)
     if (file === undefined) throw new Error(`offset ${offset} is not in the backlog`)
     return readSync(file.fd, buffer, 0, Math.min(buffer.length, this.end - offset), offset - file.start)
+  }
+
+  /** Moves the bytes from the kernel's cache to the device. Nothing else may be called until it has settled. */
+  async evict(): Promise<void> {
+    for (const { fd } of this.#files) {
+      await promisify(fdatasync)(fd)
+      await dropFromCache(fd)
+    }
   }
 
   discardBefore(offset: number): void {

@@ -65,3 +65,16 @@ t.test('v1: a container is bound by limits above its mount', async t => {
 t.test("without readable cgroups, only Node's figure counts", async t => {
   t.same([limitsOf({}), limitsOf({}, 2 ** 64), limitsOf({}, 400)], [[], [], [[400, 0]]])
 })
+
+t.test('unused memory is the least that a level has left, with cached files counted as used', async t => {
+  const files: Record<string, string> = {
+    '/proc/self/cgroup': '0::/a/b\n',
+    '/proc/self/mountinfo': V2,
+    '/sys/fs/cgroup/a/memory.max': '5000\n',
+    '/sys/fs/cgroup/a/memory.current': '4900\n',
+    '/sys/fs/cgroup/a/b/memory.high': '3000\n',
+    '/sys/fs/cgroup/a/b/memory.current': '1000\n',
+  }
+  t.equal(new CgroupMemory(path => files[path] ?? '').unusedBytes(), 100)
+  t.equal(new CgroupMemory(() => '').unusedBytes(), Infinity)
+})

@@ -15,7 +15,7 @@ import { exportRdb } from '../../rdb/rdb-export.js'
 import { POLICIES } from '../../rdb/stream-rdb.js'
 import { openOffline } from '../../server/import/import-files.js'
 import { placesIn } from '../../storage/data-folder.js'
-import { Environment } from '../../storage/lmdb/environment.js'
+import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
 import { DATA_FILE } from '../../storage/lmdb/store-files.js'
 import { countStoredKeys } from '../../keyspace/stored-keys.js'
 import { copyFolder, positionOf } from './folder-copy.js'
@@ -96,7 +96,7 @@ async function currentStore(dir: string, copy: string, options: Options, output:
 }
 
 async function write(store: string, file: string, options: Options, output: ToolOutput): Promise<Report> {
-  const environment = new Environment(store, 'read')
+  const environment = UncachedEnvironment.open(store)
   const omitted = new Set<string>()
   let bytes = 0
   try {

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { Clock } from '../../base/clock.js'
 import type { ToolOutput } from '../../base/tool.js'
 import { placesIn } from '../../storage/data-folder.js'
-import { Environment } from '../../storage/lmdb/environment.js'
+import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
 import { Table } from '../../storage/row.js'
 import { decodePosition, EMPTY_POSITION, POSITION_KEY } from '../../storage/lmdb/store-position.js'
 import { checkJournal } from './journal-check.js'
@@ -41,7 +41,7 @@ export async function checkFolder(folder: string, output: ToolOutput, clock: Clo
   if (!existsSync(join(places.store, STORE_FILE))) {
     return { folder, inUse, store: NO_STORE, journal: checkJournal(places.journal, () => 1, inUse) }
   }
-  const environment = new Environment(places.store, 'read')
+  const environment = UncachedEnvironment.open(places.store)
   try {
     const progress = new Progress(output, clock, 'checked % pages', environment.countOf(Table.Pages))
     const store = checkStore(environment, () => progress.step())

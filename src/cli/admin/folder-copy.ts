@@ -31,7 +31,8 @@ import { IDENTITY_FILE } from '../../cluster/failover/identity.js'
 import { formatSpans } from '../../cluster/reshard/plan.js'
 import { FORMAT_NAME, isRedisFile, makePrivate, placesIn } from '../../storage/data-folder.js'
 import type { FolderPlaces } from '../../storage/data-folder.js'
-import { Environment } from '../../storage/lmdb/environment.js'
+import { UncachedEnvironment } from '../../storage/lmdb/uncached-environment.js'
+import { dropFile } from '../../storage/disk/uncached-file.js'
 import { listSegments } from '../../storage/wal/journal-segment.js'
 import { LOCK_NAME } from '../../storage/lock.js'
 import { Table } from '../../storage/row.js'
@@ -123,6 +124,7 @@ async function copyInto(draft: string, places: FolderPlaces, output: ToolOutput,
       const { findings, records } = checkJournal(copy.journal, () => position, true)
       const hasMoved = slots !== slotsOf(readEvidence(places.path))
       if (findings.length === 0 && !hasMoved) {
+        for (const { path } of listSegments(copy.journal)) await dropFile(path)
         copyOthers(places.path, draft)
         copyEvidence(evidence, draft, 'backup')
         const storeBytes = statSync(join(copy.store, STORE_FILE), { throwIfNoEntry: false })?.size ?? 0
@@ -144,11 +146,11 @@ export async function copyStore(from: string, to: string, output: ToolOutput, cl
   const file = join(from, STORE_FILE)
   if (!existsSync(file)) return
   const copied = join(to, STORE_FILE)
-  const environment = new Environment(from, 'read')
+  const environment = UncachedEnvironment.open(from)
   const progress = new Progress(output, clock, 'copied % bytes', statSync(file).size)
   const timer = setInterval(() => progress.look(statSync(copied, { throwIfNoEntry: false })?.size ?? 0), 200)
   try {
-    // Compact: the free pages of the file are left out.
+    // Compact: the free pages of the file are left out. LMDB writes the copy with direct I/O.
     await environment.root.backup(to, true)
   } catch (error) {
     throw new UsageError(`The file ${file} cannot be copied: ${storeFailureText(error, to)}.`)
@@ -162,7 +164,7 @@ export async function copyStore(from: string, to: string, output: ToolOutput, cl
 
 export async function positionOf(store: string): Promise<number> {
   if (!existsSync(join(store, STORE_FILE))) return EMPTY_POSITION.sequence
-  const environment = new Environment(store, 'read')
+  const environment = UncachedEnvironment.open(store, 'paced')
   try {
     const row = environment.read(Table.Meta, POSITION_KEY)
     return row === undefined ? EMPTY_POSITION.sequence : decodePosition(row).sequence

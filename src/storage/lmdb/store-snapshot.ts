@@ -1,16 +1,17 @@
 // A committed checkpoint, held for a full sync. Its read transaction keeps LMDB from reusing the checkpoint's pages, so
 // the file can be copied byte for byte while later checkpoints are written. Only the meta pages change in place.
 
-import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { withFile } from '../../base/durable-file.js'
 import { Table } from '../row.js'
 import type { Environment, ReadTransaction } from './environment.js'
 import { readMetaPages } from './meta-pages.js'
+import { readStoreFile } from './read-store-file.js'
 import { DATA_FILE } from './store-files.js'
 import { decodePosition, POSITION_KEY } from './store-position.js'
 
 const SCAN_BATCH_BYTES = 4096
+const READ_BYTES = 1 << 20
 
 export class StoreSnapshot {
   readonly environment: Environment
@@ -42,20 +43,9 @@ export class StoreSnapshot {
 
   /** Reads the file into `buffer`, a part at a time, and yields the length of each. */
   async *readInto(buffer: Buffer): AsyncGenerator<number, void, undefined> {
-    yield this.metaPages.copy(buffer)
-    const file = await open(this.path, 'r')
-    try {
-      for (let at = this.metaPages.length; at < this.fileBytes;) {
-        const wanted = Math.min(buffer.length, this.fileBytes - at)
-        const { bytesRead } = await file.read(buffer, 0, wanted, at)
-        if (this.#closed) throw new Error('the snapshot is closed')
-        // LMDB never writes last pages that it allocated and freed in one transaction.
-        if (bytesRead === 0) buffer.fill(0)
-        at += bytesRead || wanted
-        yield bytesRead || wanted
-      }
-    } finally {
-      await file.close()
+    for await (const chunk of readStoreFile(this.path, this.fileBytes, this.metaPages, READ_BYTES)) {
+      if (this.#closed) throw new Error('the snapshot is closed')
+      for (let at = 0; at < chunk.length; at += buffer.length) yield chunk.copy(buffer, 0, at)
     }
   }
 
