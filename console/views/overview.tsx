@@ -44,6 +44,23 @@ const DISK: ChartSpec = {
     ['journalBytes', 'journal'],
   ],
 }
+const COLD_READS: ChartSpec = {
+  title: 'Cold reads',
+  format: compact,
+  series: [
+    ['coldReads', 'all'],
+    ['blockingColdReads', 'blocking'],
+  ],
+}
+const COLD_LATENCY: ChartSpec = {
+  title: 'Cold read latency',
+  format: latency,
+  series: [
+    ['coldReadP99Us', 'p99'],
+    ['coldReadP50Us', 'median'],
+  ],
+}
+const COLD_BYTES: ChartSpec = { title: 'Cold data read', format: bytes, series: [['coldReadBytes', 'records']] }
 
 async function loadOverview(_signal: AbortSignal, previous?: Overview): Promise<Overview> {
   const latest = await get('/api/overview', { sinceMs: previous?.samples.at(-1)?.atMs })
@@ -73,6 +90,13 @@ function Charts({ samples, health, memoryBudgetBytes, diskQuotaBytes, diskAvaila
         />
         <Chart spec={DISK} samples={samples} note={diskNote} />
       </div>
+      {samples.some(({ coldReads }) => coldReads > 0) && (
+        <div className="charts three">
+          <Chart spec={COLD_READS} samples={samples} note="per second" />
+          <Chart spec={COLD_LATENCY} samples={samples} note="99th percentile" />
+          <Chart spec={COLD_BYTES} samples={samples} note="per second" />
+        </div>
+      )}
     </>
   )
 }

@@ -60,6 +60,12 @@ export interface Sample {
   readonly memoryBytes: number
   readonly diskBytes: number
   readonly journalBytes: number
+  /** Records read from the device a second, those of them that held up the command thread, and their bytes. */
+  readonly coldReads: number
+  readonly blockingColdReads: number
+  readonly coldReadBytes: number
+  readonly coldReadP50Us: number | null
+  readonly coldReadP99Us: number | null
 }
 
 export interface Overview {

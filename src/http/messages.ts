@@ -58,6 +58,8 @@ export interface ServerFigures {
   readonly fields: Readonly<Record<string, string | number>>
   readonly databases: readonly { readonly db: number; readonly keys: number }[]
   readonly commands: readonly CommandFigures[]
+  /** As Durability.coldReadBuckets(). */
+  readonly coldReadBuckets: readonly number[]
   readonly replicas: readonly ReplicaFigures[]
   readonly cluster: ClusterView
 }

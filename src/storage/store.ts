@@ -484,6 +484,10 @@ export class Store implements Rows {
     return this.#coordinator.pendingCommands
   }
 
+  coldReadBuckets(): number[] {
+    return Array.from(this.reader.stats.buckets)
+  }
+
   figures(): Record<string, number> {
     const { stats } = this.reader
     return {
@@ -507,6 +511,8 @@ export class Store implements Rows {
       coldReadsInFlight: stats.inFlight,
       coldReadBytes: stats.bytes,
       coldReadUs: Math.round(stats.totalUs),
+      coldReadP50Us: stats.quantileUs(0.5),
+      coldReadP99Us: stats.quantileUs(0.99),
       coldReadBufferBytes: this.reader.bufferBytes,
       fileBytes: this.#folder.fileBytes,
       reclaimableBytes: this.#environment.space().freeBytes,

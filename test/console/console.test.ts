@@ -4,7 +4,7 @@ import { Redis } from 'ioredis'
 import type { Locator } from 'playwright-core'
 import t from 'tap'
 import type { Test } from 'tap'
-import type { ClusterView } from '../../src/http/api.js'
+import type { ClusterView, Overview } from '../../src/http/api.js'
 import { getGroupPolicy, getStreamPolicy, nack, schedule, setGroupPolicy } from '../../src/sdk/delivery/index.js'
 import { onFreePort } from '../http/fixture.js'
 import { startServer } from '../support/start-server.js'
@@ -367,6 +367,26 @@ t.test('the console', { skip: CHROMIUM === undefined && 'chromium is not on PATH
     await sees(t, '100 slots · 0–99 · epoch 4')
     await sees(t, 'cannot reach etcd')
     await sees(t, 'Degraded')
+    await page.unrouteAll({ behavior: 'wait' })
+  })
+
+  await t.test('cold reads are plotted from a mocked reply', async t => {
+    const cold = {
+      coldReads: 900,
+      blockingColdReads: 7,
+      coldReadBytes: 3 << 20,
+      coldReadP50Us: 150,
+      coldReadP99Us: 800,
+    }
+    await page.route('**/api/overview*', async route => {
+      const json = (await (await route.fetch()).json()) as Overview
+      await route.fulfill({ json: { ...json, samples: json.samples.map(sample => ({ ...sample, ...cold })) } })
+    })
+    await link('Overview').click()
+    const figure = (name: string) => page.getByRole('figure', { name, exact: true })
+    await sees(t, figure('Cold reads').filter({ hasText: /all 900.*blocking 7/ }))
+    await sees(t, figure('Cold read latency').filter({ hasText: /p99 800 µs.*median 150 µs/ }))
+    await sees(t, figure('Cold data read').getByText('records 3 MiB'))
     await page.unrouteAll({ behavior: 'wait' })
   })
 

@@ -88,6 +88,7 @@ export class FakeServer {
     congested: false,
     checkpoint: async () => void this.log.push('checkpoint'),
     synced: async () => void this.log.push('synced'),
+    coldReadBuckets: () => [],
     figures: () => ({
       journalBytes: 12,
       dirtyBytes: 34,

@@ -214,6 +214,8 @@ export interface Durability {
   synced(): Promise<void>
   /** Name to number: dirty, cached, journal, retired, reclaimable and file bytes, counts; for INFO and DEBUG. */
   figures(): Record<string, number>
+  /** Cold reads by latency: the count for each of COLD_READ_BOUNDS_US, and then for all slower ones. */
+  coldReadBuckets(): number[]
 }
 
 export interface SlowlogEntry {

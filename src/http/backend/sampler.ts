@@ -1,7 +1,9 @@
-// Samples rates, latency, memory and disk for the console's plots, so that a new page starts with some history.
+// Samples the server's figures for the console's plots, so that a new page starts with some history.
 
+import { quantileOf } from '../../base/quantile.js'
 import type { Server } from '../../commands/table/server.js'
 import { anonymousBytes } from '../../runtime/process-memory.js'
+import { COLD_READ_BOUNDS_US } from '../../storage/lmdb/cold-read-stats.js'
 import type { Sample } from '../api.js'
 import { LATENCY_BOUNDS_US, sharedClockMs } from '../messages.js'
 import type { CommandFigures } from '../messages.js'
@@ -22,8 +24,12 @@ export function commandFigures({ stats, latency }: Server): CommandFigures[] {
 
 interface Totals {
   readonly atMs: number
-  readonly counts: Pick<Sample, 'commands' | 'adds' | 'reads' | 'acks' | 'errors'>
+  readonly counts: Pick<
+    Sample,
+    'commands' | 'adds' | 'reads' | 'acks' | 'errors' | 'coldReads' | 'blockingColdReads' | 'coldReadBytes'
+  >
   readonly buckets: readonly number[]
+  readonly coldBuckets: readonly number[]
 }
 
 export class Sampler {
@@ -36,14 +42,16 @@ export class Sampler {
   }
 
   sample(): void {
-    const [before, now] = [this.#previous, this.#totals()]
+    const figures = this.#server.durability.figures()
+    const [before, now] = [this.#previous, this.#totals(figures)]
     this.#previous = now
     if (before === undefined || now.atMs === before.atMs) return
-    // CONFIG RESETSTAT makes the totals fall.
+    // CONFIG RESETSTAT or a full sync makes the totals fall.
     const rate = (name: keyof Totals['counts']): number =>
       (Math.max(now.counts[name] - before.counts[name], 0) * 1000) / (now.atMs - before.atMs)
-    const buckets = now.buckets.map((count, i) => Math.max(count - before.buckets[i], 0))
-    const { diskUsedBytes, journalBytes } = this.#server.durability.figures()
+    const added = (name: 'buckets' | 'coldBuckets'): number[] =>
+      now[name].map((count, i) => Math.max(count - before[name][i], 0))
+    const [buckets, coldBuckets] = [added('buckets'), added('coldBuckets')]
     if (this.samples.length === SAMPLES_MAX) this.samples.shift()
     this.samples.push({
       atMs: this.#server.clock.nowMs(),
@@ -52,16 +60,21 @@ export class Sampler {
       reads: rate('reads'),
       acks: rate('acks'),
       errors: rate('errors'),
-      latencyP50Us: quantileUs(buckets, 0.5),
-      latencyP99Us: quantileUs(buckets, 0.99),
+      latencyP50Us: quantileOf(LATENCY_BOUNDS_US, buckets, 0.5),
+      latencyP99Us: quantileOf(LATENCY_BOUNDS_US, buckets, 0.99),
       memoryBytes: anonymousBytes(),
-      diskBytes: diskUsedBytes,
-      journalBytes,
+      diskBytes: figures.diskUsedBytes,
+      journalBytes: figures.journalBytes,
+      coldReads: rate('coldReads'),
+      blockingColdReads: rate('blockingColdReads'),
+      coldReadBytes: rate('coldReadBytes'),
+      coldReadP50Us: quantileOf(COLD_READ_BOUNDS_US, coldBuckets, 0.5),
+      coldReadP99Us: quantileOf(COLD_READ_BOUNDS_US, coldBuckets, 0.99),
     })
   }
 
-  #totals(): Totals {
-    const { stats } = this.#server
+  #totals(figures: Record<string, number>): Totals {
+    const { stats, durability } = this.#server
     const calls = (name: string): number => stats.commands.get(name)?.calls ?? 0
     const commands = commandFigures(this.#server)
     return {
@@ -72,18 +85,12 @@ export class Sampler {
         reads: calls('xread') + calls('xreadgroup'),
         acks: calls('xack') + calls('xackdel'),
         errors: stats.totalErrorReplies,
+        coldReads: figures.coldReadsFetched + figures.coldReadsBlocking,
+        blockingColdReads: figures.coldReadsBlocking,
+        coldReadBytes: figures.coldReadBytes,
       },
       buckets: LATENCY_BOUNDS_US.map((_, i) => commands.reduce((sum, { buckets }) => sum + buckets[i], 0)),
+      coldBuckets: durability.coldReadBuckets(),
     }
   }
-}
-
-/** Interpolates inside the bucket. */
-function quantileUs(buckets: readonly number[], quantile: number): number | null {
-  let rank = quantile * buckets.reduce((sum, count) => sum + count, 0)
-  for (const [i, count] of buckets.entries()) {
-    if (count > 0 && rank <= count) return (LATENCY_BOUNDS_US[i] * (1 + rank / count)) / 2
-    rank -= count
-  }
-  return null
 }

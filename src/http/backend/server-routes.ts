@@ -52,6 +52,7 @@ function serverFigures(server: Server): ServerFigures {
     fields: Object.fromEntries(Array.from(lines, ([, name, value]) => [name, value])),
     databases: databasesOf(server),
     commands: commandFigures(server),
+    coldReadBuckets: server.durability.coldReadBuckets(),
     replicas: replicaFigures(server),
     cluster: clusterView(server),
   }

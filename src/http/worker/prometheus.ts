@@ -2,6 +2,7 @@
 
 import { Registry } from 'prom-client'
 import type { Metric } from 'prom-client'
+import { COLD_READ_BOUNDS_US } from '../../storage/lmdb/cold-read-stats.js'
 import type { ClusterView, ServerState } from '../api.js'
 import { LATENCY_BOUNDS_US } from '../messages.js'
 import type {
@@ -71,6 +72,7 @@ export function renderMetrics({ health, server, series, prefixes }: MetricsSnaps
   if (server !== undefined) {
     addServer(scrape, server)
     addCommands(scrape, server.commands)
+    addColdReads(scrape, server)
     if (server.cluster.enabled) addCluster(scrape, server.cluster)
   }
   if (series !== undefined) addGroups(scrape, series)
@@ -126,6 +128,22 @@ function addCommands(scrape: Scrape, commands: readonly CommandFigures[]): void 
     push('count', count)
   }
   scrape.add(name, 'Run time of commands, without waiting.', values, 'histogram')
+}
+
+function addColdReads(scrape: Scrape, { fields, coldReadBuckets }: ServerFigures): void {
+  const name = 'cold_read_duration_seconds'
+  let count = 0
+  const values: Series[] = coldReadBuckets.map((reads, i) => ({
+    metricName: `millrace_${name}_bucket`,
+    value: (count += reads),
+    labels: { le: i < COLD_READ_BOUNDS_US.length ? COLD_READ_BOUNDS_US[i] / 1e6 : '+Inf' },
+  }))
+  values.push(
+    { metricName: `millrace_${name}_sum`, value: Number(fields.cold_read_us) / 1e6 },
+    { metricName: `millrace_${name}_count`, value: count },
+  )
+  scrape.one('cold_reads_total', 'Records read from the device.', count)
+  scrape.add(name, 'Time to read a record from the device, including its wait in the queue.', values, 'histogram')
 }
 
 /** Each node reports its own shard, so that the series grow with the cluster and not with its square. */

@@ -1,5 +1,7 @@
 // Counts the server's reads of the store since it was opened.
 
+import { quantileOf } from '../../base/quantile.js'
+
 /** Upper bounds of the latency histogram's buckets. One more bucket takes the rest. */
 export const COLD_READ_BOUNDS_US: readonly number[] = [
   50, 100, 200, 400, 800, 1600, 3200, 6400, 12_800, 25_600, 51_200, 102_400, 409_600,
@@ -26,5 +28,10 @@ export class ColdReadStats {
     this.buckets[bucket]++
     this.bytes += Math.max(result, 0)
     this.totalUs += us
+  }
+
+  /** 0 before the first read. */
+  quantileUs(quantile: number): number {
+    return Math.round(quantileOf(COLD_READ_BOUNDS_US, Array.from(this.buckets), quantile) ?? 0)
   }
 }
