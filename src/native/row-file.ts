@@ -33,7 +33,7 @@ export const RowFlag = { Compressed: 1, Checksummed: 2, Part: 4 } as const
 
 /** A table as of one transaction, which the caller keeps open until its reads are done. */
 export interface Tree {
-  /** Equal only for equal contents of the file. */
+  /** Two trees with the same number have equal contents wherever they have the same page. */
   readonly transaction: number
   readonly root: number
   readonly depth: number

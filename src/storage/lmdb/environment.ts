@@ -313,7 +313,7 @@ export class Environment {
     return this.root.useReadTransaction()
   }
 
-  /** The number of the last committed transaction. */
+  /** The number of the last transaction whose meta page is written. A new reader may still get the one before. */
   get lastCommit(): number {
     return (this.root as unknown as { env: { info(): { lastTxnId: number } } }).env.info().lastTxnId
   }

@@ -3,7 +3,7 @@
 import { assert } from '../../base/assert.js'
 
 export interface Fetch {
-  /** Includes the number of its snapshot, so its bytes never stand in for those of another. */
+  /** Identifies its tree as well, so its bytes never stand in for those of another. */
   readonly name: string
   readonly target: Buffer
   /** As that of RowFile.read(); undefined while it is in flight. */
@@ -21,6 +21,10 @@ const FETCH_BYTES = 400
 /** What nobody has taken after one or two of these is dropped: its client has gone, or needed it no more. */
 const SWEEP_MS = 1000
 
+/** Buffers up to this size are used again. A new one for each small read would keep the garbage collector busy. */
+const REUSED_BYTES = 8192
+const SPARES_MAX = 64
+
 export interface FetchBudget {
   readonly bytesMax: number
   heldBytes: number
@@ -30,6 +34,8 @@ export class FetchedRows {
   bytes = 0
   readonly #fetches = new Map<string, Fetch>()
   readonly #cache: FetchBudget
+  readonly #spares: ArrayBufferLike[] = []
+  #lent: ArrayBufferLike | undefined
   #sweeper: NodeJS.Timeout | undefined
 
   constructor(cache: FetchBudget) {
@@ -49,18 +55,30 @@ export class FetchedRows {
     return this.#fetches.get(name)
   }
 
+  /** @param isBorrowed its reader will not keep it */
+  allocate(bytes: number, isBorrowed: boolean): Buffer {
+    if (!isBorrowed || bytes > REUSED_BYTES) return Buffer.allocUnsafeSlow(bytes)
+    return Buffer.from(this.#spares.pop() ?? Buffer.allocUnsafeSlow(REUSED_BYTES).buffer, 0, bytes)
+  }
+
+  /** The bytes of a removed fetch stay as they are until the next one is lent. */
+  lend({ target: { buffer } }: Fetch): void {
+    if (this.#lent !== undefined && this.#spares.length < SPARES_MAX) this.#spares.push(this.#lent)
+    this.#lent = buffer.byteLength === REUSED_BYTES ? buffer : undefined
+  }
+
   add(name: string, target: Buffer): Fetch {
     assert(!this.#fetches.has(name), 'a row is fetched once at a time')
     const fetch = { name, target, result: undefined, waiters: [], isOld: false }
     this.#fetches.set(name, fetch)
-    this.#charge(FETCH_BYTES + target.length)
+    this.#charge(FETCH_BYTES + target.buffer.byteLength)
     this.#sweeper ??= setTimeout(() => this.#sweep(), SWEEP_MS).unref()
     return fetch
   }
 
   remove(fetch: Fetch): void {
     assert(fetch.result !== undefined && this.#fetches.delete(fetch.name), 'a fetch is removed once, when complete')
-    this.#charge(-FETCH_BYTES - fetch.target.length)
+    this.#charge(-FETCH_BYTES - fetch.target.buffer.byteLength)
   }
 
   /** Drops the complete ones. */

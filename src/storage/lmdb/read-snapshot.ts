@@ -13,26 +13,28 @@ const TREE = { DEPTH: 6, LARGE_VALUE_PAGES: 24, ROOT: 40, BYTES: 48 } as const
 const NO_ROOT = -1n
 
 export class ReadSnapshot {
-  /** Snapshots with the same number have the same contents. */
-  readonly number: number
+  /**
+   * LMDB's last commit, which is announced a moment before readers get it. So the snapshot is of that commit or of the
+   * one before. A commit overwrites no page of its predecessor, so this number and a page's identify its contents.
+   */
+  readonly #commit: number
   readonly #environment: Environment
   readonly #transaction: ReadTransaction
   /** By table; null for an empty one. */
-  readonly #trees: (Tree | null | undefined)[]
+  readonly #trees: (Tree | null | undefined)[] = []
   #users = 1
 
-  /** Of the last commit. @param previous spares looking up the same roots again @throws StoreError */
-  constructor(environment: Environment, previous?: ReadSnapshot) {
+  /** @throws StoreError */
+  constructor(environment: Environment) {
     this.#environment = environment
     // A transaction does not tell its number, so it is begun again if a commit came at the same moment.
     for (;;) {
-      this.number = environment.lastCommit
+      this.#commit = environment.lastCommit
       environment.refresh()
       this.#transaction = environment.beginRead()
-      if (environment.lastCommit === this.number) break
+      if (environment.lastCommit === this.#commit) break
       this.#transaction.done()
     }
-    this.#trees = previous?.number === this.number ? previous.#trees : []
   }
 
   /** Null for an empty table. @throws CorruptionError, StoreError */
@@ -60,7 +62,7 @@ export class ReadSnapshot {
     const root = record.readBigInt64LE(TREE.ROOT)
     if (root === NO_ROOT) return null
     return {
-      transaction: this.number,
+      transaction: this.#commit,
       // An impossible number becomes that of a meta page, which no tree has.
       root: root > 0 && root <= Number.MAX_SAFE_INTEGER ? Number(root) : 0,
       depth: record.readUInt16LE(TREE.DEPTH),

@@ -2,7 +2,7 @@
 // from the device: on a reader thread if the caller can wait elsewhere. See docs/internals/cold-reads.md.
 //
 // Invariants: (1) a snapshot stays open while a thread reads from it; (2) fetched bytes are given out once, and only
-// for a snapshot of the same commit as the one that they were read from.
+// for the very tree that they were read from.
 
 import { allocationFailure, isAllocationFailure } from '../../base/allocation.js'
 import type { Clock } from '../../base/clock.js'
@@ -57,7 +57,6 @@ export class RowReader {
   readonly #fetched: FetchedRows
   readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES)
   #current: ReadSnapshot | undefined
-  #previous: ReadSnapshot | undefined
   #expiry: NodeJS.Timeout | undefined
   /** The snapshots that threads are reading, with the number of reads. */
   readonly #inUse = new Map<ReadSnapshot, number>()
@@ -94,9 +93,10 @@ export class RowReader {
     try {
       const tree = snapshot.tree(row.table)
       if (tree === null) return undefined
-      const fetch = this.#fetched.size === 0 ? undefined : this.#fetched.get(nameIn(snapshot, row))
+      const fetch = this.#fetched.size === 0 ? undefined : this.#fetched.get(nameIn(tree, row))
       if (fetch?.result !== undefined) {
         this.#fetched.remove(fetch)
+        if (ownership === 'borrowed') this.#fetched.lend(fetch)
         if (fetch.result <= fetch.target.length) return this.#valueOf(row, fetch.result, fetch.target, ownership)
         return this.#readNow({ ...row, bytes: fetch.result }, tree, Source.Device, ownership, snapshot)
       }
@@ -121,7 +121,7 @@ export class RowReader {
     let left = 1
     const arrived = (): void => void (--left === 0 && done())
     this.#eachTree(rows, snapshot, (row, tree, of) => {
-      const fetch = this.#fetched.get(nameIn(of, row)) ?? this.#submit(row, queryOf(row, tree), of)
+      const fetch = this.#fetched.get(nameIn(tree, row)) ?? this.#submit(row, queryOf(row, tree), of)
       if (fetch.result !== undefined) return
       left++
       fetch.waiters.push(arrived)
@@ -159,9 +159,9 @@ export class RowReader {
 
   #begin(): ReadSnapshot {
     if (this.#closed) throw new StoreError('The store is closed.')
-    const snapshot = new ReadSnapshot(this.#parts.environment, this.#previous)
+    const snapshot = new ReadSnapshot(this.#parts.environment)
     this.#expiry = setTimeout(() => this.#end(), SNAPSHOT_MS).unref()
-    return (this.#current = this.#previous = snapshot)
+    return (this.#current = snapshot)
   }
 
   #end(): void {
@@ -229,8 +229,8 @@ export class RowReader {
   #submit(row: RowRef, query: RowQuery, snapshot: ReadSnapshot, buffer?: Buffer): Fetch {
     const bytes = buffer?.length ?? storedBytesOf(row)
     const isKept = this.#fetched.hasRoom(bytes)
-    const target = isKept ? (buffer ?? Buffer.allocUnsafeSlow(bytes)) : NO_BYTES
-    const fetch = this.#fetched.add(nameIn(snapshot, row), target)
+    const target = isKept ? (buffer ?? this.#fetched.allocate(bytes, row.from !== undefined)) : NO_BYTES
+    const fetch = this.#fetched.add(nameIn(query.tree, row), target)
     this.#use(snapshot)
     this.stats.inFlight++
     this.#file.submit(isKept ? query : { ...query, flags: 0 }, target, (result, us) => {
@@ -270,8 +270,8 @@ export class RowReader {
   }
 }
 
-function nameIn(snapshot: ReadSnapshot, row: RowRef): string {
-  return `${snapshot.number}:${nameOf(row)}`
+function nameIn({ transaction, root }: Tree, row: RowRef): string {
+  return `${transaction}:${root}:${nameOf(row)}`
 }
 
 function storedBytesOf({ from, bytes }: RowRef): number {

@@ -61,7 +61,7 @@ function setUp(t: Test, cacheBytes = 64 << 20) {
   }
   const read = (row: RowRef, source = Source.Device) => reader.read(row, source, 'own')
   const fetch = (rows: readonly RowRef[]) => new Promise<void>(resolve => reader.fetch(rows, resolve))
-  return { path, reader, cache, reports, put, read, fetch }
+  return { path, environment, reader, cache, reports, put, read, fetch }
 }
 
 t.test('rows of any size read as they were written, compressed or not, directly and by threads', async t => {
@@ -104,6 +104,34 @@ t.test('a row that the kernel lacks is fetched once, and its bytes are used with
   t.same(read(row, Source.Kernel), value)
   t.match(reader.stats, { fetched: 1, cached: 0, blocking: 0, inFlight: 0 })
   t.equal(device.fetched.length, 1)
+})
+
+t.test('a commit that LMDB announces before readers get it does not leave them with the old tree', async t => {
+  const { put, read, fetch, environment } = setUp(t)
+  const [before, after] = [1, 2].map(byte => Array.from({ length: 2000 }, () => Buffer.alloc(300, byte)))
+  put(Table.Parts, before)
+  const rows = [0, 1999].map(i => ({ table: Table.Parts, key: keyOf(i) }))
+  Object.defineProperty(environment, 'lastCommit', { value: environment.lastCommit + 1 })
+  t.same(read(rows[0]), before[0])
+  const fetched = fetch([rows[1]])
+  put(Table.Parts, after)
+  await fetched
+  for (const row of rows) t.same(read(row), after[0])
+})
+
+t.test('a record that is borrowed from a fetch stays intact while other fetches complete', async t => {
+  const { put, fetch, reader, cache } = setUp(t)
+  const block = noise(30_000)
+  put(Table.Records, [block])
+  const part = (i: number) => ({ table: Table.Records, key: keyOf(0), from: 100 * i, bytes: 5000 })
+  await fetch([part(0)])
+  for (let i = 0; i < 5; i++) {
+    const borrowed = reader.read(part(i), Source.Fetched, 'borrowed')
+    await fetch([part(i + 1)])
+    t.same(borrowed, block.subarray(100 * i, 100 * i + 5000))
+  }
+  reader.refresh()
+  t.equal(cache.heldBytes, 0)
 })
 
 t.test('a fetch that overlaps commits gives neither old bytes to a new reader nor new ones to an old', async t => {
