@@ -1,8 +1,10 @@
 // Counts, per command, the records that the main thread reads from the store without a prefetch.
 
+import { EventEmitter, once } from 'node:events'
 import t from 'tap'
 import { Environment } from '../../src/storage/lmdb/environment.js'
 import { splitInline } from '../../src/resp/inline-request.js'
+import { ColdReads } from '../../src/exec/scheduler/cold-reads.js'
 import { ScanPace } from '../../src/exec/scheduler/scan-pace.js'
 import { emptyKernelCache } from '../support/cold-device.js'
 import { startInProcess } from '../support/in-process.js'
@@ -339,3 +341,32 @@ for (const next of ['XREADGROUP GROUP idle rival STREAMS s >', 'XDEL s 8000-0', 
     t.match(await reply, /8000-0/)
   })
 }
+
+await t.test('readers that contend for a cold backlog take turns, also when the first one leaves', async t => {
+  await run(client, [
+    'XGROUP CREATE fair g 0 MKSTREAM',
+    'XCFGSET fair GROUP g FAIRBY tenant',
+    ...times(4000, i => `XADD fair ${i + 1}-0 tenant ${Math.floor(i / 20)} f ${'x'.repeat(1000)}`),
+  ])
+  const readers = await Promise.all(Array.from({ length: 20 }, () => connect()))
+  const leaver = await connect()
+  await makeCold()
+  const { missed } = ColdReads.prototype
+  t.teardown(() => void (ColdReads.prototype.missed = missed))
+  const events = new EventEmitter()
+  const allWait = once(events, 'all')
+  let misses = 0
+  ColdReads.prototype.missed = function (...call) {
+    missed.apply(this, call)
+    if (++misses === 1 + readers.length) events.emit('all')
+  }
+  device.duringFetch = () => allWait
+  const read = `${READ} c COUNT 5 STREAMS fair >`
+  leaver.send(encodeCommand(splitInline(read)!))
+  while (misses === 0) await run(other, ['PING'])
+  leaver.close()
+  const replies = await Promise.all(readers.map(one => run(one, [read])))
+  t.equal(new Set(replies.join('').match(/\d+-0/g)).size, 5 * readers.length)
+  t.ok(misses < 4 * readers.length, `${misses} misses`)
+  t.same(device.blocking, [])
+})

@@ -16,6 +16,8 @@ import type { PageMiss, RowRef } from '../../storage/cache/page-misses.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Database, Keyspace } from '../../keyspace/keyspace.js'
 import type { ClientSession } from '../clients/session.js'
+import { Convoys } from './convoys.js'
+import type { Convoy } from './convoys.js'
 import { callsOf, DECLARED_MAX } from './declared-keys.js'
 import type { TurnShares } from './turn-shares.js'
 
@@ -39,6 +41,7 @@ export interface ColdRead {
   readonly kept: unknown
   /** Once it has missed a long range, it stays throttled. */
   readonly isScan: boolean
+  convoy: Convoy | undefined
   /** See Lookahead. */
   hasLookedAhead: boolean
   /** They are there: the command can be run again. */
@@ -54,6 +57,7 @@ export interface ColdHost {
 
 export class ColdReads {
   readonly #host: ColdHost
+  readonly #convoys = new Convoys()
   /** Commands that wait at present. */
   waiting = 0
   #hits = 0
@@ -86,8 +90,15 @@ export class ColdReads {
     session.reply.truncate(position)
     const isScan = miss.isScan || session.cold?.isScan === true
     const lane = miss.rows.length === 0 ? 'background' : isScan ? 'scan' : 'foreground'
-    const arrival = this.#suspend(session, row, request, { rows: miss.rows, lane, kept: keyspace.rows.misses.kept })
-    fetchMissed(keyspace, miss, () => arrival.queue())
+    const before = session.cold
+    const contested = lane === 'foreground' && (row.flags & Flag.ReadOnly) === 0 ? nameOf(miss.rows[0]) : undefined
+    const ahead = contested === undefined ? undefined : this.#convoys.ahead(contested, before)
+    const rows = ahead === undefined ? miss.rows : []
+    const arrival = this.#suspend(session, row, request, { rows, lane, kept: keyspace.rows.misses.kept })
+    const resume = (): void => arrival.queue()
+    if (ahead !== undefined) return void ahead.followers.push({ wait: arrival.cold, resume })
+    if (contested !== undefined) this.#convoys.lead(contested, arrival.cold, before)
+    fetchMissed(keyspace, miss, resume)
   }
 
   /** Suspends a command that has not begun, until the returned function is called. Only when mayRetry(). */
@@ -113,6 +124,7 @@ export class ColdReads {
       arrived: before?.arrived ?? new Set(),
       runsMax: row.spec.group === 'scripting' ? SCRIPT_RUNS_MAX : RUNS_MAX,
       isScan: lane === 'scan' || before?.isScan === true,
+      convoy: undefined,
       hasLookedAhead: before !== undefined,
       ready: false,
     }
@@ -121,6 +133,7 @@ export class ColdReads {
     return new Arrival(this.#host, session, cold, rows, lane, () => {
       this.waiting--
       pins.release()
+      this.#convoys.ended(cold)
     })
   }
 }
