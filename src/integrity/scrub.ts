@@ -15,7 +15,7 @@ export interface ScrubParts {
   readonly log: Log
   readonly clock: Clock
   readonly integrity: Pick<Integrity, 'corruption' | 'report' | 'beginPass'>
-  store(): Pick<Store, 'checkpoint' | 'figures' | 'changesSinceCheckpoint'>
+  store(): Pick<Store, 'checkpoint' | 'figures' | 'changesSinceCheckpoint' | 'disk'>
 }
 
 interface Pass {
@@ -91,7 +91,8 @@ export class Scrub {
   schedule(): void {
     clearTimeout(this.#timer)
     if (!this.#started || this.#suspended || this.#pass !== undefined) return
-    const waitMs = this.#requested ? 0 : this.#restingSinceMs + this.#restMs - this.#nowMs
+    const dueInMs = this.#restingSinceMs + this.#restMs - this.#nowMs
+    const waitMs = this.#requested ? 0 : dueInMs <= 0 && this.#isDiskFull ? START_DELAY_MS : dueInMs
     if (waitMs <= 0) this.#passEnded = this.#run()
     else if (waitMs < Infinity) this.#timer = setTimeout(() => this.schedule(), Math.min(waitMs, TIMER_MS_MAX)).unref()
   }
@@ -116,6 +117,11 @@ export class Scrub {
   get #isEnabled(): boolean {
     const { scrubInterval, scrubRate } = this.#parts.config.values
     return scrubInterval > 0 && scrubRate > 0
+  }
+
+  /** A reader keeps checkpoints from reusing pages, which on a full disk can make them fail for good. */
+  get #isDiskFull(): boolean {
+    return this.#parts.store().disk.fault !== undefined
   }
 
   get #restMs(): number {
@@ -180,6 +186,7 @@ export class Scrub {
     const { config, log, integrity } = this.#parts
     const { dir, scrubRate } = config.values
     const onEvent = (event: WalkEvent): void => {
+      if (!pass.isRequested && this.#isDiskFull) pass.stopping.abort()
       if (!('finding' in event)) return void Object.assign(pass, event)
       pass.findings++
       log.warning(`The scrub found corrupt data: ${printable(event.finding)}`)

@@ -18,7 +18,7 @@ const errorsIn = (replies: string[]) => replies.filter(reply => reply.startsWith
 async function filled(t: Test, commandsOf: (i: number) => string[]) {
   const disk = await smallDisk(t, 12)
   if (disk === undefined) return undefined
-  const server = await startServer({ dir: disk.inside, through: disk.through })
+  const server = await startServer({ dir: disk.inside, through: disk.through, args: ['--scrub-interval', '0'] })
   t.teardown(() => server.kill9())
   const client = await RespClient.connect(server.port)
   t.teardown(() => client.close())

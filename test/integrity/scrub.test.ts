@@ -78,6 +78,17 @@ t.test('a quarantined key is a finding until it is deleted', async t => {
   t.match(await scrubbed(second), { quarantined_keys: '0', data_corrupt: '0' })
 })
 
+t.test('a periodic pass waits while the disk is full', async t => {
+  const node = await startNode(t, { scrubInterval: 0 })
+  await node.say('SET key 1', 'SAVE', 'CONFIG SET max-disk-bytes 1')
+  await until('the disk is full', async () => (await storage(node)).disk_full === '1')
+  await until('a pass is overdue', async () => Number((await storage(node)).scrub_age_seconds) >= 1)
+  await node.say('CONFIG SET scrub-interval 1')
+  t.match(await storage(node), { scrub_enabled: '1', scrub_in_progress: '0', scrub_passes: '0' })
+  await node.say('CONFIG SET max-disk-bytes 0')
+  await until('a pass has ended', async () => (await storage(node)).scrub_passes !== '0')
+})
+
 t.test('on a full disk it works, and its finding survives a kill', async t => {
   const disk = await smallDisk(t, 48)
   if (disk === undefined) return

@@ -35,7 +35,7 @@ export class UncachedEnvironment extends Environment {
     const file = join(folder, DATA_FILE)
     const isFast = pace === 'fast'
     const keepBytes = Math.max(KEEP_BYTES_MIN, statSync(file).size / SWEEPS_PER_PASS, isFast ? unusedMemory() / 2 : 0)
-    const sweeper = addon.startSweeper(realpathSync(file, 'buffer'), keepBytes, isFast ? READ_AHEAD_BYTES_MAX : 0)
+    const sweeper = addon.startSweeper(mappedName(file), keepBytes, isFast ? READ_AHEAD_BYTES_MAX : 0)
     try {
       return new UncachedEnvironment(folder, !isFast, keepBytes, sweeper)
     } catch (error) {
@@ -47,5 +47,14 @@ export class UncachedEnvironment extends Environment {
   override close(): Promise<void> {
     addon.stopSweeper(this.#sweeper)
     return super.close()
+  }
+}
+
+/** The sweeper finds the mapping by this name. A path into another mount namespace has none, and is not swept. */
+function mappedName(file: string): Buffer {
+  try {
+    return realpathSync(file, 'buffer')
+  } catch {
+    return Buffer.from(file)
   }
 }

@@ -6,6 +6,8 @@ import { rebuildIfCorrupt } from '../../../types/stream/prefix/counting.js'
 import type { Mark } from '../../../types/stream/prefix/membership.js'
 import { isPlain } from '../../../types/stream/prefix/readiness.js'
 import type { ReadyQueue, Ticket } from '../../../types/stream/prefix/ready-queue.js'
+import { mayBeCold, preloadDelivery } from '../../../types/stream/preload.js'
+import { ConsumerGroup } from '../../../types/stream/stream-api.js'
 import type { StreamValue, WireSlice } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { newEntriesMax, requireConsumerRoom, SPACE_POLL_MS } from '../delivery/disk-limits.js'
@@ -199,11 +201,15 @@ export class PrefixTurns {
     return reply.slices
   }
 
-  #takeNew({ key, group }: KeyedGroup, count: number): readonly WireSlice[] {
+  #takeNew({ key, stream, group }: KeyedGroup, count: number): readonly WireSlice[] {
     const ctx = this.#ctx
     const options = this.#options
     const max = Math.min(count, newEntriesMax(ctx, group, options))
     if (max <= 0 || !group.hasNew()) return NOTHING
+    // Corruption must show before a consumer is made, since only the delivery journals that.
+    if (mayBeCold(stream) && group instanceof ConsumerGroup && group.consumer(options.consumer) === undefined) {
+      preloadDelivery(stream, group, undefined, { count: max, noAck: options.noAck })
+    }
     const { consumer, created } = useConsumer(ctx, key, group, options.consumer)
     // Otherwise the delivery creates it, on a Redis replica too.
     if (created && options.noAck) ctx.effect('XGROUP', 'CREATECONSUMER', key, group.name, options.consumer)
