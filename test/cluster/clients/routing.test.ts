@@ -3,6 +3,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { hashSlot } from '../../../src/base/hash-slot.js'
+import { emptyKernelCache } from '../../support/cold-device.js'
 import type { InProcess } from '../../support/in-process.js'
 import { encodeCommand, RespClient } from '../../support/resp-client.js'
 import { needsEtcd, until } from '../harness.js'
@@ -169,6 +170,7 @@ const CASES: Record<string, (t: Test, shards: Shards) => Promise<void>> = {
     await run(node, ...Array.from({ length: 500 }, () => `XADD c * f ${'v'.repeat(1000)}`), 'SAVE')
     const { keyspace } = node.server
     keyspace.unloadAll()
+    emptyKernelCache(t)
     let finishRead = () => {}
     const read = new Promise<void>(resolve => (finishRead = resolve))
     const fetches = t.capture(keyspace.rows, 'fetch', () => read)

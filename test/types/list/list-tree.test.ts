@@ -80,7 +80,7 @@ t.test('a copy has the same elements; what lies beyond the end is nobody’s', a
   const rows = new MemoryRows()
   const tree = filled(rows, 500)
   const copy = newTree(rows)
-  copy.fillFrom(tree)
+  copy.trees.fillFrom(tree)
   tree.removeRange(0, 500)
   t.equal(copy.count, 500)
   t.equal(copy.at(499).toString().trim(), 'element 499')
