@@ -284,6 +284,8 @@ export class ExecContext implements CommandContext {
   notify(kind: string, event: string, key: string, db: Database = this.db, subkeys?: readonly string[]): void {
     const notifier = this.#parts.notifier
     if (notifier === undefined || (this.replaying && !this.live) || this.keyspace.hides(key)) return
+    // A script that ran again would publish it twice.
+    if (this.inGroup) this.keyspace.rows.misses.disarm()
     notifier(kind, event, key, db.index, subkeys)
   }
 

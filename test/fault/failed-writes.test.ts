@@ -8,7 +8,7 @@ import type { Store } from '../../src/storage/store.js'
 import type { Stream } from '../../src/types/stream/stream.js'
 import { archived, askAt, restore } from '../archive/support.js'
 import { flipText, markedStream, storage } from '../integrity/corrupt-store.js'
-import { caughtUp, startNode } from '../replication/harness.js'
+import { caughtUp, startNode, until } from '../replication/harness.js'
 import type { Node } from '../replication/harness.js'
 import { tempDir } from '../support/temp-dir.js'
 
@@ -58,6 +58,7 @@ t.test('a write that meets a corrupt page changes nothing, and a healthy replica
     `XDEL q ${ids[0]} ${ids[300]}`,
     `HDEL hash ${fields}`,
     `HSET hash ${[...FEW, mark].map(field => `${field} 2`).join(' ')}`,
+    `HSET expiring ${mark} 2`,
     `HGETDEL expiring ${counted}`,
     `HPERSIST expiring ${counted}`,
     `HEXPIRE expiring 99999 ${counted}`,
@@ -80,6 +81,18 @@ t.test('a write that meets a corrupt page changes nothing, and a healthy replica
   forgetPages(primary)
   t.equal(await primary.say('DEBUG DIGEST'), await replica.say('DEBUG DIGEST'))
   t.equal(await primary.say('XLEN q', 'HLEN hash', 'ZCARD zset', 'LLEN list', 'GET target'), '601 3001 3001 3001 1')
+})
+
+t.test('DEL removes a hash whose due fields are corrupt, and the keys beside it', async t => {
+  const node = await startNode(t, { scrubInterval: 0, checkpointInterval: 0 })
+  const mark = randomBytes(30).toString('hex')
+  await fill(node, mark)
+  await node.say('DEBUG SET-ACTIVE-EXPIRE 0', `HPEXPIRE expiring 500 FIELDS 1 ${mark}`, 'SET clock 1 PX 500', 'SAVE')
+  flipText(node.dir, mark.slice(20, 36))
+  forgetPages(node)
+  await until('the field is due', async () => (await node.say('EXISTS clock')) === '0')
+  t.equal(await node.say('DEL target expiring absent list'), '3')
+  t.equal((await storage(node)).quarantined_keys, '0')
 })
 
 t.test('a write that fails after its first change quarantines its key on this server alone', async t => {
@@ -113,7 +126,7 @@ t.test('a restore whose replay quarantines a key refuses, unless it is told not 
   const stream = node.server.keyspace.databases[0].held('q')!.value as Stream
   stream.delete(stream.firstId)
   await node.say('XREADGROUP GROUP g c STREAMS q >')
-  const until = await archived(node.client)
-  await t.rejects(restore(t, archive, '--until', until), /leaves 1 keys quarantined. --no-check restores the other/)
-  t.match((await restore(t, archive, '--until', until, '--no-check')).err, /leaves 1 keys quarantined/)
+  const time = await archived(node.client)
+  await t.rejects(restore(t, archive, '--until', time), /leaves 1 keys quarantined. --no-check restores the other/)
+  t.match((await restore(t, archive, '--until', time, '--no-check')).err, /leaves 1 keys quarantined/)
 })

@@ -1,6 +1,7 @@
 // DEL, UNLINK, EXISTS, TYPE, TOUCH, DBSIZE, RANDOMKEY: what asks for keys, or removes them, whatever they hold.
 
 import { randomInt } from 'node:crypto'
+import { unlessDamaged } from '../../base/errors.js'
 import type { Database } from '../../keyspace/keyspace.js'
 import type { Request } from '../../resp/request.js'
 import type { Args } from '../table/args.js'
@@ -30,8 +31,8 @@ function removeKeys(ctx: CommandContext, args: Args): void {
   let removed = 0
   while (args.remaining > 0) {
     const key = args.existingKey()
-    // The look-up first: a key that has expired goes as an expired one and is not counted.
-    if (key === undefined || ctx.db.peek(key) === undefined) continue
+    // The look-up first: a key that has expired goes as an expired one and is not counted. A corrupt one can go too.
+    if (key === undefined || !unlessDamaged(() => ctx.db.peek(key) !== undefined, true)) continue
     ctx.db.remove(key)
     ctx.touched(key)
     ctx.notify('g', 'del', key)

@@ -6,7 +6,8 @@
 // a given-up run counted is taken back; (3) after so many runs the command reads for itself, so that it ends;
 // (4) the open values of its keys are pinned while it waits, so that each run gets further.
 
-import { CorruptionError } from '../../base/errors.js'
+import { isAllocationFailure } from '../../base/allocation.js'
+import { CorruptionError, StoreError } from '../../base/errors.js'
 import { Flag } from '../../commands/table/spec.js'
 import { keysOf } from '../../commands/table/table.js'
 import type { TableRow } from '../../commands/table/table.js'
@@ -222,6 +223,6 @@ function load(row: RowRef): void {
     row.load?.()
   } catch (error) {
     // The command meets it as well, and is refused.
-    if (!(error instanceof CorruptionError)) throw error
+    if (!(error instanceof CorruptionError || error instanceof StoreError || isAllocationFailure(error))) throw error
   }
 }

@@ -1,5 +1,6 @@
 // Reads one record of a shared block without the rest of the block: a packed value, or a run of a delta.
 
+import { isAllocationFailure } from '../../base/allocation.js'
 import { CorruptionError, StoreError } from '../../base/errors.js'
 import { CODE_BYTES } from '../../native/huffman.js'
 import type { RowRef } from '../cache/page-misses.js'
@@ -80,7 +81,7 @@ export class RecordReader {
       return list === undefined ? [] : runsOf(list).map(run => recordRow(run.block, run.place, run.storedBytes))
     } catch (error) {
       // Whoever needs the delta meets the same error.
-      if (error instanceof CorruptionError || error instanceof StoreError) return []
+      if (error instanceof CorruptionError || error instanceof StoreError || isAllocationFailure(error)) return []
       throw error
     }
   }

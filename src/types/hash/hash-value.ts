@@ -63,7 +63,8 @@ export class HashValue extends FieldsValue {
     const expiring = expiringOf(whole)
     const fields = expiring === undefined ? whole : expiring.fields
     if (!(fields instanceof PackedFields)) {
-      if (!keepsExpiry) expiring?.persist(field)
+      // The lookup reads the field's page before the first change.
+      if (!keepsExpiry && expiring?.has(field) === true) expiring.persist(field)
       return fields.set(field, owned(value))
     }
     const growth = this.#growthOf(fields, field, value)

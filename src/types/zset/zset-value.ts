@@ -66,17 +66,19 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
     this.rows.misses.readFirst(members.length, i => tree.readMember(members[i], scores?.[i]))
   }
 
-  /** Every write sweeps some leftovers, and the head says how far that has come. */
-  protected override willChange(contents: ScoredMembers, growth = 0): void {
-    if (contents.form === ZSET_FORM.treeWithLeftovers) this.rows.touch(this)
-    else super.willChange(contents, growth)
+  /** Every write sweeps some leftovers, and the head says how far that has come. @param score unless it is removed */
+  #willChangeMember(contents: ScoredMembers, member: string, score: number | undefined, growth = 0): void {
+    if (contents.form !== ZSET_FORM.treeWithLeftovers) return this.willChange(contents, growth)
+    const tree = contents as ScoreTree
+    tree.readMember(member, score)
+    this.rows.touch(this)
   }
 
   /** Adds a member or gives it another score. @param old what scoreOf(member) says now */
   set(member: string, score: number, old: number | undefined, limits: ZsetLimits): void {
     assert(score === score, 'a score is a number')
     const contents = this.contents
-    this.willChange(contents, old === undefined ? member.length + MEMBER_BYTES : 0)
+    this.#willChangeMember(contents, member, score, old === undefined ? member.length + MEMBER_BYTES : 0)
     const isNewInPack = old === undefined && contents instanceof PackedScores
     const target = isNewInPack ? this.#formFor(contents, member, limits) : contents
     target.set(member, score, old)
@@ -88,7 +90,7 @@ export class ZsetValue extends CollectionValue<ScoredMembers> {
     const contents = this.contents
     const score = contents.scoreOf(member)
     if (score === undefined) return false
-    this.willChange(contents)
+    this.#willChangeMember(contents, member, undefined)
     contents.delete(member, score)
     this.didChange(contents)
     return true
