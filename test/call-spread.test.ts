@@ -8,9 +8,13 @@ import { parse } from './support/syntax.js'
 
 /** By file: the first name in each spread expression that is known to be short. */
 const BOUNDED: Record<string, readonly string[]> = {
-  'base/cgroup-memory': ['values', 'names'],
+  'archive/branches': ['notes', 'best', 'others'],
+  'archive/routes': ['running', 'furthestOfEach', 'replaced', 'isReplica'],
+  'archive/views': ['views'],
+  'base/cgroup-memory': ['values', 'names', 'unused'],
   'base/process-limits': ['cgroups'],
   'cli/admin/stream-load': ['progress', 'released', 'ids', 'rest'],
+  'cluster/failover/election': ['intact'],
   'commands/keys/restore': ['replace'],
   'commands/server/latency-graph': ['shown', 'columns'],
   'commands/shared/help': ['sentences'],
@@ -22,6 +26,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'exec/command-runner': ['event'],
   'exec/staged-arguments': ['pieces'],
   'resp/output-pieces': ['parts'],
+  'storage/btree/tree-snapshot': ['rowsOfPage'],
   'storage/disk/disk-space': ['verdicts'],
   'storage/disk/space-policy': ['allowances'],
   'storage/watched-environment': ['range'],

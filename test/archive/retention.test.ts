@@ -34,7 +34,8 @@ t.test('retention', async t => {
     await shows(client, 'archive_through_ms', String(clock.nowMs() - 1))
   }
   await until('old bases are deleted', () => readTimeline(archive, name).bases.length === 4)
-  await until('old segments are deleted', () => readTimeline(archive, name).segments.length === 3)
+  const withData = () => readTimeline(archive, name).segments.filter(({ kind }) => kind === 'data')
+  await until('old segments are deleted', () => withData().length === 3)
   t.same([ofLostNode, unrelated, join(archive, 'notes.txt')].map(existsSync), [false, true, true])
   const cutoff = clock.nowMs() - 2.5 * HOUR_MS
   t.equal(await askAt(t, archive, cutoff, 'GET k'), '2')
