@@ -15,7 +15,7 @@ import { tempDir } from '../support/temp-dir.js'
 const MAIN = fileURLToPath(new URL('../../dist/millrace.js', import.meta.url))
 const WORDS = /^millrace: The file store\/data\.mdb of the data folder cannot be read: .* from a copy\.$/m
 const REFUSED =
-  /^-CORRUPT The row \S+ of table heads cannot be read: the device gives no bytes for it\. \(key 'key\d+'\)/
+  /^-CORRUPT (The row \S+ of t|T)able heads cannot be read: the device gives no bytes for it\. \(key 'key\d+'\)/
 const KEYS = 1500
 const valueOf = (i: number) => `${i}:`.padEnd(3000, 'x')
 

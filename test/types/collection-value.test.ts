@@ -19,7 +19,8 @@ class Text implements Contents {
     this.count = this.memoryBytes = text.length
     this.form = text.startsWith('T') ? 0 : 1
     if (this.form === 0) {
-      this.trees = { ids: [77], release: () => void (this.released = true), check: () => true }
+      const release = () => void (this.released = true)
+      this.trees = { ids: [77], fillFrom: () => undefined, release, check: () => true }
     }
   }
 
@@ -71,7 +72,7 @@ class TextValue extends CollectionValue<Text> {
     return new Text(bytes.toString())
   }
 
-  protected copyOfTrees(contents: Text): Text {
+  protected treesLike(contents: Text): Text {
     return new Text(`${contents.text} copied`)
   }
 }

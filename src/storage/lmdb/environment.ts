@@ -323,7 +323,9 @@ export class Environment {
     try {
       return (this.root as TableOf).getBinary(Buffer.from(`${TABLE_NAMES[table]}\0`), { transaction })
     } catch (error) {
-      throw this.#unreadable(table, undefined, error)
+      const refusal = this.#unreadable(table, undefined, error)
+      if (!this.#guarded || restorePages() === 0) throw refusal
+      throw new CorruptionError(`Table ${TABLE_NAMES[table]} cannot be read: the device gives no bytes for it.`)
     } finally {
       if (this.#guarded) restorePages()
     }

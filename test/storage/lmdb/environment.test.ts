@@ -85,8 +85,8 @@ t.test('a full map grows, in the middle of a transaction and under a reader', as
   for (let i = 1; i <= 3000; i += 97) {
     t.equal(environment.read(Table.Heads, key(i))?.toString(), text + (((i - 1) % 1000) + 1))
   }
-  t.equal(environment.read(Table.Heads, key(0), before)?.toString(), 'first', 'the older state is still there')
-  t.equal(environment.read(Table.Heads, key(5), before), undefined)
+  t.equal(environment.readAsOf(before, Table.Heads, key(0))?.toString(), 'first', 'the older state is still there')
+  t.equal(environment.readAsOf(before, Table.Heads, key(5)), undefined)
   before.done()
   await environment.close()
 })
