@@ -374,7 +374,7 @@ await t.test('readers that contend for a cold backlog take turns, also when the 
 await t.test('a script that has caused a keyspace event does not run again', async t => {
   const listener = await connect()
   await run(listener, ['SUBSCRIBE __keyevent@0__:keymiss'])
-  await run(client, ['CONFIG SET notify-keyspace-events Em'])
+  await run(client, ['HSET hash f world', 'CONFIG SET notify-keyspace-events Em'])
   await makeCold()
   const script = "redis.call('GET', 'absent') return redis.call('HGET', 'hash', 'f')"
   t.match(await client.text('EVAL', script, 0), 'world')
