@@ -1,26 +1,14 @@
 // Runs the crash simulation (SIMULATION_CRASHES, SEED), and shows that it covers all commands and detects faults.
 
-import { spawnSync } from 'node:child_process'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import { commandTable } from '../../src/commands/all-commands.js'
 import { Flag } from '../../src/commands/table/spec.js'
 import { SEED, Seeded } from '../support/seeded.js'
+import { simulate } from './simulate.js'
 import { Workload } from './workload.js'
 
 const CRASHES = Number(process.env.SIMULATION_CRASHES ?? 100)
 t.setTimeout(600_000 + CRASHES * 1000)
-
-function simulate(args: readonly string[], revertedFix?: string) {
-  const path = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
-  const preload = revertedFix === undefined ? [] : ['--import', path('revert-fix.mjs')]
-  // Fixes are reverted in the source text. Other runs use the compiled modules, if this test does.
-  const isCompiled = revertedFix === undefined && process.argv[1].endsWith('.js')
-  const program = isCompiled ? [join(process.argv[1], '../run.js')] : [...preload, '--import', 'tsx', path('run.ts')]
-  const env = { ...process.env, REVERT_FIX: revertedFix }
-  return spawnSync(process.execPath, [...program, ...args], { env, encoding: 'utf8' })
-}
 
 t.test('the workload sends every command of the table, with a valid number of arguments', async t => {
   const rows = new Map(commandTable().rows.map(row => [row.name, row]))
@@ -64,47 +52,6 @@ t.test('the same holds with everything unloaded after every command', async t =>
   if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
   const counts = JSON.parse(stdout) as Record<string, number>
   for (const event of ['unloading', 'everything unloaded', 'cold read']) t.ok(counts[event] > counts.crashes, event)
-})
-
-t.test('after a read error in a write, the server equals the replay of its journal or has fenced the key', async t => {
-  const rounds = String(Math.ceil(CRASHES / 5))
-  const { status, stdout, stderr } = simulate(['--read-errors', '--crashes', rounds, '--seed', String(SEED)])
-  if (!t.equal(status, 0, 'no difference and no finding', { stderr })) return
-  t.comment(stdout)
-  const counts = JSON.parse(stdout) as Record<string, number>
-  t.ok(counts['read error'] > counts.crashes, 'reads fail')
-})
-
-t.test('delivery policies follow their model through crashes', async t => {
-  const crashes = String(Math.ceil(CRASHES / 2))
-  const { status, stdout, stderr } = simulate(['--model', '--crashes', crashes, '--seed', String(SEED)])
-  if (!t.equal(status, 0, 'every reply is the predicted one', { stderr })) return
-  const counts = JSON.parse(stdout) as Record<string, number>
-  const groups = ['timed-out', 'redelivered', 'dead-lettered', 'blocked by order']
-  for (const event of [...groups, 'scheduled-added', 'trimmed']) {
-    t.ok(counts[event] > 0, event)
-  }
-  t.equal(counts['drained on a full disk'], counts.crashes / 10, 'every seed drains its queues under a quota')
-})
-
-t.test('a prefix group follows its model through crashes', async t => {
-  const crashes = String(Math.ceil(CRASHES / 8))
-  const { status, stdout, stderr } = simulate(['--prefix', '--crashes', crashes, '--seed', String(SEED)])
-  if (!t.equal(status, 0, 'every entry comes when it should', { stderr })) return
-  const counts = JSON.parse(stdout) as Record<string, number>
-  for (const event of ['timed-out', 'redelivered', 'dead-lettered', 'renamed']) t.ok(counts[event] > 0, event)
-  t.equal(counts['drained on a full disk'], counts.crashes / 10, 'every seed drains its streams under a quota')
-})
-
-t.test('fair delivery keeps its shares, order and caps through crashes, and makes progress', async t => {
-  const crashes = String(Math.ceil(CRASHES / 2))
-  const { status, stdout, stderr } = simulate(['--fair', '--crashes', crashes, '--seed', String(SEED)])
-  if (!t.equal(status, 0, 'no rule is broken', { stderr })) return
-  t.comment(stdout)
-  const counts = JSON.parse(stdout) as Record<string, number>
-  for (const event of ['contested turn', 'timed job under a cap', 'redelivered', 'dead-lettered'])
-    t.ok(counts[event] > 0, event)
-  t.equal(counts['drained on a full disk'], counts.crashes / 10, 'every seed drains its queues under a quota')
 })
 
 for (const { fix, seed, row, finding } of [
