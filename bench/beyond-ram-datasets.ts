@@ -16,6 +16,7 @@ export interface Case {
 }
 
 export interface Dataset {
+  readonly name: string
   readonly title: string
   readonly isMillraceOnly?: boolean
   fill(context: Context): Promise<unknown>
@@ -81,6 +82,7 @@ function inboxes(bytes: number): Dataset {
     return one('the number of acknowledged entries', await client.call('XACK', key, 'g', id), 1)
   }
   return {
+    name: 'inboxes',
     title: `${users.toLocaleString('en')} inboxes`,
     fill: context => saturate(context, users, create),
     cases: [
@@ -121,6 +123,7 @@ function history(bytes: number): Dataset {
     return count
   }
   return {
+    name: 'history',
     title: `${logs.toLocaleString('en')} long streams`,
     fill: context => saturate(context, logs * batches, ordered([logs], addBatch)),
     cases: [
@@ -146,6 +149,7 @@ function delayedJobs(bytes: number): Dataset {
     return one("the size of a job's data", data?.length, JOB_BYTES)
   }
   return {
+    name: 'jobs',
     title: `${jobs.toLocaleString('en')} delayed jobs`,
     fill: context => saturate(context, jobs, add),
     cases: [
@@ -176,6 +180,7 @@ function fairBacklog(bytes: number): Dataset {
     return count
   }
   return {
+    name: 'backlog',
     title: `A backlog of ${tenants.toLocaleString('en')} tenants`,
     isMillraceOnly: true,
     fill,

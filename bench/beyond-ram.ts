@@ -1,6 +1,8 @@
 // Data several times larger than memory: Millrace beside Kvrocks and the limit of the device. See bench/README.md.
 
+import { existsSync, mkdirSync, renameSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { datasetsOf } from './beyond-ram-datasets.js'
 import type { Case, Dataset } from './beyond-ram-datasets.js'
@@ -25,6 +27,7 @@ interface Options {
   readonly budget: number
   readonly seconds: number
   readonly only: readonly string[]
+  readonly keep?: string
   readonly kvrocks?: string
   readonly fio?: string
 }
@@ -39,6 +42,7 @@ const options = benchmarkCommand('beyond-ram')
   .option('--budget <mib>', 'memory-budget; Kvrocks gets half as its block cache', whole, 512)
   .option('--seconds <n>', 'of each case; the first third is not counted', positive, 15)
   .addOption(sectionsOption(datasetsOf(GIB).flatMap(({ cases }) => cases.map(({ name }) => name))))
+  .option('--keep <dir>', 'keeps the data there, on the same file system, and uses it again in place of a fill')
   .option('--kvrocks <program>', 'the Kvrocks server', executable, findProgram('kvrocks'))
   .option('--fio <program>', 'measures the limit of the device', executable, findProgram('fio'))
   .parse()
@@ -109,12 +113,13 @@ async function measureDataset(dataset: Dataset, server: Server): Promise<void> {
     server.kind === 'millrace'
       ? ['--memory-budget', `${options.budget}mb`]
       : ['--rocksdb.block_cache_size', String(options.budget >> 1)]
-  await new Peer(server.kind, 'everysec', flags, server.program).use(async peer => {
+  const peer = new Peer(server.kind, 'everysec', flags, server.program)
+  const kept = options.keep && join(options.keep, `${dataset.name}-${options.gib}-${server.kind}`)
+  const isFilled = kept !== undefined && existsSync(kept)
+  if (isFilled) renameSync(kept, peer.dir)
+  await peer.use(async () => {
     const context = { peer, scale: 1, phaseSeconds: Infinity }
-    const beganMs = performance.now()
-    await dataset.fill(context)
-    const fillSeconds = (performance.now() - beganMs) / 1000
-    await peer.settle()
+    const fillSeconds = isFilled ? NaN : await fill(dataset, context)
     await peer.end('SIGTERM')
     peer.dropFileCache()
     const diskGib = peer.diskBytes() / GIB
@@ -123,7 +128,21 @@ async function measureDataset(dataset: Dataset, server: Server): Promise<void> {
       for (const each of dataset.cases) record(each.title, server, await measureCase(context, each))
     }
     await (options.hold ? withMemoryLeft(options.leave, fromCold) : fromCold())
+    if (kept === undefined) return
+    await peer.end('SIGTERM')
+    mkdirSync(options.keep!, { recursive: true })
+    renameSync(peer.dir, kept)
+    mkdirSync(peer.dir)
   })
+}
+
+/** Resolves with the seconds that it took. */
+async function fill(dataset: Dataset, context: Context): Promise<number> {
+  const beganMs = performance.now()
+  await dataset.fill(context)
+  const seconds = (performance.now() - beganMs) / 1000
+  await context.peer.settle()
+  return seconds
 }
 
 const rounded = (value = NaN): string => formatNumber(value)

@@ -166,8 +166,12 @@ export class Executor implements SessionHost, AdmissionState {
 
   #admit(session: ClientSession, request: Request): void {
     const row = this.table.lookup(request)
-    if (row !== undefined && this.admission.admitsAtOnce(session, row, request)) this.runner.run(session, row, request)
+    if (row !== undefined && this.admission.admitsAtOnce(session, row, request)) this.#run(session, row, request)
     else this.#admitChecked(session, row, request)
+  }
+
+  #run(session: ClientSession, row: TableRow, request: Request): void {
+    if (!this.runner.cold.yields(session, row, request)) this.runner.run(session, row, request)
   }
 
   #admitChecked(session: ClientSession, row: TableRow | undefined, request: Request): void {
@@ -190,7 +194,7 @@ export class Executor implements SessionHost, AdmissionState {
       session.reply.status('QUEUED')
       return
     }
-    this.runner.run(session, row, request)
+    this.#run(session, row, request)
   }
 
   executeLarge(session: ClientSession, request: LargeRequest): void {

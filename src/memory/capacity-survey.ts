@@ -9,7 +9,7 @@ import type { Clock } from '../base/clock.js'
 import { unlessDamaged } from '../base/errors.js'
 import { ReadRows } from '../storage/read-rows.js'
 import type { Rows } from '../storage/rows.js'
-import type { KeyInfo, Keyspace } from '../keyspace/keyspace.js'
+import type { Database, KeyInfo, Keyspace } from '../keyspace/keyspace.js'
 import { Stream } from '../types/stream/stream.js'
 import type { StreamValue } from '../types/stream/stream-value.js'
 import type { StreamCapacity } from '../types/stream/stream-capacity.js'
@@ -28,7 +28,7 @@ export interface SurveyHost {
 const SLICE_US = 2000
 /** While it goes on it takes a tenth of the time. */
 const PAUSE_MS = 20
-const KEYS_PER_STEP = 16
+const KEYS_PER_STEP = 32
 /** A result is good for so long, and for so many times as long as it took. */
 const FRESH_US = 1_000_000
 const FRESH_FACTOR = 20
@@ -49,6 +49,7 @@ interface Walk {
   readonly startedUs: number
   database: number
   cursor: bigint
+  fetch: 'none' | 'running' | 'done'
   streams: number
   unreadable: number
   readonly sums: Record<keyof StreamCapacity, number>
@@ -94,7 +95,7 @@ export class CapacitySurvey {
     if (last !== undefined && nowUs - last.endedUs < FRESH_FACTOR * (last.endedUs - last.startedUs)) return
     const keyspace = this.#host.keyspace()
     const sums = { ...NONE }
-    this.#walk = { keyspace, startedUs: nowUs, database: 0, cursor: 0n, streams: 0, unreadable: 0, sums }
+    this.#walk = { keyspace, startedUs: nowUs, database: 0, cursor: 0n, fetch: 'none', streams: 0, unreadable: 0, sums }
     // Of few keys whoever asks is told at once.
     if (this.#host.mayRun()) this.#slice()
     if (this.#walk !== undefined) this.#goOn()
@@ -119,7 +120,9 @@ export class CapacitySurvey {
     const cold = new ReadRows(this.#host.rows())
     const untilUs = clock.monotonicUs() + SLICE_US
     do {
-      const { cursor, entries } = walk.keyspace.database(walk.database).look(walk.cursor, KEYS_PER_STEP)
+      const db = walk.keyspace.database(walk.database)
+      const { cursor, entries } = db.look(walk.cursor, KEYS_PER_STEP)
+      if (!isFetched(walk, db, entries)) return
       for (const entry of entries) if (entry.type === 'stream') add(walk, entry, cold)
       walk.cursor = cursor
       if (cursor === 0n && ++walk.database === walk.keyspace.databases.length) {
@@ -129,6 +132,20 @@ export class CapacitySurvey {
       }
     } while (clock.monotonicUs() < untilUs)
   }
+}
+
+/** Has other threads read the packed records of the next step, unless they have. */
+function isFetched(walk: Walk, db: Database, entries: readonly KeyInfo[]): boolean {
+  if (walk.fetch === 'none') {
+    const names = entries.filter(({ type }) => type === 'stream').map(({ name }) => Buffer.from(name, 'latin1'))
+    const rows = names.flatMap(name => db.slot.storedRecord(name, 0, name.length) ?? [])
+    if (rows.length === 0) return true
+    walk.fetch = 'running'
+    void walk.keyspace.rows.fetch(rows).then(() => (walk.fetch = 'done'))
+  }
+  if (walk.fetch === 'running') return false
+  walk.fetch = 'none'
+  return true
 }
 
 function add(walk: Walk, entry: KeyInfo, cold: ReadRows): void {

@@ -6,6 +6,7 @@ import { Environment } from '../../src/storage/lmdb/environment.js'
 import { splitInline } from '../../src/resp/inline-request.js'
 import { ColdReads } from '../../src/exec/scheduler/cold-reads.js'
 import { ScanPace } from '../../src/exec/scheduler/scan-pace.js'
+import { TurnShares } from '../../src/exec/scheduler/turn-shares.js'
 import { emptyKernelCache } from '../support/cold-device.js'
 import { startInProcess } from '../support/in-process.js'
 import { encodeCommand } from '../support/resp-client.js'
@@ -197,13 +198,39 @@ for (const [name, commands] of [
   await t.test(`a pipeline's later keys are fetched while the first waits: ${name}`, async t => {
     const expected = await run(client, commands)
     await makeCold()
-    // The fetches of one turn complete in a later one.
-    device.duringFetch = () => new Promise(resolve => setTimeout(resolve, 1))
+    // However slow the machine, each turn looks at one more command.
+    device.duringFetch = async () => {
+      for (let turn = 0; turn < 20; turn++) await new Promise(resolve => setImmediate(resolve))
+    }
     t.equal(await run(client, commands), expected)
     t.ok(device.inFlightMax >= 10, `${device.inFlightMax} in flight`)
     t.same(device.blocking, [])
   })
 }
+
+await t.test('a resumed pipeline lets others in when its time slice is over, and keeps its order', async t => {
+  const commands = INBOXES.flatMap(key => [`XLEN ${key}`, 'INCR turn'])
+  await run(client, ['DEL turn'])
+  await makeCold()
+  const property = Object.getOwnPropertyDescriptor(TurnShares.prototype, 'isForegroundOver')!
+  Object.defineProperty(TurnShares.prototype, 'isForegroundOver', { ...property, get: () => true })
+  t.teardown(() => void Object.defineProperty(TurnShares.prototype, 'isForegroundOver', property))
+  device.duringFetch = async () => undefined
+  const replies = run(client, commands)
+  const turns = new Set<string>()
+  while (!turns.has('$2\r\n50\r\n')) turns.add(await run(other, ['GET turn']))
+  t.equal(await replies, times(50, i => `:1\r\n:${i + 1}\r\n`).join(''))
+  t.ok(turns.size > 5, `another client has seen ${turns.size} states`)
+})
+
+await t.test('the survey of INFO capacity has the packed records fetched', async t => {
+  await makeCold()
+  device.duringFetch = async () => undefined
+  while ((await client.text('INFO', 'capacity')).includes('capacity_survey_running:1'));
+  const records = (names: string[]) => names.filter(name => name.includes('+')).length
+  t.ok(records(device.fetched) >= INBOXES.length)
+  t.equal(records(device.blocking), 0)
+})
 
 await t.test('a prefetched record is not used once an earlier command has changed it', async t => {
   await run(client, ['SET one a', 'SET two b'])

@@ -5,6 +5,8 @@
 #include <chrono>
 #include <utility>
 
+#include "runtime/thread_cores.h"
+
 namespace millrace {
 namespace {
 
@@ -94,6 +96,8 @@ bool ReadPool::StartThread() {
 
 void ReadPool::Work() {
   pthread_setname_np(pthread_self(), "millrace-read");
+  // Otherwise each completed read would take the core from the owner, who is the one that has to use it.
+  WaitForTurn(0);
   Scratch scratch;
   std::unique_lock lock(mutex_);
   while (!stopping_.load()) {

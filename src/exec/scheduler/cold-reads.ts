@@ -108,6 +108,14 @@ export class ColdReads {
     return () => arrival.queue()
   }
 
+  /** Suspends the next command of a resumed pipeline whose time slice is over, so that others are served between. */
+  yields(session: ClientSession, row: TableRow, request: Request): boolean {
+    if (!this.#host.shares.isForegroundOver || !row.isData) return false
+    if (session.cold !== undefined || !this.mayRetry(session)) return false
+    this.postpone(session, row, request)()
+    return true
+  }
+
   #suspend(session: ClientSession, row: TableRow, request: Request, { rows, lane, kept }: Suspension): Arrival {
     const before = session.cold
     const hasYielded = lane === 'background' || (before !== undefined && before.attempts > before.runs)

@@ -93,7 +93,12 @@ export class RowReader {
     try {
       const tree = snapshot.tree(row.table)
       if (tree === null) return undefined
-      const fetch = this.#fetched.size === 0 ? undefined : this.#fetched.get(nameIn(tree, row))
+      let fetch = this.#fetched.size === 0 ? undefined : this.#fetched.get(nameIn(tree, row))
+      if (fetch !== undefined && source !== Source.Device && hasFailed(fetch)) {
+        // This reader did not wait for it, and the device may have recovered since.
+        this.#fetched.remove(fetch)
+        fetch = undefined
+      }
       if (fetch?.result !== undefined) {
         this.#fetched.remove(fetch)
         if (ownership === 'borrowed') this.#fetched.lend(fetch)
@@ -272,6 +277,10 @@ export class RowReader {
 
 function nameIn({ transaction, root }: Tree, row: RowRef): string {
   return `${transaction}:${root}:${nameOf(row)}`
+}
+
+function hasFailed({ result }: Fetch): boolean {
+  return result !== undefined && result < 0 && result !== RowStatus.Missing
 }
 
 function storedBytesOf({ from, bytes }: RowRef): number {

@@ -4,7 +4,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { systemClock } from '../../../src/base/clock.js'
 import { CorruptionError } from '../../../src/base/errors.js'
-import { NativeRowFile } from '../../../src/native/row-file.js'
+import { NativeRowFile, RowStatus } from '../../../src/native/row-file.js'
 import type { RowRef } from '../../../src/storage/cache/page-misses.js'
 import { compressionDictionary } from '../../../src/storage/lmdb/binding.js'
 import { Environment, sealValue } from '../../../src/storage/lmdb/environment.js'
@@ -104,6 +104,27 @@ t.test('a row that the kernel lacks is fetched once, and its bytes are used with
   t.same(read(row, Source.Kernel), value)
   t.match(reader.stats, { fetched: 1, cached: 0, blocking: 0, inFlight: 0 })
   t.equal(device.fetched.length, 1)
+})
+
+t.test('a failed prefetch is reported to who waited for it, and to no later reader', async t => {
+  const { put, read, fetch } = setUp(t)
+  const value = noise(9000)
+  put(Table.Pages, [value])
+  const device = emptyKernelCache(t)
+  const row = { table: Table.Pages, key: keyOf(0), bytes: value.length }
+  const fetchInVain = async () => {
+    device.failure = () => RowStatus.Unreadable
+    await fetch([row])
+    device.failure = () => undefined
+  }
+  await fetchInVain()
+  t.throws(() => read(row, Source.Device), CorruptionError)
+  await fetchInVain()
+  t.same(read(row, Source.Kernel), value)
+  await fetchInVain()
+  t.equal(read(row, Source.Fetched), NOT_CACHED)
+  await fetch([row])
+  t.same(read(row, Source.Device), value)
 })
 
 t.test('a commit that LMDB announces before readers get it does not leave them with the old tree', async t => {
