@@ -221,6 +221,14 @@ await t.test('a resumed pipeline lets others in when its time slice is over, and
   while (!turns.has('$2\r\n50\r\n')) turns.add(await run(other, ['GET turn']))
   t.equal(await replies, times(50, i => `:1\r\n:${i + 1}\r\n`).join(''))
   t.ok(turns.size > 5, `another client has seen ${turns.size} states`)
+
+  await makeCold()
+  const postpone = t.capture(ColdReads.prototype, 'postpone', ColdReads.prototype.postpone)
+  await run(
+    client,
+    times(50, () => 'INCR turn'),
+  )
+  t.equal(postpone.calls.length, 0, 'but not once its data are in memory')
 })
 
 await t.test('the survey of INFO capacity has the packed records fetched', async t => {

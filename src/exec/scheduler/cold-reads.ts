@@ -108,9 +108,13 @@ export class ColdReads {
     return () => arrival.queue()
   }
 
-  /** Suspends the next command of a resumed pipeline whose time slice is over, so that others are served between. */
+  /**
+   * Suspends the next command of a resumed pipeline whose time slice is over, so that others are served in between. A
+   * pipeline whose data are in memory goes on: it would otherwise never get out of the queue of the cold ones.
+   */
   yields(session: ClientSession, row: TableRow, request: Request): boolean {
-    if (!this.#host.shares.isForegroundOver || !row.isData) return false
+    const { shares, keyspace } = this.#host
+    if (!shares.isForegroundOver || !row.isData || !keyspace.rows.misses.hasReadDirectly) return false
     if (session.cold !== undefined || !this.mayRetry(session)) return false
     this.postpone(session, row, request)()
     return true

@@ -130,6 +130,11 @@ export class PageMisses {
     return this.#armed && this.#arrived?.has(nameOf(row)) !== true
   }
 
+  /** The last command that was armed has read a row that it had not waited for. */
+  get hasReadDirectly(): boolean {
+    return this.#directReadsLeft < DIRECT_READS_PER_RUN
+  }
+
   /** Counts a read from the kernel's cache. False when the command has had its share, and should miss instead. */
   takeDirectRead(): boolean {
     return --this.#directReadsLeft >= 0
