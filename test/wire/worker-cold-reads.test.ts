@@ -1,6 +1,7 @@
 // Counts, per command, the records that the main thread reads from the store without a prefetch.
 
 import { EventEmitter, once } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { Environment } from '../../src/storage/lmdb/environment.js'
 import { splitInline } from '../../src/resp/inline-request.js'
@@ -238,6 +239,21 @@ await t.test('the survey of INFO capacity has the packed records fetched', async
   const records = (names: string[]) => names.filter(name => name.includes('+')).length
   t.ok(records(device.fetched) >= INBOXES.length)
   t.equal(records(device.blocking), 0)
+})
+
+await t.test('the turns of many tenants are fetched together', async t => {
+  await run(client, [
+    'XGROUP CREATE tenants g 0 MKSTREAM',
+    'XCFGSET tenants GROUP g FAIRBY t',
+    ...times(8000, i => `XADD tenants * t ${'t'.repeat(200)}${Math.floor(i / 100)} f v`),
+  ])
+  while (!(await client.text('XCFGGET', 'tenants', 'GROUP', 'g')).includes('unindexed\r\n:0\r')) await sleep(10)
+  await makeCold()
+  device.duringFetch = async () => undefined
+  const missed = t.capture(ColdReads.prototype, 'missed', ColdReads.prototype.missed)
+  t.match(await run(client, [`${READ} a COUNT 60 STREAMS tenants >`]), /\*60\r/)
+  t.ok(missed.calls.length < 20, `${missed.calls.length} waits`)
+  t.ok(device.blocking.length < 10, `${device.blocking.length} blocking reads`)
 })
 
 await t.test('a prefetched record is not used once an earlier command has changed it', async t => {

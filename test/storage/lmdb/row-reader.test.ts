@@ -192,7 +192,7 @@ t.test('a short read is corruption of that row alone, also on a thread', async t
   ftruncateSync(fd, readFileSync(path).indexOf(values[2].subarray(0, 40)) + 100_000)
   t.throws(() => read(rows[2]), /row 726f772032 of table parts cannot be read: the device gives no bytes/)
   await fetch(rows)
-  t.throws(() => read(rows[2], Source.Fetched), CorruptionError)
+  t.throws(() => read(rows[2]), CorruptionError)
   t.same([read(rows[0]), read(rows[1]), reports.length], [values[0], values[1], 2])
   ftruncateSync(fd, size)
   closeSync(fd)

@@ -30,6 +30,7 @@ import type { ReadTarget } from './read-turns.js'
 /** An upper bound for what one entry adds to the journal. */
 const ENTRY_JOURNAL_BYTES = 384
 const PRELOAD_MAX = 1000
+const TENANTS_PRELOADED_MAX = 128
 const CLEANUPS_MAX = 1000
 /** A read that finds nothing takes so many further steps of indexing. */
 const INDEX_STEPS_MAX = 16
@@ -97,11 +98,17 @@ function preloadTurns(ctx: CommandContext, { stream, group }: KeyedGroup, option
   const { misses } = stream.rows
   if (!misses.armed || !mayBeCold(stream)) return
   const delivery = group.delivery!
+  const { tenants, subQueues, backlog } = delivery.scheduler
+  // The turns alone would miss these one after the other.
+  const names: string[] = []
+  for (const name of tenants.ready()) if (names.push(name) >= Math.min(options.count, TENANTS_PRELOADED_MAX)) break
+  misses.gather(names.length, i => void subQueues.open(names[i]))
   const { taken } = nextTurns(ctx, group, options, new Allowance(delivery, ctx.nowMs, options.noAck))
-  misses.gather(preloadLimit(stream, taken.length), i => {
-    const { id, section } = taken[i]
-    stream.has(id)
-    if (section === Section.Unread) delivery.scheduler.backlog.has(id)
+  const count = preloadLimit(stream, taken.length)
+  misses.gather(2 * count, i => {
+    const { id, section } = taken[i % count]
+    if (i < count) stream.has(id)
+    else if (section === Section.Unread) backlog.has(id)
   })
 }
 
