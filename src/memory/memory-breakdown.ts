@@ -10,6 +10,8 @@ const ALLOCATOR_TIME_SHARE = 0.005
 
 /** In bytes. */
 export interface AccountedMemory {
+  /** As in process.memoryUsage(). */
+  readonly arrayBuffers: number
   readonly directory: number
   readonly cache: number
   readonly openValues: number
@@ -31,9 +33,9 @@ export class MemoryBreakdown {
   }
 
   /** INFO fields: the measured figure, then its parts. */
-  fields({ directory, cache, openValues, packed, clients, lua, peakHeap }: AccountedMemory): Record<string, number> {
+  fields(accounted: AccountedMemory): Record<string, number> {
+    const { arrayBuffers, directory, cache, openValues, packed, clients, lua, peakHeap } = accounted
     const anonymous = anonymousBytes()
-    const { arrayBuffers } = process.memoryUsage()
     const heap = getHeapStatistics().total_physical_size
     this.#askAllocator(arrayBuffers)
     const objects = directory + cache + openValues + packed + clients

@@ -222,7 +222,7 @@ export class MemoryControl {
     }
   }
 
-  breakdown(): Record<string, number> {
+  breakdown(arrayBuffers: number): Record<string, number> {
     const host = this.#host
     const { cache, packed } = host.store()
     const { keyspace } = host.executor()
@@ -234,6 +234,7 @@ export class MemoryControl {
       memory_budget_forced_collections: forcedCollections,
       open_keys: keyspace.openKeys,
       ...this.#breakdown.fields({
+        arrayBuffers,
         directory: keyspace.directoryBytes,
         cache: cache.bytesUsed,
         peakHeap: this.budget.peakHeapBytes,

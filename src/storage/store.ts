@@ -515,7 +515,7 @@ export class Store implements Rows {
       coldReadP99Us: stats.quantileUs(0.99),
       coldReadBufferBytes: this.reader.bufferBytes,
       fileBytes: this.#folder.fileBytes,
-      reclaimableBytes: this.#environment.space().freeBytes,
+      reclaimableBytes: this.disk.reclaimableBytes,
       checkpoints: this.#coordinator.position.checkpoints,
       checkpointRunning: this.#checkpoints.running ? 1 : 0,
       lastCheckpointMs: this.#checkpoints.lastMs,

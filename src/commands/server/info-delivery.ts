@@ -5,6 +5,7 @@ import { STREAM_COUNTERS } from '../stream/stream-policy.js'
 import type { Server } from '../table/server.js'
 
 const NAMES = ['timer-runs', 'timer-errors', 'backlog-refusals', ...STREAM_COUNTERS, ...COUNTERS]
+const FIELDS = NAMES.map(name => `delivery_${name.replaceAll('-', '_')}`)
 
 export function deliveryFields({ keyspace, timers, clock }: Server): Record<string, number> {
   const index = keyspace.timers
@@ -15,6 +16,6 @@ export function deliveryFields({ keyspace, timers, clock }: Server): Record<stri
       timers?.mayRun === true && index.soonestMs > 0 ? Math.max(clock.nowMs() - index.soonestMs, 0) : 0,
     delivery_index_rebuilding: index.incomplete ? 1 : 0,
   }
-  for (const name of NAMES) fields[`delivery_${name.replaceAll('-', '_')}`] = timers?.counters.get(name) ?? 0
+  for (let i = 0; i < NAMES.length; i++) fields[FIELDS[i]] = timers?.counters.get(NAMES[i]) ?? 0
   return fields
 }

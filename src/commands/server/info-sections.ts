@@ -5,8 +5,9 @@ import { readFileSync } from 'node:fs'
 import { arch, release, totalmem, type as systemName } from 'node:os'
 import { MILLRACE_VERSION } from '../../base/version.js'
 import { clientCounts } from './info-clients.js'
-import { humanBytes, memoryFigures } from './memory-figures.js'
+import { humanBytes, memoryFigures, sampleMemory } from './memory-figures.js'
 import { systemdSocket } from '../../config/supervision.js'
+import type { Readings } from './info-readings.js'
 import type { CommandStat, Server } from '../table/server.js'
 
 export type Fields = Record<string, string | number>
@@ -85,12 +86,16 @@ export function clientsFields(server: Server): Fields {
   }
 }
 
-export function memoryFields(server: Server): Fields {
-  const { used, rss, peak, startup, breakdown, stats } = memoryFigures(server)
+export function memoryFields(server: Server, readings: Readings): Fields[] {
+  const { used, rss, peak, startup, breakdown, stats } = memoryFigures(
+    server,
+    readings.corrections,
+    readings.sampled(sampleMemory),
+  )
   const { maxmemory, maxmemoryPolicy } = server.config.values
   const percent = (part: number, whole: number) => `${(whole === 0 ? 0 : (part / whole) * 100).toFixed(2)}%`
   const ratio = (name: string) => stats[name].toFixed(2)
-  return {
+  const fields = {
     used_memory: used,
     used_memory_human: humanBytes(used),
     used_memory_rss: rss,
@@ -151,14 +156,14 @@ export function memoryFields(server: Server): Fields {
     active_defrag_running: 0,
     lazyfree_pending_objects: server.keyspace.lazyFreePending,
     lazyfreed_objects: 0,
-    ...breakdown,
   }
+  return [fields, breakdown]
 }
 
-export function persistenceFields(server: Server): Fields {
+export function persistenceFields(server: Server, readings: Readings): Fields {
   const { durability, loading } = server
   const seconds = durability.lastCheckpointSeconds
-  const { fileBytes, journalBytes } = durability.figures()
+  const { fileBytes, journalBytes } = readings.store
   return {
     loading: loading ? 1 : 0,
     async_loading: 0,
@@ -201,8 +206,8 @@ export function persistenceFields(server: Server): Fields {
   }
 }
 
-/** Ours: what the store says about journal, pages and LMDB, in snake case. */
-export function storageFields({ durability, keyspace }: Server): Fields {
+/** Ours: what the store says about journal, pages and LMDB. */
+export function storageFields({ durability, keyspace }: Server, { store }: Readings): Fields[] {
   const fields: Fields = {
     write_fault: durability.writeFault ?? durability.growthRefusal?.(0) ?? '',
     data_corrupt: 0,
@@ -229,17 +234,24 @@ export function storageFields({ durability, keyspace }: Server): Fields {
     archive_base_progress_percent: 0,
     damaged_pieces: 0,
     damage_refusals: 0,
+    quarantined_keys: keyspace.databases.reduce((sum, db) => sum + db.quarantinedCount, 0),
   }
-  fields.quarantined_keys = keyspace.databases.reduce((sum, db) => sum + db.quarantinedCount, 0)
-  for (const [name, value] of Object.entries(durability.figures())) {
-    fields[name.replace(/[A-Z]/g, letter => `_${letter.toLowerCase()}`)] = value
-  }
-  return fields
+  const figures: Fields = {}
+  for (const name in store) figures[snakeCase(name)] = store[name]
+  return [fields, figures]
+}
+
+const snakeNames = new Map<string, string>()
+
+function snakeCase(name: string): string {
+  const snake = snakeNames.get(name) ?? name.replace(/[A-Z]/g, letter => `_${letter.toLowerCase()}`)
+  snakeNames.set(name, snake)
+  return snake
 }
 
 /** Ours: what all streams keep, for replay and for deliveries, and what of the disk is in use. */
-export function capacityFields({ memory, durability }: Server): Fields {
-  const { fileBytes, reclaimableBytes, retiredObjects } = durability.figures()
+export function capacityFields({ memory }: Server, readings: Readings): Fields {
+  const { fileBytes, reclaimableBytes, retiredObjects } = readings.store
   return {
     ...memory?.capacity.infoFields(),
     capacity_occupied_bytes: fileBytes - reclaimableBytes,
@@ -254,10 +266,10 @@ export function threadsFields(server: Server): Fields {
   return { io_thread_0: `clients=${Array.from(server.sessions()).length},reads=${netReads},writes=${netWrites}` }
 }
 
-export function statsFields(server: Server): Fields {
+export function statsFields(server: Server, readings: Readings): Fields[] {
   const { stats } = server
   const { rates } = stats
-  return {
+  const fields = {
     total_connections_received: stats.connectionsReceived,
     total_commands_processed: stats.commandsProcessed,
     instantaneous_ops_per_sec: Math.round(rates.perSecond('commands')),
@@ -316,10 +328,8 @@ export function statsFields(server: Server): Fields {
     client_output_buffer_limit_disconnections: stats.outputLimitDisconnections,
     reply_buffer_shrinks: 0,
     reply_buffer_expands: 0,
-    ...workFields(server),
-    ...denialFields(server),
-    ...loopFields(server),
   }
+  return [fields, workFields(server), denialFields(server), readings.sampled(loopFields)]
 }
 
 function workFields({ stats }: Server): Fields {
@@ -392,8 +402,10 @@ export function cpuFields(): Fields {
   }
 }
 
-/** Zeros when /proc cannot be read, as with no file descriptor left. Node 20 has no process.threadCpuUsage(). */
+/** Before Node 22.19 from /proc, and zeros when that cannot be read, as with no file descriptor left. */
 function threadCpuUsage(): NodeJS.CpuUsage {
+  const usage = (process as { threadCpuUsage?(): NodeJS.CpuUsage }).threadCpuUsage?.()
+  if (usage !== undefined) return usage
   try {
     const stat = readFileSync('/proc/thread-self/stat', 'latin1')
     // Fields 14 and 15. The second is the thread's name in parentheses, which may contain spaces.

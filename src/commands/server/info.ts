@@ -2,6 +2,7 @@
 
 import type { Args } from '../table/args.js'
 import { deliveryFields } from './info-delivery.js'
+import { Readings } from './info-readings.js'
 import {
   capacityFields,
   clientsFields,
@@ -18,8 +19,16 @@ import type { Fields } from './info-sections.js'
 import type { CommandStat, Server } from '../table/server.js'
 import { defineCommand, Flag } from '../table/spec.js'
 
-/** In the order in which they are printed; `usual`: without being asked for. */
-const SECTIONS: readonly { name: string; usual: boolean; fields(server: Server): Fields }[] = [
+interface Section {
+  readonly name: string
+  /** It is printed without being asked for. */
+  readonly usual: boolean
+  /** In parts, because joining large objects costs more than printing them. */
+  fields(server: Server, readings: Readings): Fields | Fields[]
+}
+
+/** In the order in which they are printed. */
+const SECTIONS: readonly Section[] = [
   { name: 'Server', usual: true, fields: serverFields },
   { name: 'Clients', usual: true, fields: clientsFields },
   { name: 'Memory', usual: true, fields: memoryFields },
@@ -90,16 +99,33 @@ function keyspaceFields({ keyspace }: Server): Fields {
 export function infoText(server: Server, asked: readonly string[]): string {
   const all = asked.includes('all') || asked.includes('everything')
   const usual = asked.length === 0 || asked.includes('default')
-  const corrections = server.infoFields?.() ?? {}
+  const readings = new Readings(server, asked.length === 0)
   const texts: string[] = []
   for (const section of SECTIONS) {
     if (!all && !(usual && section.usual) && !asked.includes(section.name.toLowerCase())) continue
-    const lines = Object.entries(section.fields(server)).map(
-      ([name, value]) => `${name}:${corrections[name] ?? value}\r\n`,
-    )
-    texts.push(`# ${section.name}\r\n${lines.join('')}`)
+    const parts = section.fields(server, readings)
+    texts.push(printSection(section.name, Array.isArray(parts) ? parts : [parts], readings.corrections))
   }
   return texts.join('\r\n')
+}
+
+/** Of each section, as it was last printed. Most lines stay the same, and making one costs more than comparing it. */
+const printed = new Map<string, { names: string[]; values: Fields[string][]; lines: string[] }>()
+
+function printSection(section: string, parts: readonly Fields[], corrections: Readonly<Fields>): string {
+  if (!printed.has(section)) printed.set(section, { names: [], values: [], lines: [] })
+  const { names, values, lines } = printed.get(section)!
+  let at = 0
+  for (const part of parts) {
+    const [partNames, partValues] = [Object.keys(part), Object.values(part)]
+    for (let i = 0; i < partNames.length; i++, at++) {
+      const name = partNames[i]
+      const value = corrections[name] ?? partValues[i]
+      if (name !== names[at] || value !== values[at]) lines[at] = [(names[at] = name), (values[at] = value)].join(':')
+    }
+  }
+  names.length = values.length = lines.length = at
+  return at === 0 ? `# ${section}\r\n` : `# ${section}\r\n${lines.join('\r\n')}\r\n`
 }
 
 export const infoCommand = defineCommand({

@@ -10,16 +10,24 @@ export interface MemoryFigures {
   readonly startup: number
   /** As MemoryParts.breakdown. */
   readonly breakdown: Readonly<Record<string, number>>
-  /** Fields of MEMORY STATS, in its order. */
+  /** Redis' fields of MEMORY STATS, in its order. */
   readonly stats: Readonly<Record<string, number>>
 }
 
 /** Highest reading per server: the engine keeps none. */
 const peaks = new WeakMap<Server, { peak: number; startup: number }>()
 
-export function memoryFigures(server: Server): MemoryFigures {
-  const { rss, heapUsed, heapTotal, external } = process.memoryUsage()
-  const fields = server.infoFields?.() ?? {}
+/** What the kernel and V8 say, which takes far longer to ask than the server's own counts. */
+export function sampleMemory(server: Server): NodeJS.MemoryUsage & Pick<MemoryFigures, 'breakdown'> {
+  const usage = process.memoryUsage()
+  return { ...usage, breakdown: server.memory?.breakdown(usage.arrayBuffers) ?? {} }
+}
+
+export function memoryFigures(
+  server: Server,
+  fields = server.infoFields?.() ?? {},
+  { rss, heapUsed, heapTotal, external, breakdown } = sampleMemory(server),
+): MemoryFigures {
   const known = fields.used_memory
   const used = typeof known === 'number' ? known : heapUsed + external
   const seen = peaks.get(server) ?? { peak: used, startup: used }
@@ -34,7 +42,6 @@ export function memoryFigures(server: Server): MemoryFigures {
     output += session.outputBytes
   }
   const dataset = Math.max(0, used - Math.min(seen.startup, used) - clients)
-  const breakdown = server.memory?.breakdown() ?? {}
   const resident = breakdown.used_memory_anon ?? rss
   const stats = {
     'peak.allocated': seen.peak,
@@ -72,14 +79,12 @@ export function memoryFigures(server: Server): MemoryFigures {
     'rss-overhead.bytes': rss - resident,
     fragmentation: used === 0 ? 0 : rss / used,
     'fragmentation.bytes': rss - used,
-    ...storeFigures(server),
-    ...Object.fromEntries(Object.entries(breakdown).map(([name, value]) => [name.replaceAll('_', '.'), value])),
   }
   return { used, rss, peak: seen.peak, startup: seen.startup, breakdown, stats }
 }
 
 /** Ours, behind those of Redis: where the data are, in memory and on the disk. */
-function storeFigures({ durability, longReplies }: Server): Record<string, number> {
+export function ownStats({ durability, longReplies }: Server, { breakdown }: MemoryFigures): Record<string, number> {
   const figures = durability.figures()
   return {
     'pages.cached.bytes': figures.cachedBytes,
@@ -89,6 +94,7 @@ function storeFigures({ durability, longReplies }: Server): Record<string, numbe
     'file.bytes': figures.fileBytes,
     'file.reclaimable.bytes': figures.reclaimableBytes,
     'retired.objects': figures.retiredObjects,
+    ...Object.fromEntries(Object.entries(breakdown).map(([name, value]) => [name.replaceAll('_', '.'), value])),
   }
 }
 

@@ -3,7 +3,7 @@
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { diagnosis } from './memory-doctor.js'
 import type { DoctorFigures } from './memory-doctor.js'
-import { memoryFigures } from './memory-figures.js'
+import { memoryFigures, ownStats } from './memory-figures.js'
 import { helpRow } from '../shared/help.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import type { CommandSpec } from '../table/spec.js'
@@ -37,9 +37,10 @@ function usage({ reply, db }: CommandContext, key: string): void {
 
 function stats({ reply, server }: CommandContext): void {
   const figures = memoryFigures(server)
+  const fields = Object.entries({ ...figures.stats, ...ownStats(server, figures) })
   const databases = server.keyspace.databases.filter(db => db.size > 0)
-  reply.map(Object.keys(figures.stats).length + databases.length)
-  for (const [name, value] of Object.entries(figures.stats)) {
+  reply.map(fields.length + databases.length)
+  for (const [name, value] of fields) {
     reply.latin1(name)
     if (/ratio|percentage|^fragmentation$/.test(name)) reply.double(value)
     else reply.integer(Math.round(value))

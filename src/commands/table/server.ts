@@ -154,7 +154,7 @@ export interface MemoryParts {
   /** Looks for garbage now, and gives what is free back to the system soon after. */
   purge(): void
   /** The budget, and what the process's anonymous memory consists of; by INFO field. */
-  breakdown(): Readonly<Record<string, number>>
+  breakdown(arrayBuffers: number): Readonly<Record<string, number>>
 }
 
 /** What the store tells INFO, SAVE, WAITAOF and friends. */

@@ -189,6 +189,11 @@ export class DiskSpace {
     }
   }
 
+  /** Free pages in the store's file, as of the last commit. */
+  get reclaimableBytes(): number {
+    return this.#store.freeBytes
+  }
+
   get #usedBytes(): number {
     return this.#store.fileBytes - this.#store.freeBytes
   }

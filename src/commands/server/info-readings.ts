@@ -1,0 +1,40 @@
+// What the sections of one INFO share, so that it is read once.
+
+import type { Server } from '../table/server.js'
+
+/** Redis samples such figures ten times a second as well. */
+const SAMPLE_US = 100_000
+
+type Sampler<T> = (server: Server) => T
+
+const samples = new WeakMap<Server, Map<Sampler<unknown>, { readonly atUs: number; readonly value: unknown }>>()
+
+export class Readings {
+  /** Values that other parts of the server give for single fields. */
+  readonly corrections: Readonly<Record<string, string | number>>
+  readonly #server: Server
+  readonly #isBare: boolean
+  #store: Record<string, number> | undefined = undefined
+
+  /** @param isBare it names no section, as the INFO that clients send whenever they connect */
+  constructor(server: Server, isBare: boolean) {
+    this.#server = server
+    this.#isBare = isBare
+    this.corrections = server.infoFields?.() ?? {}
+  }
+
+  get store(): Readonly<Record<string, number>> {
+    return (this.#store ??= this.#server.durability.figures())
+  }
+
+  /** A costly measurement. A bare INFO takes the last one if that is recent. */
+  sampled<T>(sample: Sampler<T>): T {
+    const server = this.#server
+    const known = samples.get(server) ?? new Map()
+    const [last, nowUs] = [known.get(sample), server.clock.monotonicUs()]
+    if (this.#isBare && last !== undefined && nowUs - last.atUs < SAMPLE_US) return last.value as T
+    const value = sample(server)
+    samples.set(server, known.set(sample, { atUs: nowUs, value }))
+    return value
+  }
+}
