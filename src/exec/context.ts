@@ -132,7 +132,7 @@ export class ExecContext implements CommandContext {
   /** Part of settle(), for work that does not end with that. */
   settlePrefixes(): void {
     const book = this.keyspace.prefixes
-    if (book.spaces.size === 0 && this.#members.length === 0) return
+    if (book.spaces.size === 0 && this.#members.length === 0 && !book.needsSync) return
     settlePrefixes(this, this.#members, this.#commandDirty > 0 || this.replaying)
     if (this.#members.length > 0) this.#members.length = 0
     if (!book.needsSync) return

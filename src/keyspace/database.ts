@@ -20,10 +20,11 @@ import type { KeptName } from './key-lookup.js'
 import type { KeyValue, TypeName } from '../types/key-value.js'
 import type { Keyspace } from './keyspace.js'
 import type { Slot } from './slot.js'
-import { noteArrival, noteDeparture, noteKeyChange } from './prefix-keys.js'
+import { isTracked, noteArrival, noteDeparture, noteKeyChange, notePacked, notePromotion } from './prefix-keys.js'
 import type { TimerIndex } from '../types/stream/policy/timer-index.js'
 import type { PrefixBook } from '../types/stream/prefix/prefix-book.js'
 import type { PrefixSpace } from '../types/stream/prefix/prefix-space.js'
+import { PackedStream } from '../types/stream/packed/packed-stream.js'
 import { Stream } from '../types/stream/stream.js'
 
 /** Expired keys that RANDOMKEY meets and removes before it gives up, so that one call stays short. */
@@ -69,6 +70,11 @@ export class Database {
 
   get prefixBook(): PrefixBook {
     return this.#keyspace.prefixes
+  }
+
+  /** Whether any of its packed streams may have a policy of its own. */
+  get hasOwnPolicies(): boolean {
+    return this.#keyspace.prefixes.ownPolicies.isUsedIn(this.#slot.number)
   }
 
   get timers(): TimerIndex {
@@ -177,7 +183,7 @@ export class Database {
     if (value.type === 'hash') this.noteFieldExpiry(entry, (value as HashValue).soonestExpiryMs)
     else if (value.type === 'stream') {
       if (entry.value instanceof Stream) this.indexStream(key, entry.value)
-      noteArrival(this, entry)
+      noteArrival(this, entry, this.#keyspace.nowMs)
     }
     return entry
   }
@@ -186,7 +192,11 @@ export class Database {
   promote(entry: KeyEntry): KeyValue {
     const { value } = entry
     if (value.record === undefined) return value
-    const paged = this.#slot.rows.misses.suspended(() => value.paged!())
+    const paged = this.#slot.rows.misses.suspended(() => {
+      const copy = value.paged!()
+      if (value instanceof PackedStream) notePromotion(this, entry.name, value)
+      return copy
+    })
     if (entry.isPacked) this.#slot.reform(entry, paged)
     if (paged instanceof Stream) this.#slot.rows.misses.suspended(() => this.indexStream(entry.name, paged))
     return paged
@@ -202,6 +212,9 @@ export class Database {
     if (packed === undefined) return true
     this.#slot.reform(entry, packed)
     value.drop()
+    if (packed instanceof PackedStream && packed.isMember) {
+      this.#slot.rows.misses.suspended(() => notePacked(this, entry, this.#keyspace.nowMs))
+    }
     return true
   }
 
@@ -250,8 +263,7 @@ export class Database {
 
   /** Reads what removing the key will need. @throws PageMiss, CorruptionError */
   preloadRemoval(entry: KeyEntry): void {
-    // Its counts are taken out of the totals of its prefix.
-    if (entry.type === 'stream' && this.prefixes?.covers(entry.name) === true) void entry.value
+    if (entry.type === 'stream' && isTracked(this, entry)) void entry.value
     entry.preloadDrop()
   }
 
@@ -284,6 +296,7 @@ export class Database {
   /** Removes all keys; O(1) for the caller, objects are dropped in background slices. Returns how many there were. */
   flush(): number {
     const count = this.#slot.directory.size
+    this.prefixBook.ownPolicies.count(this.#slot.number, -Infinity)
     if (count > 0) this.#slot = this.#keyspace.renewSlot(this.index, this.#slot)
     if (count > 0) this.prefixes?.flush()
     this.prefixBook.dropUnused()
@@ -414,7 +427,8 @@ export class Database {
       if (removed === max) return { removed, more: true }
       const ref = this.#nextDue(expiries, (this.#dueKeys ??= new DueSearch()))
       if (ref === NO_RECORD) return { removed, more: false }
-      const needsRows = !this.#slot.directory.records.has(ref, Mark.Packed) || this.prefixes !== undefined
+      const needsRows =
+        !this.#slot.directory.records.has(ref, Mark.Packed) || this.prefixes !== undefined || this.hasOwnPolicies
       if (needsRows && !this.#isReady(reads, expiries, ref, entry => this.preloadRemoval(entry))) {
         return { removed, more: true }
       }

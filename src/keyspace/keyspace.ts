@@ -10,6 +10,7 @@ import { stampOf } from './access.js'
 import type { Frequencies, Stamped } from './access.js'
 import type { BackgroundReads } from './background-reads.js'
 import { BlockCleaner } from './block-cleaner.js'
+import { DrainedStreams } from './drained-streams.js'
 import { DatabaseMap } from './database-map.js'
 import { Database } from './database.js'
 import type { DirectoryMemory } from './directory-memory.js'
@@ -76,6 +77,7 @@ export class Keyspace {
   readonly libraries: Libraries
   readonly timers: TimerIndex
   readonly prefixes: PrefixBook
+  readonly drained = new DrainedStreams()
   readonly directoryMemory: DirectoryMemory
   /** Undefined where nothing is packed. */
   readonly cleaner: BlockCleaner | undefined

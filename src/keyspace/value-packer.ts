@@ -1,5 +1,6 @@
-// Packs the small values that have rows of their own, as all have in a store of an earlier format. One checkpoint
-// stores a key's record and deletes its rows, so a crash leaves each key in one form or the other.
+// Packs the small values that have rows of their own: streams that have drained, and all in a store of an earlier
+// format. One checkpoint stores a key's record and deletes its rows, so a crash leaves each key in one form or the
+// other.
 
 import { CorruptionError } from '../base/errors.js'
 import { nameOf, PageMiss } from '../storage/cache/page-misses.js'
@@ -29,6 +30,15 @@ export function* packSmallValues(keyspace: Keyspace): Steps<boolean> {
     } while (db !== undefined && cursor !== 0n)
   }
   return isComplete
+}
+
+/** As packSmallValues(), of the streams that have drained by `nowMs`. */
+export function* packDrainedStreams(keyspace: Keyspace, nowMs: number): Steps<void> {
+  for (const { database, key } of keyspace.drained.due(nowMs)) {
+    const db = keyspace.databases.at(database)
+    // A slot move works with the form that it has found.
+    if (db?.info(key)?.type === 'stream' && db.mayChange(key)) yield* packKey(keyspace, db, key)
+  }
 }
 
 /** False if the value is in use. */

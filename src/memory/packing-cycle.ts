@@ -3,7 +3,7 @@
 
 import type { Clock } from '../base/clock.js'
 import type { Keyspace } from '../keyspace/keyspace.js'
-import { packSmallValues } from '../keyspace/value-packer.js'
+import { packDrainedStreams, packSmallValues } from '../keyspace/value-packer.js'
 import type { RowRef } from '../storage/cache/page-misses.js'
 import type { Store } from '../storage/store.js'
 import { CleanerPacing } from './cleaner-pacing.js'
@@ -104,9 +104,11 @@ export class PackingCycle {
     const { table, bound } = store.packed
     const bytesMax = bound.configured
     if (bytesMax === 0) table.converted = false
-    if (bytesMax === 0 || table.converted || this.#hasPacked) return undefined
-    if (store.congested || store.growthRefusal(0) !== undefined) return undefined
-    return (this.#packer ??= this.#pack(store))
+    const converts = !table.converted && !this.#hasPacked
+    const hasWork =
+      converts || this.#packer !== undefined || this.#host.keyspace().drained.hasDue(this.#host.clock.nowMs())
+    if (bytesMax === 0 || !hasWork || store.congested || store.growthRefusal(0) !== undefined) return undefined
+    return (this.#packer ??= converts ? this.#pack(store) : this.#packDrained())
   }
 
   #adopt(store: Store): void {
@@ -160,6 +162,11 @@ export class PackingCycle {
   *#pack(store: Store): Task {
     store.packed.table.converted = yield* packSmallValues(this.#host.keyspace())
     this.#hasPacked = true
+    this.#packer = undefined
+  }
+
+  *#packDrained(): Task {
+    yield* packDrainedStreams(this.#host.keyspace(), this.#host.clock.nowMs())
     this.#packer = undefined
   }
 }

@@ -120,9 +120,10 @@ export class DeferredReplay implements DeferredSizes {
     const [from, length] = [request.starts[row!.argsAt], request.lengths[row!.argsAt]]
     const ref = slot.directory.findBytes(hashBytes(segment, from, length), segment, from, length)
     if (ref === NO_RECORD || !allows(deferral, slot, ref)) return false
-    // The ready set must be exact from the start.
-    const prefixes = deferral.type === 'stream' ? this.#parts.keyspace.databases[database].prefixes : undefined
-    if (prefixes?.covers(segment.latin1Slice(from, from + length)) === true) return false
+    // The ready set and the timers of packed streams must be exact from the start.
+    const db = deferral.type === 'stream' ? this.#parts.keyspace.databases[database] : undefined
+    if (db?.prefixes?.covers(segment.latin1Slice(from, from + length)) === true) return false
+    if (db?.hasOwnPolicies === true && slot.directory.records.has(ref, Mark.Packed)) return false
     const { chains } = slot.deferred ?? this.#begin(slot)
     const chain = chains.get(ref)
     if (chain === undefined && !this.#addKey(slot, ref)) return false

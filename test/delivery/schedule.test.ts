@@ -168,7 +168,7 @@ t.test('a replica applies outcomes, and runs timers only after its promotion', a
 })
 
 t.test('the driver wakes blocked readers by itself, and fetches cold streams off the main thread', async t => {
-  const f = await TimerFixture.start(t)
+  const f = await TimerFixture.start(t, { packedMaxBytes: 0 })
   await f.repeat(200, 'XSCHEDULE s# IN 10 n #')
   const reader = f.connect()
   const read = reader.xread('BLOCK', 0, 'STREAMS', 's200', '0')

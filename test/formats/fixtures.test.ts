@@ -22,6 +22,7 @@ import { deltaValuesOf } from './delta-workload.js'
 import { FAIR_PAUSE_MS, FAIR_REST, restOf, scheduleOnce } from './fair-workload.js'
 import { policiesOf, POLICY_DELAY_MS, POLICY_KEYS } from './policy-workload.js'
 import { PREFIX_DELAY_MS, PREFIX_READY_STREAMS, PREFIXES } from './prefix-workload.js'
+import { OWN_DELAY_MS, OWN_KEYS, ownPoliciesOf } from './own-workload.js'
 import { run, stateOf, streamOf } from './workload.js'
 
 const QUIET = { out: () => undefined, err: () => undefined }
@@ -131,6 +132,24 @@ for (let version = 1; version <= FOLDER_VERSION; version++) {
         t.same(restOf(await f.run(`XREADGROUP GROUP g c STREAMS ${key} >`)), FAIR_REST, key)
         t.equal(await f.run(scheduleOnce(key)), expected[`token of ${key}`] ?? expected['token of stored'])
       }
+    })
+  }
+
+  if (version >= 9) {
+    t.test(`version ${version}: packed streams keep their own policies and their timers`, async t => {
+      const f = new TimerFixture(t, {}, {})
+      f.dir = copyOf(t, 'own')
+      f.clock.step(expected.nowMs - f.clock.nowMs())
+      t.equal(await checkTool([f.dir], QUIET), 0)
+      await f.open()
+      t.same(await ownPoliciesOf(f.client), expected.own)
+      t.ok(OWN_KEYS.every(key => f.server.keyspace.databases[0].info(key)!.isPacked))
+      f.pass(OWN_DELAY_MS)
+      const count = OWN_KEYS.length
+      t.same(
+        [await f.info('streams'), await f.info('timed_out'), await f.info('scheduled_added')],
+        [count, count, count],
+      )
     })
   }
 

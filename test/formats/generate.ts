@@ -11,6 +11,7 @@ import { startServer } from '../support/start-server.js'
 import { pack } from './archive.js'
 import { deltaValuesOf, writeDeltas } from './delta-workload.js'
 import { scheduleOnce, writeFair } from './fair-workload.js'
+import { ownPoliciesOf, writeOwnPolicies } from './own-workload.js'
 import { policiesOf, POLICY_KEYS, writePolicies } from './policy-workload.js'
 import { PREFIXES, writePrefix } from './prefix-workload.js'
 import { run, stateOf, streamOf, writeRound } from './workload.js'
@@ -83,6 +84,13 @@ await session('fair', async client => {
   await client.save()
   execFileSync(main, ['dump-stream', join(root, 'fair'), stored, join(root, 'fair-file')])
   await write(journaled)
+})
+
+await session('own', async client => {
+  await writeOwnPolicies(client, 'stored')
+  await client.save()
+  await writeOwnPolicies(client, 'journaled')
+  expected.own = await ownPoliciesOf(client)
 })
 
 await session('deltas', async client => {

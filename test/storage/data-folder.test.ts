@@ -9,7 +9,7 @@ t.test('a new folder is made, formatted, and opened again', async t => {
   const path = join(temporaryFolder(t), 'deep', 'data')
   const folder = new DataFolder(path)
   t.same(readdirSync(path).sort(), ['FORMAT', 'LOCK', 'journal', 'store'])
-  t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 8\n')
+  t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 9\n')
   t.equal(folder.fileBytes, 0)
   folder.release()
   new DataFolder(path).release()

@@ -37,7 +37,9 @@ export function* exportStream(rows: Rows, key: string, objectId: number): Genera
 /** @param isAdopted it has the settings that the present definitions give its key */
 export function* exportPackedStream(key: string, stream: PackedStream, isAdopted: boolean): Generator<Effect> {
   const { record } = stream
-  if (isAdopted && stream.isMember) return yield [IMPORT_COMMAND, key, 'RECORD', record.slice(0, record.length)]
+  // The number of a shared policy is this server's own.
+  if (isAdopted && stream.isMember && !stream.hasOwnPolicy)
+    return yield [IMPORT_COMMAND, key, 'RECORD', record.slice(0, record.length)]
   for (const part of packedParts(stream)) yield [IMPORT_COMMAND, key, ...part]
 }
 

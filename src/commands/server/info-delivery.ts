@@ -10,7 +10,7 @@ const FIELDS = NAMES.map(name => `delivery_${name.replaceAll('-', '_')}`)
 export function deliveryFields({ keyspace, timers, clock }: Server): Record<string, number> {
   const index = keyspace.timers
   const fields: Record<string, number> = {
-    delivery_streams: index.streamCount,
+    delivery_streams: index.streamCount + keyspace.prefixes.ownPolicies.streamCount,
     delivery_timers: index.timerCount,
     delivery_timer_lag_ms:
       timers?.mayRun === true && index.soonestMs > 0 ? Math.max(clock.nowMs() - index.soonestMs, 0) : 0,

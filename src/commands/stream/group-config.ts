@@ -18,7 +18,7 @@ import { ownAfter } from './group-options.js'
 import type { GroupConfig } from './group-options.js'
 import { reindexPending } from './group-timer.js'
 import { profileOf } from './prefix/adoption.js'
-import { groupAt, pagedGroup } from './stream-arguments.js'
+import { groupAt, policyGroup } from './stream-arguments.js'
 import { writeFields } from './stream-policy.js'
 
 /** A backlog of this size is indexed before XCFGSET replies. */
@@ -33,7 +33,7 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
   const { deadLetter = null, pauseMs } = config.changes
   // Whoever chooses the target can read the stream's entries there.
   if (deadLetter !== null) requireKeyAccess(ctx, 'XCFGSET', key, 'R')
-  const target = { key, ...pagedGroup(ctx, key, config.group) }
+  const target = { key, ...policyGroup(ctx, key, config.group) }
   if (deadLetter === key) throw new ReplyError('ERR DEADLETTER must name another stream')
   const defaults = profileOf(ctx, target.stream)?.groups.get(config.group)
   const policy: GroupPolicy = inherit(ownAfter(ownSettings(target.group.delivery?.policy), defaults, config), defaults)
@@ -43,7 +43,7 @@ export function setGroupConfig(ctx: CommandContext, key: string, config: GroupCo
     if (target.group.delivery?.policy.filter !== undefined) advanceIndex(ctx, target, STEP_ENTRIES)
     PolicyOutcome.record(ctx, target, outcome => {
       outcome.configure(policy)
-      if (pauseMs !== undefined) outcome.pauseUntil(pauseMs === null ? 0 : ctx.nowMs + pauseMs)
+      if (pauseMs !== undefined) outcome.pauseUntil(pauseMs ? ctx.nowMs + pauseMs : 0)
       for (const [value, weight] of config.weights) outcome.setWeight(value, weight)
       if (hadWeights && policy.fairBy === undefined) outcome.setWeight(null, null)
       // With few pending entries, deliveries do not pause at all.

@@ -8,6 +8,8 @@ import type { StreamId } from '../../base/stream-id.js'
 import { StreamIdList } from '../../base/stream-id-list.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
+import { SECTION } from '../../types/stream/packed/layout.js'
+import { MEMBERSHIP } from '../../types/stream/prefix/membership.js'
 import { createStream, PackedStream, Stream } from '../../types/stream/stream-api.js'
 import type { ConsumerGroup, NodeLimits, StreamGroup, StreamValue, WireSlice } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
@@ -16,6 +18,8 @@ import { adoptStream } from './prefix/adoption.js'
 
 /** More entries than any stream has: "no COUNT". */
 export const COUNT_ALL = Number.MAX_SAFE_INTEGER
+
+const DRAINED_ENTRIES_MAX = 16
 
 export interface FoundGroup {
   readonly stream: StreamValue
@@ -192,10 +196,21 @@ export function pagedGroup(ctx: CommandContext, key: string, name: string): { st
   return { stream, group: stream.group(name)! }
 }
 
-/** As pagedGroup(), but a packed stream stays so if a prefix gives the group a policy. */
+/** As streamToWrite(), before it may get its first policy. */
+export function policyStream(ctx: CommandContext, key: string): StreamValue | undefined {
+  const stream = streamToWrite(ctx, key)
+  return stream?.isMember === false ? withRoom(ctx, key, stream, SECTION.MEMBERSHIP + MEMBERSHIP.BYTES) : stream
+}
+
+/** As groupToWrite(), before it may get its first policy. */
 export function policyGroup(ctx: CommandContext, key: string, name: string): FoundGroup {
-  const found = groupToWrite(ctx, key, name)
-  return found.group.delivery === undefined ? pagedGroup(ctx, key, name) : found
+  return groupOf(policyStream(ctx, key), key, name)
+}
+
+/** After entries were removed. A paged stream that has become short is packed again later. */
+export function noteRemoval(ctx: CommandContext, key: string, stream: StreamValue): void {
+  if (stream.record !== undefined || stream.length > DRAINED_ENTRIES_MAX) return
+  ctx.keyspace.drained.note(ctx.db.index, key, ctx.nowMs)
 }
 
 /** @throws ReplyError NOGROUP */

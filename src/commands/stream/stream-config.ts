@@ -6,15 +6,15 @@ import { streamErrors } from '../../base/stream-errors.js'
 import type { Scalars } from '../../types/stream/policy/policy-codec.js'
 import { inherit, ownSettings } from '../../types/stream/prefix/resolve.js'
 import { Stream } from '../../types/stream/stream-api.js'
-import type { IdempotenceLimits } from '../../types/stream/stream-api.js'
+import type { IdempotenceLimits, StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { replyGroupConfig, setGroupConfig } from './group-config.js'
 import { DEAD_LETTER_KEY, parseGroupConfig } from './group-options.js'
 import { profileOf } from './prefix/adoption.js'
-import { attempt, granted, streamAt } from './stream-arguments.js'
-import { idempotenceDefaults, streamNeeded, takeIdempotenceLimit } from './stream-idempotence.js'
+import { attempt, granted, inPages, policyStream, streamAt } from './stream-arguments.js'
+import { idempotenceDefaults, takeIdempotenceLimit } from './stream-idempotence.js'
 import {
   EFFECT_FRAMING_BYTES,
   ensureStreamPolicy,
@@ -73,11 +73,15 @@ function takeValue(a: Args, option: string): Value {
 }
 
 /** The two kinds of settings are separate effects, because a Redis replica gets only the first. */
-function setStreamConfig(ctx: CommandContext, key: string, stream: Stream, config: StreamConfig): void {
+function setStreamConfig(ctx: CommandContext, key: string, parsed: StreamConfig | ReplyError): void {
+  let stream = policyStream(ctx, key)
+  if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
+  const config = granted(parsed)
   const { durationS, sizeMax } = config.idempotence
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
   if ((durationS ?? sizeMax) !== undefined) {
-    stream.idempotence.configure(config.idempotence, idempotenceDefaults(ctx))
+    const paged = (stream = inPages(ctx, key, stream))
+    paged.idempotence.configure(config.idempotence, idempotenceDefaults(ctx))
     const effect: (string | number)[] = ['XCFGSET', key]
     if (durationS !== undefined) effect.push('IDMP-DURATION', durationS)
     if (sizeMax !== undefined) effect.push('IDMP-MAXSIZE', sizeMax)
@@ -96,7 +100,7 @@ export function withChanges(present: Scalars, changes: StreamConfig['changes']):
   return settings
 }
 
-function setPolicy(ctx: CommandContext, key: string, stream: Stream, changes: StreamConfig['changes']): void {
+function setPolicy(ctx: CommandContext, key: string, stream: StreamValue, changes: StreamConfig['changes']): void {
   const own = withChanges(ownSettings(stream.policy?.settings), changes)
   if (stream.policy === undefined && Object.keys(own).length === 0) return
   ensureStreamPolicy(ctx, key, stream).configure(inherit(own, profileOf(ctx, stream)?.settings))
@@ -159,7 +163,7 @@ export const xcfgset = defineCommand({
   parse: a => ({ key: a.key(), config: a.take('GROUP') ? parseGroupConfig(a) : attempt(a, parseStreamConfig) }),
   run(ctx, { key, config }) {
     if ('group' in config) setGroupConfig(ctx, key, config)
-    else setStreamConfig(ctx, key, streamNeeded(ctx, key), granted(config))
+    else setStreamConfig(ctx, key, config)
   },
 })
 

@@ -12,7 +12,7 @@ import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { HeldEntries } from './delivery/deleted-entries.js'
-import { attempt, granted, streamToWrite } from './stream-arguments.js'
+import { attempt, granted, noteRemoval, streamToWrite } from './stream-arguments.js'
 import { openGroup } from './stream-preload.js'
 import type { FoundGroup } from './stream-arguments.js'
 import { idsOfBlock, takeIdBlock, takePolicy } from './stream-reference-policy.js'
@@ -78,6 +78,7 @@ class Changes {
     // Under a policy, readers may be waiting for pending entries to go.
     if (this.references > 0 && stream?.policy !== undefined) ctx.wake(key)
     if (this.deleted === 0) return
+    noteRemoval(ctx, key, stream!)
     ctx.touched(key)
     ctx.notify('t', 'xdel', key)
   }

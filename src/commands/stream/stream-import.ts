@@ -53,7 +53,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   /** A whole packed stream that has the settings of its prefixes, which are the same here. */
   RECORD(ctx, key, a) {
     const stream = packedStreamOf(ctx.keyspace.rows, a.bytes())
-    check(stream.isMember)
+    check(stream.isMember && !stream.hasOwnPolicy)
     // Profile numbers and tickets are the source's own.
     stream.setMembership(uncounted(ctx.db.prefixes?.profileOf(key)?.number ?? NO_PROFILE))
     applyProfile(ctx, ctx.db, ctx.db.put(key, stream.copy()), [])

@@ -4,9 +4,12 @@ import { ReplyError } from '../../base/errors.js'
 import type { FieldValue } from '../../base/policy-options.js'
 import type { Reply } from '../../resp/reply.js'
 import type { Request } from '../../resp/request.js'
+import type { PackedPolicies } from '../../types/stream/packed/packed-policies.js'
 import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
-import type { ConsumerGroup, Stream, StreamValue } from '../../types/stream/stream-api.js'
+import { enterAlone } from '../../types/stream/prefix/counting.js'
+import { PackedStream } from '../../types/stream/stream-api.js'
+import type { ConsumerGroup, Stream, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 
@@ -16,21 +19,35 @@ export const STREAM_COUNTERS = ['scheduled-added', 'trimmed', 'dropped-unfinishe
 export const EFFECT_FRAMING_BYTES = 160
 const QUOTED_NAME_MAX = 128
 
-export function ensureStreamPolicy(ctx: CommandContext, key: string, stream: Stream): StreamPolicy {
+/** Before the stream gets settings or scheduled entries of its own. */
+export function ensureStreamPolicy(ctx: CommandContext, key: string, stream: StreamValue): StreamPolicy {
+  if (stream instanceof PackedStream) return ownPolicies(ctx, key, stream).policy
   if (stream.policy !== undefined) return stream.policy
-  const policy = stream.createPolicy()
-  ctx.db.indexStream(key, stream)
+  const policy = (stream as Stream).createPolicy()
+  ctx.db.indexStream(key, stream as Stream)
   return policy
 }
 
+/** As ensureStreamPolicy(), for one of its groups. */
 export function ensureGroupPolicy(
   ctx: CommandContext,
   key: string,
-  stream: Stream,
-  group: ConsumerGroup,
+  stream: StreamValue,
+  group: StreamGroup,
 ): PolicyRecord {
-  ensureStreamPolicy(ctx, key, stream)
-  return group.policy ?? group.createPolicy()
+  if (stream instanceof PackedStream) ownPolicies(ctx, key, stream).makeOwn(group.name)
+  else ensureStreamPolicy(ctx, key, stream)
+  return group.policy ?? (group as ConsumerGroup).createPolicy()
+}
+
+function ownPolicies(ctx: CommandContext, key: string, stream: PackedStream): PackedPolicies {
+  const policies = stream.openPolicies()
+  if (policies.hasOwn) return policies
+  policies.makeOwn()
+  enterAlone(stream)
+  ctx.keyspace.prefixes.ownPolicies.count(ctx.db.slotNumber, 1)
+  ctx.noteMember(key)
+  return policies
 }
 
 /** The group with the most unread and pending entries. @throws PageMiss */

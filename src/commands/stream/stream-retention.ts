@@ -9,6 +9,7 @@ import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { preloadDeletion } from '../../types/stream/preload.js'
 import type { StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { CommandContext } from '../table/context.js'
+import { noteRemoval } from './stream-arguments.js'
 import { addToCounter, EFFECT_FRAMING_BYTES } from './stream-policy.js'
 
 /** A pass is followed by a pause in proportion to the work that the next one repeats. */
@@ -67,6 +68,7 @@ function apply(ctx: CommandContext, key: string, stream: StreamValue, policy: St
     group.ackAll(group.pendingAmong(ids))
     ctx.effect('XACK', key, group.name, ids.map(formatId))
   }
+  noteRemoval(ctx, key, stream)
   addToCounter(ctx, key, policy, 'trimmed', prefix + holes.length)
   addToCounter(ctx, key, policy, 'dropped-unfinished', unfinished)
   ctx.touched(key)

@@ -5,6 +5,7 @@ import { streamErrors } from '../../base/stream-errors.js'
 import { formatId } from '../../base/stream-id.js'
 import { parseOne } from '../../resp/request-parser.js'
 import { Request } from '../../resp/request.js'
+import { PACKED_SCHEDULE } from '../../types/stream/packed/packed-stream.js'
 import type { Item } from '../../types/stream/policy/item-tree.js'
 import {
   dueMsOf,
@@ -17,12 +18,12 @@ import {
 } from '../../types/stream/policy/schedule.js'
 import type { StreamPolicy } from '../../types/stream/policy/stream-policy.js'
 import { TIME_MS_MAX } from '../../types/stream/policy/timer-index.js'
-import { Stream } from '../../types/stream/stream-api.js'
+import type { Stream, StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { movesThatFit, SPACE_POLL_MS } from './delivery/disk-limits.js'
-import { nodeLimits, pagedStream, streamAt, streamToWrite } from './stream-arguments.js'
+import { inPages, nodeLimits, policyStream, putStream, streamAt, streamToWrite } from './stream-arguments.js'
 import { addToCounter, backlogRoom, EFFECT_FRAMING_BYTES, ensureStreamPolicy, takeInRange } from './stream-policy.js'
 import { findReceipt, newReceipt, storeReceipt, takeIdempotentId } from './stream-schedule-receipts.js'
 
@@ -65,13 +66,21 @@ export function putScheduled(policy: StreamPolicy, { key, value }: Item): void {
 }
 
 /** Journals the new key separately, in a form that a Redis replica can run. */
-function createStream(ctx: CommandContext, key: string): Stream {
+function createStream(ctx: CommandContext, key: string, bytes: number): StreamValue {
   ctx.reserveEffects(2 * (EFFECT_FRAMING_BYTES + key.length))
-  const stream = Stream.create(ctx.keyspace.rows)
-  ctx.db.put(key, stream)
+  const stream = putStream(ctx, key, bytes > PACKED_SCHEDULE.bytes ? Infinity : bytes + EFFECT_FRAMING_BYTES)
   ctx.effect('XGROUP', 'CREATE', key, 'new', '0', 'MKSTREAM')
   ctx.effect('XGROUP', 'DESTROY', key, 'new')
   return stream
+}
+
+/** The stream, in pages unless its record can hold one more scheduled entry of `bytes`. */
+function streamToSchedule(ctx: CommandContext, key: string, bytes: number): StreamValue | undefined {
+  const stream = policyStream(ctx, key)
+  if (stream?.record === undefined) return stream
+  const schedule = stream.policy?.schedule ?? { count: 0, bytes: 0 }
+  const fits = schedule.count < PACKED_SCHEDULE.entries && schedule.bytes + bytes <= PACKED_SCHEDULE.bytes
+  return fits ? stream : inPages(ctx, key, stream)
 }
 
 export const xschedule = defineCommand({
@@ -99,9 +108,11 @@ export const xschedule = defineCommand({
     // The command's time was read after the previous command, which may be before the client sent this one.
     const dueMs = relative ? ctx.server.clock.nowMs() + ms : ms
     if (dueMs > TIME_MS_MAX) throw new ReplyError(`ERR the due time must not be after ${TIME_MS_MAX}`)
-    const stream = pagedStream(ctx, key)
+    // Receipts exist only in pages.
+    const bytes = digest === undefined ? value.length : Infinity
+    const stream = streamToSchedule(ctx, key, bytes)
     if (digest !== undefined) ctx.reserveEffects(2 * EFFECT_FRAMING_BYTES + key.length)
-    const known = digest && findReceipt(ctx, stream, digest)
+    const known = digest && findReceipt(ctx, stream as Stream | undefined, digest)
     if (known !== undefined) {
       // As a write, the reply waits for the sync and the replicas that the first one may still be waiting for.
       storeReceipt(ctx, key, stream!.policy!, known)
@@ -114,12 +125,12 @@ export const xschedule = defineCommand({
     const refusal = isLarge ? ctx.server.durability.keepRoomForMove?.(value.length) : undefined
     if (refusal !== undefined && !ctx.replaying) throw new ReplyError(refusal)
     const item = { key: scheduleKey(dueMs, sequence), value }
-    const target = stream ?? createStream(ctx, key)
+    const target = stream ?? createStream(ctx, key, bytes)
     const policy = ensureStreamPolicy(ctx, key, target)
     putScheduled(policy, item)
     ctx.reply.latin1(tokenOf(item.key))
     ctx.effect(ctx.request.encoded(0, 2), 'AT', String(dueMs), ctx.request.encoded(fieldsAt))
-    if (digest !== undefined) storeReceipt(ctx, key, policy, newReceipt(ctx, target, digest, item.key))
+    if (digest !== undefined) storeReceipt(ctx, key, policy, newReceipt(ctx, target as Stream, digest, item.key))
     ctx.touched(key)
     ctx.notify('t', 'xschedule', key)
   },
@@ -196,7 +207,7 @@ export function nextDueMs(policy: StreamPolicy): number {
  * Moves a batch of due entries into the stream. Each is journaled as an XADD and an XUNSCHEDULE of the same record, so
  * a crash keeps both or neither. Returns when to run again, in Unix ms.
  */
-export function addDueEntries(ctx: CommandContext, key: string, stream: Stream, policy: StreamPolicy): number {
+export function addDueEntries(ctx: CommandContext, key: string, stream: StreamValue, policy: StreamPolicy): number {
   const { nowMs } = ctx
   const effectBytes = 2 * (EFFECT_FRAMING_BYTES + key.length)
   const { durability } = ctx.server

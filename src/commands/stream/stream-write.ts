@@ -20,6 +20,7 @@ import {
   idAt,
   inPages,
   nodeLimits,
+  noteRemoval,
   putStream,
   streamToWrite,
   takeId,
@@ -276,6 +277,7 @@ export const xdel = defineCommand<DeleteOptions>({
     ctx.reply.integer(deleted)
     if (deleted === 0) return
     ctx.changed(deleted)
+    noteRemoval(ctx, options.key, stream)
     ctx.touched(options.key)
     ctx.notify('t', 'xdel', options.key)
     held?.releaseDeleted(granted(options.ids))
@@ -312,6 +314,7 @@ export const xtrim = defineCommand<TrimOptions>({
     const trimmed = runTrim(ctx, trim, stream, planTrim(ctx, trim, stream, 0))
     ctx.reply.integer(trimmed.removed)
     if (trimmed.removed === 0) return
+    noteRemoval(ctx, key, stream)
     if (trim.needsOutcome) ctx.effect('XTRIM', key, exactClause(trim, trimmed))
     else ctx.changed(trimmed.removed)
     journalHoles(ctx, key, trimmed)

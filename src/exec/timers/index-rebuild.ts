@@ -24,7 +24,9 @@ export function* rebuildTimerIndex(
       for (const { name, isPacked } of found.entries.filter(key => key.type === 'stream')) {
         unlessDamaged(() => {
           if (!isPacked) db.indexStream(name, db.held(name)!.value as Stream)
-          else if (db.prefixes?.covers(name) === true) reindexTimer(db, name, db.held(name)!.value as StreamValue)
+          else if (db.hasOwnPolicies || db.prefixes?.covers(name) === true) {
+            reindexTimer(db, name, db.held(name)!.value as StreamValue)
+          }
         }, undefined)
       }
       cursor = found.cursor

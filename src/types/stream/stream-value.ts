@@ -1,5 +1,5 @@
-// What commands can do with a stream, whether it is packed or in pages. Settings of its own, idempotence and long reads
-// exist only in pages: see Stream.
+// What commands can do with a stream, whether it is packed or in pages. Idempotence and long reads exist only in
+// pages: see Stream.
 
 import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
@@ -27,7 +27,7 @@ export interface StreamValue extends KeyValue, StreamCounters {
   readonly limits: StreamSettings | undefined
   /** Whether it has a membership; cheaper than asking for that. */
   readonly isMember: boolean
-  /** Its place under prefixes. */
+  /** Its place under prefixes. A packed stream with a policy of its own has one as well, for its timer. */
   readonly membership: Membership | undefined
   /** True only if no group holds an entry, keeps a route or has work for its timer. */
   readonly isQuiet: boolean

@@ -56,7 +56,7 @@ export class ClaimRules {
 
   /** An entry that is deleted in flight keeps its ORDERBY value busy, so its owner can still renew it. */
   renewsDeleted(row: Pending | undefined): boolean {
-    return this.justId && row?.owner === this.consumer && this.delivery.scheduler.isOrdered(row.id)
+    return this.justId && row?.owner?.number === this.consumer.number && this.delivery.scheduler.isOrdered(row.id)
   }
 
   /** For the same reason, others remove it only once it is idle. */

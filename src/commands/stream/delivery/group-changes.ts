@@ -49,18 +49,19 @@ export interface RoutedEntry {
   readonly route: Route
 }
 
-const PAGED_KINDS: ReadonlySet<string> = new Set(['policy', 'pause', 'weight', 'payload'])
+/** What a prefix cannot do to a group. */
+const OWN_KINDS: ReadonlySet<string> = new Set(['policy', 'pause', 'weight'])
 
 /** Whether a packed stream can take it. */
 export function fitsPacked([kind]: Change): boolean {
-  return !PAGED_KINDS.has(kind)
+  return kind !== 'payload'
 }
 
 const NO_ROUTE = (): Route => ''
 
 export function applyChange(ctx: CommandContext, target: KeyedGroup, change: Change): void {
   const { key, stream, group } = target
-  if (group.policy === undefined) ensureGroupPolicy(ctx, key, stream as Stream, group as ConsumerGroup)
+  if (group.policy === undefined || OWN_KINDS.has(change[0])) ensureGroupPolicy(ctx, key, stream, group)
   const delivery = group.delivery!
   applyTo(delivery, group, change, ctx.nowMs)
   delivery.scheduler.tenants.flush()

@@ -6,7 +6,7 @@ import type { Database, KeyEntry } from '../../../keyspace/keyspace.js'
 import { GROUP, SECTION } from '../../../types/stream/packed/layout.js'
 import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
 import { bindPaged } from '../../../types/stream/prefix/binding.js'
-import { enter, leave, recount } from '../../../types/stream/prefix/counting.js'
+import { enter, enterAlone, leave, recount } from '../../../types/stream/prefix/counting.js'
 import { letterOriginsOf } from '../../../types/stream/prefix/letter-origins.js'
 import type { LetterOrigins } from '../../../types/stream/prefix/letter-origins.js'
 import { membershipBytes, NO_PROFILE } from '../../../types/stream/prefix/membership.js'
@@ -116,11 +116,16 @@ export function applyProfile(ctx: CommandContext, db: Database, entry: KeyEntry,
   }
   if (stream instanceof PackedStream) stream.bind(profile, ctx.nowMs)
   else bindInPages(db, key, stream as Stream, profile, ctx.nowMs)
+  if (profile === undefined && stream instanceof PackedStream && stream.policies?.hasOwn === false) {
+    // What is left of the prefix's policies needs a timer.
+    stream.policies.makeOwn()
+    db.prefixBook.ownPolicies.count(db.slotNumber, 1)
+  }
   stream = savePolicies(db, entry)
   db.prefixes?.removeStray(key)
   ctx.wake(key, db)
-  if (profile === undefined) return
-  enter(db, stream, profile.number)
+  if (profile !== undefined) enter(db, stream, profile.number)
+  else if (stream instanceof PackedStream && stream.hasOwnPolicy) enterAlone(stream)
   recount(db, key, stream, { nowMs: ctx.nowMs, wake: waitKey => ctx.wake(waitKey, db) })
 }
 
@@ -219,7 +224,6 @@ function visit(ctx: CommandContext, pass: Pass, key: string): boolean {
 /** A corrupt stream is adopted after its repair. */
 function ifReadable(ctx: CommandContext, key: string, adopt: () => boolean): boolean {
   const packAndAdopt = (): boolean => {
-    // A stream in pages cannot be packed once it has a policy.
     if (ctx.db.mayChange(key) && !isExhausted(ctx.server)) ctx.db.pack(key)
     return adopt()
   }

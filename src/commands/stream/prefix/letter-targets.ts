@@ -13,6 +13,7 @@ import {
   letterOriginsOf,
 } from '../../../types/stream/prefix/letter-origins.js'
 import type { LetterOrigins } from '../../../types/stream/prefix/letter-origins.js'
+import { NO_PROFILE } from '../../../types/stream/prefix/membership.js'
 import type { PrefixSpace } from '../../../types/stream/prefix/prefix-space.js'
 import { HOLDS_LETTERS } from '../../../types/stream/prefix/readiness.js'
 import type { Stream, StreamValue } from '../../../types/stream/stream-api.js'
@@ -37,7 +38,8 @@ export function sourcesOfNewest(key: string, stream: StreamValue): string[] {
     const [newest] = stream.rangeReverse(ID_MIN, ID_MAX, 1)
     const headers = newest === undefined ? [] : headersOf(newest)
     if (headers.length === 0 || headers[0].stream.latin1Slice() === key) return []
-    const group = stream.isMember ? stream.group(headers[0].group.latin1Slice()) : undefined
+    const isAdopted = (stream.membership?.profile ?? NO_PROFILE) !== NO_PROFILE
+    const group = isAdopted ? stream.group(headers[0].group.latin1Slice()) : undefined
     const isJob = group !== undefined && group.policy?.value(HOLDS_LETTERS) === undefined
     return isJob ? [] : sourcesOf(headers)
   }, [])

@@ -1,13 +1,18 @@
-// The one timer of a packed stream under a prefix, which does the work of all its policies.
+// The one timer of a packed stream, which does the work of all its policies.
 
 import type { KeyEntry } from '../../../keyspace/keyspace.js'
 import type { Timer } from '../../../types/stream/policy/timer-index.js'
+import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
 import type { PackedStream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { nextAdvanceMs } from '../delivery/indexing.js'
 import { runGroupTimer } from '../group-timer.js'
 import { runRetention } from '../stream-retention.js'
+import { addDueEntries } from '../stream-schedule.js'
 import { settleMember } from './settling.js'
+
+/** An upper bound for what an entry takes in a record beside its fields. */
+const ENTRY_BYTES = 128
 
 /** As runTimer(). @param entry of a packed key */
 export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Timer): number | undefined {
@@ -16,8 +21,14 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
   const stream = entry.value as PackedStream
   const { membership } = stream
   if (membership?.timer !== timer.groupId) return undefined
+  if (!stream.isQuiet && !hasRoomForSchedule(stream)) {
+    ctx.db.promote(entry)
+    settleMember(ctx, entry)
+    return undefined
+  }
   let timerMs = Infinity
   try {
+    if (!stream.isQuiet) timerMs = addDueEntries(ctx, key, stream, stream.policy!)
     // As in pages, entries that retention removes at once are never indexed.
     if (stream.policy!.hasIndexedGroups) runRetention(ctx, key, stream, stream.policy!)
     for (const group of stream.groups()) {
@@ -36,4 +47,11 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
   if (timer.dueMs !== membership.timerMs) ctx.keyspace.timers.move(timer, timer.dueMs, membership.timerMs)
   settleMember(ctx, entry, { timerMs })
   return Math.max(timerMs, ctx.nowMs)
+}
+
+function hasRoomForSchedule(stream: PackedStream): boolean {
+  const { count, bytes } = stream.policy!.schedule
+  return (
+    count === 0 || (stream.length + count <= PACKED_LIMITS.entries && stream.hasRoom(2 * bytes + count * ENTRY_BYTES))
+  )
 }

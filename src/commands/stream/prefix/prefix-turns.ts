@@ -2,7 +2,7 @@
 
 import { CorruptionError, ReplyError } from '../../../base/errors.js'
 import type { KeyEntry } from '../../../keyspace/keyspace.js'
-import { rebuildIfCorrupt } from '../../../types/stream/prefix/counting.js'
+import { profileInEffect, rebuildIfCorrupt } from '../../../types/stream/prefix/counting.js'
 import type { Mark } from '../../../types/stream/prefix/membership.js'
 import { isPlain } from '../../../types/stream/prefix/readiness.js'
 import type { ReadyQueue, Ticket } from '../../../types/stream/prefix/ready-queue.js'
@@ -179,7 +179,7 @@ export class PrefixTurns {
     options.count = Math.max(Math.min(share, this.#entriesLeft, fitting), 1)
     requireConsumerRoom(ctx, group, options.consumer)
     reserveOutcomes(ctx, key, options, 0)
-    const policy = profileOf(ctx, stream)!.groups.get(group.name)!
+    const policy = profileInEffect(ctx.keyspace.prefixes, stream)!.groups.get(group.name)!
     const { timer, timerMs } = stream.membership!
     // A due timer may have a retry to put first.
     if (isPlain(stream, group, policy) && !hasPendingAhead(group) && (timer === 0 || timerMs > ctx.nowMs)) {

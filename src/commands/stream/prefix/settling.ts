@@ -1,5 +1,5 @@
-// The end of a command for streams under prefixes: those that it has changed are counted again, and those that it has
-// created or moved are adopted.
+// The end of a command for streams under prefixes, and for packed ones with a policy: those that it has changed are
+// saved and counted again, and those that it has created or moved are adopted.
 
 import { unlessDamaged } from '../../../base/errors.js'
 import type { KeyEntry } from '../../../keyspace/keyspace.js'

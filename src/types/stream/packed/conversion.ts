@@ -6,6 +6,9 @@ import type { StreamId } from '../../../base/stream-id.js'
 import { packedBytesMax } from '../../key-value.js'
 import type { ConsumerGroup } from '../groups/group.js'
 import { PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
+import { differ } from '../prefix/catalog.js'
+import { LETTERS_EXPECTED_FROM, LETTERS_FROM } from '../prefix/letter-origins.js'
+import { NO_PROFILE, uncounted } from '../prefix/membership.js'
 import type { OpenNode } from '../stream-head.js'
 import type { StreamValue } from '../stream-value.js'
 import type { Stream } from '../stream.js'
@@ -13,7 +16,8 @@ import { CONSUMER, GROUP, HEADER, INDEX, NODE } from './layout.js'
 import { appendEntry } from './packed-entries.js'
 import type { PackedGroup } from './packed-group.js'
 import { addNode, closeNode, isOpen, nodesOf } from './packed-nodes.js'
-import { PACKED_LIMITS } from './packed-stream.js'
+import { PackedPolicies } from './packed-policies.js'
+import { PACKED_LIMITS, PACKED_SCHEDULE } from './packed-stream.js'
 import type { PackedStream } from './packed-stream.js'
 
 const LINE_FEED = 10
@@ -42,8 +46,8 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
   target.setId(source.lastId, source.entriesAdded, source.maxDeletedId)
   if (source.policy !== undefined) {
     target.createPolicy().copyFrom(source.policy)
-    target.policy!.share(source.policies!.profile)
-    target.setMembership(source.membership!)
+    target.policy!.share(source.policies!.base)
+    if (!source.hasOwnPolicy || source.membership!.profile !== NO_PROFILE) target.setMembership(source.membership!)
   }
   for (const group of source.groups()) {
     const copy = target.createGroup(group.name, group.lastDeliveredId, group.entriesRead)
@@ -56,7 +60,7 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
     if (group.pendingCount > 0) contents.restorePending(group.pendingRecords())
     if (group.policy === undefined) continue
     copy.createPolicy().copyFrom(group.policy)
-    copy.policy!.share(source.policies!.profile)
+    copy.policy!.share(source.policies!.base)
   }
   return target
 }
@@ -64,7 +68,7 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
 /** Whether a stream in pages would be packed, with room to grow. @throws PageMiss, CorruptionError */
 export function isSmall(stream: Stream): boolean {
   const bytesMax = packedBytesMax(stream.rows)
-  if (stream.policy !== undefined || stream.usesIdempotence || stream.dropped.size > 0) return false
+  if (stream.usesIdempotence || stream.dropped.size > 0) return false
   if (stream.length >= PACKED_LIMITS.entries || stream.groupCount >= PACKED_LIMITS.groups) return false
   let bytes = HEADER.BYTES + stream.entryBytes + stream.length * INDEX.BYTES + stream.nodeCount * NODE.BYTES
   if (bytes > bytesMax) return false
@@ -77,11 +81,32 @@ export function isSmall(stream: Stream): boolean {
     bytes += GROUP.NAME + group.name.length
     for (const { name } of group.consumers()) bytes += CONSUMER.NAME + name.length
   }
-  return bytes <= bytesMax
+  return bytes <= bytesMax && (stream.policy === undefined || hasSmallPolicies(stream, groups))
 }
 
-/** @param source isSmall() @param target new and empty @throws PageMiss, CorruptionError */
-export function copyToRecord(source: Stream, nodes: Iterable<OpenNode>, target: PackedStream): PackedStream {
+/** Receipts, the origins of dead letters and redriven entries exist only in pages. */
+function hasSmallPolicies(stream: Stream, groups: readonly ConsumerGroup[]): boolean {
+  const { schedule, trees, state } = stream.policy!
+  if (stream.membership?.isCounted === false || LETTERS_FROM in state || LETTERS_EXPECTED_FROM in state) return false
+  if (schedule.count > PACKED_SCHEDULE.entries || trees.some(tree => tree !== schedule && tree.count > 0)) return false
+  let { bytes } = schedule
+  for (const { policy, pendingCount, releasedCount } of groups) {
+    const treeBytes = policy?.trees.reduce((sum, tree) => sum + tree.bytes, 0) ?? 0
+    if (policy !== undefined && (releasedCount > 0 || (pendingCount > 0 && treeBytes > 0))) return false
+    bytes += treeBytes
+  }
+  return bytes <= PACKED_SCHEDULE.bytes
+}
+
+/**
+ * Undefined if its policies do not fit after all. The result has no timer yet.
+ * @param source isSmall() @param target new and empty @throws PageMiss, CorruptionError
+ */
+export function copyToRecord(
+  source: Stream,
+  nodes: Iterable<OpenNode>,
+  target: PackedStream,
+): PackedStream | undefined {
   const { record } = target
   eachEntry(source, (id, pairs, bytes, from, to) => appendEntry(record, id, pairs, bytes, from, to))
   for (const node of nodes) addNode(record, node)
@@ -90,7 +115,27 @@ export function copyToRecord(source: Stream, nodes: Iterable<OpenNode>, target: 
   for (const group of source.groups()) {
     copyGroup(group, target.createGroup(group.name, group.lastDeliveredId, group.entriesRead))
   }
-  return target
+  if (source.policy === undefined) return target
+  // A new cursor, since the open policies do not expect to be filled.
+  return copyPolicies(source, target) ? target.copy() : undefined
+}
+
+function copyPolicies(source: Stream, target: PackedStream): boolean {
+  const { membership = uncounted(NO_PROFILE), policy } = source
+  PackedPolicies.addSection(target.record, membership.profile)
+  const policies = target.policies!
+  const { base } = policies
+  if (base === undefined && membership.profile !== NO_PROFILE) return false
+  policies.setMembership({ ...membership, isCounted: true, timer: 0, timerMs: 0 })
+  if (base === undefined || differ(policy!.settings, base.settings) || policy!.schedule.count > 0) policies.makeOwn()
+  policies.policy.copyFrom(policy!)
+  for (const { name, policy: own } of source.groups()) {
+    if (own === undefined) continue
+    const inherited = base?.groups.get(name)
+    if (inherited === undefined || differ(own.settings, inherited)) policies.makeOwn(name)
+    policies.delivery(name, target.group(name)!).record.copyFrom(own)
+  }
+  return policies.save()
 }
 
 function copyGroup(source: ConsumerGroup, target: PackedGroup): void {

@@ -1,12 +1,13 @@
 // The record of a packed stream, and access to the fields in it. Frozen; docs/format/packed.md draws it.
 //
-// The header is followed by the entries, their index, the macro nodes, the open node's field names, the prefix
+// The header is followed by the entries, their index, the macro nodes, the open node's field names, the policy
 // section and the groups. The entries come first because they are most of it, and a change moves what lies behind it.
 
 import type { StreamId } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { countOf } from '../count.js'
 import type { Count } from '../count.js'
+import { MEMBERSHIP, membershipBytes } from '../prefix/membership.js'
 
 export const PACKED_STREAM_VERSION = 1
 export const HEADER = {
@@ -18,7 +19,7 @@ export const HEADER = {
   ENTRY_BYTES: 6,
   NODES: 8,
   MASTER_BYTES: 10,
-  /** The number of its profile; 0 if it has no prefix section. */
+  /** The number of its profile; 0 if it has no policy section. */
   SHARED_POLICY: 12,
   LAST_ID: 16,
   MAX_DELETED_ID: 32,
@@ -28,8 +29,11 @@ export const HEADER = {
 /** Of one entry. It ends so many bytes after the first one begins. */
 export const INDEX = { ID: 0, END: 16, BYTES: 18 } as const
 export const NODE = { FIRST_ID: 0, LAST_ID: 16, LIVE: 32, DELETED: 34, LISTPACK_BYTES: 38, BYTES: 42 } as const
-/** The membership is followed by the state of the policies. */
-export const SECTION = { SECTION_BYTES: 0, BUSY: 2, MEMBERSHIP: 3 } as const
+/** The membership is followed by the stream's own settings, if flagged, and by the state of the policies. */
+export const SECTION = { SECTION_BYTES: 0, FLAGS: 2, MEMBERSHIP: 3 } as const
+export const SECTION_FLAG = { BUSY: 1, OWN: 2 } as const
+/** The own settings are 16 bits: this plus the number of a shared policy, or else the length of the text that follows. */
+export const OWN = { SHARED: 0x8000, TEXT: 2 } as const
 /** Then its name, its consumers by name, and its pending entries by ID, as records of a PEL page. */
 export const GROUP = {
   GROUP_BYTES: 0,
@@ -83,9 +87,22 @@ export function sectionOffset(record: PackedRecord): number {
   return masterOffset(record) + headerField(record, HEADER.MASTER_BYTES)
 }
 
-/** The record must have a prefix section. */
+/** The record must have a policy section. */
 export function sectionBytes(record: PackedRecord): number {
   return record.view.getUint16(record.at + sectionOffset(record) + SECTION.SECTION_BYTES)
+}
+
+/** Counted from the section's start, as is stateOffset(). */
+export function ownOffset(record: PackedRecord): number {
+  const marks = record.bytes[record.at + sectionOffset(record) + SECTION.MEMBERSHIP + MEMBERSHIP.MARKS]
+  return SECTION.MEMBERSHIP + membershipBytes(marks)
+}
+
+export function stateOffset(record: PackedRecord): number {
+  const [at, offset] = [record.at + sectionOffset(record), ownOffset(record)]
+  if ((record.bytes[at + SECTION.FLAGS] & SECTION_FLAG.OWN) === 0) return offset
+  const own = record.view.getUint16(at + offset)
+  return offset + OWN.TEXT + (own < OWN.SHARED ? own : 0)
 }
 
 export function groupsOffset(record: PackedRecord): number {

@@ -5,7 +5,8 @@ import { compareIds, equalIds, ID_MIN } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { EntryCursor } from '../../../storage/pages/wire-entry.js'
 import { PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
-import { MEMBERSHIP, membershipBytes } from '../prefix/membership.js'
+import { OwnPolicy } from '../policy/own-policies.js'
+import { MEMBERSHIP } from '../prefix/membership.js'
 import { PENDING } from './group-cursor.js'
 import {
   compareWith,
@@ -16,10 +17,14 @@ import {
   HEADER,
   headerField,
   indexOffset,
+  OWN,
+  ownOffset,
   PACKED_STREAM_VERSION,
   readId,
   SECTION,
+  SECTION_FLAG,
   sectionOffset,
+  stateOffset,
 } from './layout.js'
 import { entryOffset, idAtRank, rankOf } from './packed-entries.js'
 import { nodesOf } from './packed-nodes.js'
@@ -49,11 +54,12 @@ export function checkPackedStream(record: PackedRecord): void {
 function checkSection(record: PackedRecord): void {
   const membership = sectionOffset(record) + SECTION.MEMBERSHIP
   expect(membership + MEMBERSHIP.BYTES <= record.length, 'is cut off')
-  const [from, to] = [
-    membership + membershipBytes(record.bytes[record.at + membership + MEMBERSHIP.MARKS]),
-    groupsOffset(record),
-  ]
-  expect(from <= to && to <= record.length, 'has a prefix section of the wrong length')
+  const [start, to] = [sectionOffset(record), groupsOffset(record)]
+  const hasOwn = (record.bytes[record.at + start + SECTION.FLAGS] & SECTION_FLAG.OWN) !== 0
+  const ownEnd = start + ownOffset(record) + (hasOwn ? OWN.TEXT : 0)
+  const from = ownEnd <= record.length ? start + stateOffset(record) : Infinity
+  expect(from <= to && to <= record.length, 'has a policy section of the wrong length')
+  if (ownEnd < from) OwnPolicy.parse(record.slice(ownEnd, from).latin1Slice())
   if (from < to) decodeStates(record.slice(from, to))
 }
 

@@ -1,4 +1,4 @@
-// A consumer group of a packed stream. Only a prefix gives it a policy: setting one of its own promotes the stream.
+// A consumer group of a packed stream.
 
 import { putLatin1 } from '../../../base/copy-bytes.js'
 import type { StreamId } from '../../../base/stream-id.js'

@@ -1,5 +1,6 @@
-// The policies of a packed stream under a prefix. Their settings are its profile's; counters and held entries are in
-// the record's prefix section. They are ordinary policy records while a cursor uses them, and save() writes them back.
+// The policies of a packed stream. Their settings are its own over those of its prefixes; counters, held entries and
+// scheduled entries are in the record's policy section. They are ordinary policy records while a cursor uses them, and
+// save() writes them back.
 
 import { Packr } from 'msgpackr'
 import { CorruptionError } from '../../../base/errors.js'
@@ -8,21 +9,24 @@ import type { PackedRecord } from '../../../storage/packed/packed-record.js'
 import { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import { packedBound } from '../../key-value.js'
-import { GroupDelivery, REFRESH_FROM, REINDEX_FROM, TRIMMED_FROM } from '../delivery/group-delivery.js'
+import { GroupDelivery, PAUSED_UNTIL, REFRESH_FROM, REINDEX_FROM, TRIMMED_FROM } from '../delivery/group-delivery.js'
 import type { PolicyGroup } from '../delivery/group-delivery.js'
 import { needsIndex } from '../delivery/group-policy.js'
+import { OwnPolicy } from '../policy/own-policies.js'
 import type { Scalars } from '../policy/policy-codec.js'
 import { PolicyRecord } from '../policy/policy-record.js'
 import type { PackedPolicy } from '../policy/policy-record.js'
 import type { SmallTree } from '../policy/small-tree.js'
 import { StreamPolicy } from '../policy/stream-policy.js'
 import { bindGroup } from '../prefix/binding.js'
+import { differ } from '../prefix/catalog.js'
 import { MEMBERSHIP, membershipBytes, readMembership, writeMembership } from '../prefix/membership.js'
 import type { Membership, Profile } from '../prefix/membership.js'
 import { PrefixBook } from '../prefix/prefix-book.js'
 import { HOLDS_LETTERS } from '../prefix/readiness.js'
+import { ownSettings } from '../prefix/resolve.js'
 import { INDEXED_TO } from '../scheduler/backlog.js'
-import { HEADER, SECTION, sectionBytes, sectionOffset } from './layout.js'
+import { HEADER, OWN, ownOffset, SECTION, SECTION_FLAG, sectionBytes, sectionOffset, stateOffset } from './layout.js'
 
 /** The name is the group's, or null for the stream. */
 type StoredState = [name: string | null, state: Scalars, trees: (readonly string[])[]]
@@ -31,6 +35,7 @@ const packr = new Packr({ useRecords: false, variableMapSize: true })
 const NO_OBJECT = new StoreObject(0)
 const NO_TIMER = { streamId: 0, groupId: 0, groupName: '' }
 const NO_SETTINGS: Scalars = {}
+const NO_AGREED: readonly Scalars[] = []
 const NOTHING = Buffer.alloc(0)
 const BUSY_VALUES = [REINDEX_FROM, TRIMMED_FROM, HOLDS_LETTERS, INDEXED_TO, REFRESH_FROM]
 
@@ -46,20 +51,30 @@ export class PackedPolicies {
   readonly rows: Rows
   readonly object = NO_OBJECT
   readonly cachedFirstId = undefined
-  /** Undefined once the stream has left all prefixes. */
+  /** That of its prefixes; undefined outside all. */
+  base: Profile | undefined
+  /** The settings in effect; undefined without a prefix and a policy of its own. */
   profile: Profile | undefined
   readonly #home: PoliciesHome
+  /** As the section has it, and as save() will write it. */
+  #storedOwn: OwnPolicy | undefined
+  #own: OwnPolicy | undefined
+  /** The settings objects of the open records that `#own` is known to agree with. */
+  #agreed: readonly Scalars[] = NO_AGREED
   #membership: Membership | undefined
   #stored: StoredState[] | undefined
   #stream: StreamPolicy | undefined
   #groups: Map<string, GroupDelivery> | undefined
   #isDirty = false
 
-  /** The record must have a prefix section. */
+  /** The record must have a policy section. @throws CorruptionError */
   constructor(home: PoliciesHome) {
     this.#home = home
     this.rows = home.rows
-    this.profile = PrefixBook.of(home.rows).profiles.get(this.#profileNumber)
+    const book = PrefixBook.of(home.rows)
+    this.base = book.profiles.get(this.#profileNumber)
+    this.#own = this.#storedOwn = (this.#flags & SECTION_FLAG.OWN) === 0 ? undefined : this.#readOwn(book)
+    this.profile = this.#own?.over(this.base) ?? this.base
   }
 
   /** Gives a record an empty section. */
@@ -71,9 +86,23 @@ export class PackedPolicies {
     record.view.setUint32(record.at + HEADER.SHARED_POLICY, profile)
   }
 
-  /** Whether nothing is lost without the section. */
+  /** It has no counters, and holds no entries. */
   get isEmpty(): boolean {
-    return !this.#isDirty && this.#stateOffset === sectionBytes(this.#home.record)
+    return !this.#isDirty && stateOffset(this.#home.record) === sectionBytes(this.#home.record)
+  }
+
+  /** Once it has a policy of its own it keeps one, perhaps without settings. */
+  get hasOwn(): boolean {
+    return this.#own !== undefined
+  }
+
+  /** From now on the stream, and the group if one is named, can be configured apart from any prefix. */
+  makeOwn(group?: string): void {
+    const own = this.#own ?? OwnPolicy.EMPTY
+    const isNew = group !== undefined && !own.groups.has(group)
+    if (own === this.#own && !isNew) return
+    this.touch()
+    this.#setOwn(isNew ? new OwnPolicy(own.settings, new Map(own.groups).set(group, {})) : own)
   }
 
   removeSection(): void {
@@ -90,9 +119,9 @@ export class PackedPolicies {
     return this.#home.entryBytes
   }
 
-  /** No group holds an entry, keeps a route or has work for its timer. */
+  /** Nothing is scheduled, and no group is paused, holds an entry, keeps a route or has work for its timer. */
   get isQuiet(): boolean {
-    return !this.#isDirty && this.#home.record.bytes[this.#at + SECTION.BUSY] === 0
+    return !this.#isDirty && (this.#flags & SECTION_FLAG.BUSY) === 0
   }
 
   get membership(): Membership {
@@ -102,14 +131,15 @@ export class PackedPolicies {
 
   setMembership(membership: Membership): void {
     const { record } = this.#home
-    const at = this.#resize(SECTION.MEMBERSHIP, this.#stateOffset, membershipBytes(membership.marks.length))
+    const at = this.#resize(SECTION.MEMBERSHIP, ownOffset(record), membershipBytes(membership.marks.length))
     writeMembership((this.#membership = membership), record.view, at)
     record.view.setUint32(record.at + HEADER.SHARED_POLICY, membership.profile)
   }
 
   /** Groups that are indexed or have pending entries must have been opened: new settings can change their routes. */
-  bind(profile: Profile | undefined, nowMs: number): void {
-    this.profile = profile
+  bind(base: Profile | undefined, nowMs: number): void {
+    this.base = base
+    const profile = (this.profile = this.#own?.over(base) ?? base)
     this.#stream?.configure(profile?.settings ?? NO_SETTINGS)
     for (const [name, delivery] of this.#groups ?? []) bindGroup(delivery, profile?.groups.get(name) ?? {}, this, nowMs)
   }
@@ -118,7 +148,7 @@ export class PackedPolicies {
     return (this.#stream ??= new StreamPolicy(this, this.#contentsOf(null, this.profile?.settings)))
   }
 
-  /** Whether a prefix gives the group a policy, or once did. */
+  /** Whether the group has a policy, or once had. */
   has(name: string): boolean {
     if (this.profile?.groups.has(name) === true || this.#groups?.has(name) === true) return true
     return this.#states.some(([stored]) => stored === name)
@@ -149,6 +179,8 @@ export class PackedPolicies {
   forget(name: string): void {
     this.touch()
     this.#groups?.delete(name)
+    const groups = new Map(this.#own?.groups)
+    if (groups.delete(name)) this.#setOwn(new OwnPolicy(this.#own!.settings, groups))
     this.#stored = this.#states.filter(([stored]) => stored !== name)
   }
 
@@ -164,22 +196,75 @@ export class PackedPolicies {
     const open = new Map<string | null, PolicyRecord>()
     for (const [name, delivery] of this.#groups ?? []) open.set(name, delivery.record)
     if (this.#stream !== undefined) open.set(null, this.#stream)
+    if (this.#own !== undefined && !this.#takeOwnSettings(open)) return false
     const states = this.#states
       .filter(([name]) => !open.has(name))
       .concat(Array.from(open, ([name, policy]) => stateOf(name, policy)))
       .filter(([, state, trees]) => trees.length + Object.keys(state).length > 0)
     const bytes = states.length === 0 ? NOTHING : packr.pack(states)
     const { record } = this.#home
-    const [from, to] = [this.#stateOffset, sectionBytes(record)]
-    const growth = bytes.length - (to - from)
+    const own = this.#own === this.#storedOwn ? undefined : this.#encodeOwn()
+    const [from, to] = [own === undefined ? stateOffset(record) : ownOffset(record), sectionBytes(record)]
+    const length = (own?.length ?? 0) + bytes.length
+    const growth = length - (to - from)
     if (growth > 0 && record.length + growth > packedBound(this.rows).bytes) return false
-    const at = this.#resize(from, to, bytes.length)
-    record.bytes.set(bytes, at)
-    const isBusy = states.some(([, state, trees]) => trees.length > 0 || BUSY_VALUES.some(name => name in state))
-    record.bytes[this.#at + SECTION.BUSY] = Number(isBusy)
+    if (own !== undefined && own.length >= OWN.SHARED) return false
+    const at = this.#resize(from, to, length)
+    if (own !== undefined) record.bytes.set(own, at)
+    record.bytes.set(bytes, at + (own?.length ?? 0))
+    record.bytes[this.#at + SECTION.FLAGS] =
+      (states.some(isBusy) ? SECTION_FLAG.BUSY : 0) | (this.#own === undefined ? 0 : SECTION_FLAG.OWN)
+    this.#storedOwn = this.#own
     this.#stored = states
     this.#isDirty = false
     return true
+  }
+
+  #setOwn(own: OwnPolicy): void {
+    this.#own = own
+    this.profile = own.over(this.base)
+  }
+
+  /** Takes over what configure() has given the open records. False if no own settings would give them just that. */
+  #takeOwnSettings(open: ReadonlyMap<string | null, PolicyRecord>): boolean {
+    const inEffect = (name: string | null): Scalars =>
+      (name === null ? this.profile!.settings : this.profile!.groups.get(name)) ?? NO_SETTINGS
+    const changed = [...open].filter(
+      ([name, one]) => one.settings !== inEffect(name) && !this.#agreed.includes(one.settings),
+    )
+    if (changed.length === 0) return true
+    let { settings } = this.#own!
+    const groups = new Map(this.#own!.groups)
+    for (const [name, policy] of changed) {
+      if (name === null) settings = ownSettings(policy.settings)
+      else if (groups.has(name)) groups.set(name, ownSettings(policy.settings))
+    }
+    const own = new OwnPolicy(settings, groups)
+    if (own.text !== this.#own!.text) this.#setOwn(own)
+    if (changed.some(([name, policy]) => differ(policy.settings, inEffect(name)))) return false
+    this.#agreed = Array.from(open.values(), policy => policy.settings)
+    return true
+  }
+
+  #encodeOwn(): Buffer {
+    const { text } = this.#own!
+    const number = PrefixBook.of(this.rows).ownPolicies.numberFor(this.#own!)
+    const bytes = Buffer.allocUnsafe(OWN.TEXT + (number === undefined ? text.length : 0))
+    bytes.writeUInt16BE(number === undefined ? text.length % OWN.SHARED : OWN.SHARED + number)
+    if (number === undefined) bytes.latin1Write(text, OWN.TEXT)
+    return bytes
+  }
+
+  #readOwn({ ownPolicies }: PrefixBook): OwnPolicy {
+    const { bytes, view } = this.#home.record
+    const at = this.#at + ownOffset(this.#home.record)
+    const own = view.getUint16(at)
+    if (own >= OWN.SHARED) return ownPolicies.byNumber(own - OWN.SHARED)
+    return ownPolicies.byText(bytes.latin1Slice(at + OWN.TEXT, at + OWN.TEXT + own))
+  }
+
+  get #flags(): number {
+    return this.#home.record.bytes[this.#at + SECTION.FLAGS]
   }
 
   get #at(): number {
@@ -192,16 +277,10 @@ export class PackedPolicies {
     return view.getUint32(at + HEADER.SHARED_POLICY)
   }
 
-  /** In the section. */
-  get #stateOffset(): number {
-    const marks = this.#home.record.bytes[this.#at + SECTION.MEMBERSHIP + MEMBERSHIP.MARKS]
-    return SECTION.MEMBERSHIP + membershipBytes(marks)
-  }
-
   get #states(): StoredState[] {
     if (this.#stored !== undefined) return this.#stored
     const { record } = this.#home
-    const [start, from, to] = [sectionOffset(record), this.#stateOffset, sectionBytes(record)]
+    const [start, from, to] = [sectionOffset(record), stateOffset(record), sectionBytes(record)]
     return (this.#stored = from === to ? [] : decodeStates(record.slice(start + from, start + to)))
   }
 
@@ -218,6 +297,10 @@ export class PackedPolicies {
     record.view.setUint16(record.at + start + SECTION.SECTION_BYTES, before + length - (to - from))
     return at
   }
+}
+
+function isBusy([, state, trees]: StoredState): boolean {
+  return trees.length > 0 || BUSY_VALUES.some(name => name in state) || Number(state[PAUSED_UNTIL]) > 0
 }
 
 function stateOf(name: string | null, policy: PolicyRecord): StoredState {

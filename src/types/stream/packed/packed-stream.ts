@@ -60,6 +60,8 @@ import { applyTrim, countAppended, countRemoved, dropNodesAbove, nodesOf, planTr
  * pending after hasRoom(), so the first also bounds how far a record can exceed packed-max-bytes.
  */
 export const PACKED_LIMITS = { entries: 256, groups: 32, consumers: 128, pending: 512 } as const
+/** Each command on the stream may decode all that is scheduled. */
+export const PACKED_SCHEDULE = { entries: 16, bytes: 4096 } as const
 const TWO_32 = 4294967296
 
 /** Makes the paged form, which in turn makes this one. */
@@ -100,7 +102,7 @@ export class PackedStream implements StreamValue, GroupsHome {
     return undefined
   }
 
-  /** Only under a prefix, or after it. */
+  /** Only if it has or had a policy, of its own or of a prefix. */
   get policies(): PackedPolicies | undefined {
     return hasSection(this.record) ? (this.#policies ??= new PackedPolicies(this)) : undefined
   }
@@ -129,22 +131,31 @@ export class PackedStream implements StreamValue, GroupsHome {
     return this.policies?.isQuiet !== false
   }
 
+  get hasOwnPolicy(): boolean {
+    return this.policies?.hasOwn === true
+  }
+
+  /** Creates them if necessary. Call `save()` afterwards. */
+  openPolicies(): PackedPolicies {
+    if (!this.isMember) PackedPolicies.addSection(this.record, NO_PROFILE)
+    return this.policies!
+  }
+
   /**
    * Gives it the settings of a profile, and leaves it uncounted. Call `policies.save()` afterwards.
    * @param profile undefined outside all prefixes
    */
   bind(profile: Profile | undefined, nowMs: number): void {
-    if (!this.isMember) PackedPolicies.addSection(this.record, NO_PROFILE)
-    const policies = this.policies!
+    const policies = this.openPolicies()
     for (const group of this.groups()) {
       const settings = profile?.groups.get(group.name)
       if (settings === undefined && !policies.has(group.name)) continue
       const isIndexed = policies.isIndexed(group.name, group) || needsIndex(settings ?? {})
-      if (isIndexed || group.pendingCount > 0) policies.delivery(group.name, group)
+      if (isIndexed || group.pendingCount > 0 || policies.hasOwn) policies.delivery(group.name, group)
     }
     policies.bind(profile, nowMs)
     policies.setMembership(uncounted(profile?.number ?? NO_PROFILE))
-    if (profile !== undefined || !policies.save() || !policies.isEmpty) return
+    if (profile !== undefined || policies.hasOwn || !policies.save() || !policies.isEmpty) return
     policies.removeSection()
     this.#policies = undefined
   }
@@ -401,7 +412,10 @@ export class PackedStream implements StreamValue, GroupsHome {
   }
 
   check(inspection: Inspection): void {
-    inspection.attempt(() => checkPackedStream(this.record))
+    inspection.attempt(() => {
+      checkPackedStream(this.record)
+      void this.policies
+    })
   }
 
   /** It is one record: whole or lost. */

@@ -2,7 +2,6 @@
 
 import { StoredWork } from '../../../storage/packed/block-format.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
-import { MEMBERSHIP, membershipBytes } from '../prefix/membership.js'
 import {
   GROUP,
   groupsOffset,
@@ -11,6 +10,7 @@ import {
   headerField,
   INDEX,
   nodesOffset,
+  ownOffset,
   SECTION,
   sectionBytes,
   sectionOffset,
@@ -22,11 +22,9 @@ export function groupCountOf(record: PackedRecord): number {
   return headerField(record, HEADER.GROUPS)
 }
 
-/** Its policies have counters or hold entries. */
+/** It has a policy of its own, or its policies have counters or hold entries. */
 export function hasPolicyState(record: PackedRecord): boolean {
-  if (!hasSection(record)) return false
-  const marks = record.view.getUint8(record.at + sectionOffset(record) + SECTION.MEMBERSHIP + MEMBERSHIP.MARKS)
-  return sectionBytes(record) > SECTION.MEMBERSHIP + membershipBytes(marks)
+  return hasSection(record) && sectionBytes(record) > ownOffset(record)
 }
 
 export function workOf(record: PackedRecord): StoredWork {

@@ -5,7 +5,7 @@ import { PackedStream } from '../packed/packed-stream.js'
 import { packedTimer, TIME_MS_MAX } from '../policy/timer-index.js'
 import type { StreamLocation, TimerIndex } from '../policy/timer-index.js'
 import type { StreamValue } from '../stream-value.js'
-import { MARK_COUNT_MAX, NO_MARK, uncounted } from './membership.js'
+import { MARK_COUNT_MAX, NO_MARK, NO_PROFILE, uncounted } from './membership.js'
 import type { Mark, Membership, Profile } from './membership.js'
 import type { PrefixBook } from './prefix-book.js'
 import type { PrefixSpace } from './prefix-space.js'
@@ -76,7 +76,7 @@ export function leave(home: StreamHome, key: string, { membership, record }: Str
 export function recount(home: StreamHome, key: string, stream: StreamValue, at: Recount, found = NO_FINDINGS): boolean {
   const { membership } = stream
   const book = home.prefixBook
-  const profile = membership?.isCounted === true ? book.profiles.get(membership.profile) : undefined
+  const profile = membership?.isCounted === true ? profileInEffect(book, stream) : undefined
   if (membership === undefined || profile === undefined) return true
   let { marks, timer, timerMs } = membership
   let isWhole = true
@@ -104,10 +104,21 @@ export function recount(home: StreamHome, key: string, stream: StreamValue, at: 
   const hasMoved = timer !== membership.timer || timerMs !== membership.timerMs
   if (hasMoved) moveTimer(home, key, membership, timer, timerMs)
   if (hasMoved || marks !== membership.marks) {
-    stream.setMembership({ profile: profile.number, isCounted: true, timer, timerMs, marks })
+    stream.setMembership({ profile: membership.profile, isCounted: true, timer, timerMs, marks })
   }
   if (stream.record === undefined) home.noteSettled(key, isSettled(stream, marks))
   return isWhole
+}
+
+/** Of a stream with a membership. It lacks the own settings of a paged stream, which is never taken for a plain one. */
+export function profileInEffect(book: PrefixBook, stream: StreamValue): Profile | undefined {
+  return stream instanceof PackedStream ? stream.policies!.profile : book.profiles.get(stream.membership!.profile)
+}
+
+/** Outside all prefixes no adoption comes to count a stream, so that recount() gives it a timer. */
+export function enterAlone(stream: PackedStream): void {
+  const { profile, isCounted } = stream.membership!
+  if (profile === NO_PROFILE && !isCounted) stream.setMembership({ ...uncounted(NO_PROFILE), isCounted: true })
 }
 
 function withoutTicket({ dueMs, lag, pending }: Mark): Mark {

@@ -1,11 +1,13 @@
-// The prefixes of all databases: one meta row, which checkpoints write together with the streams that it counts.
-// See docs/format/prefixes.md.
+// The prefixes of all databases, and the policies that packed streams share: one meta row, which checkpoints write
+// together with the streams that it counts. See docs/format/prefixes.md.
 
 import { Packr } from 'msgpackr'
 import { CorruptionError } from '../../../base/errors.js'
 import type { Inspection } from '../../../storage/btree/inspection.js'
 import { Row, StoreObject, Table } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
+import { OwnPolicies } from '../policy/own-policies.js'
+import type { StoredOwnPolicies } from '../policy/own-policies.js'
 import { PrefixSpace } from './prefix-space.js'
 import type { CountedProfile, SpaceOwner, StoredSpace } from './prefix-space.js'
 import type { ReadyQueue } from './ready-queue.js'
@@ -15,7 +17,13 @@ const VERSION = 1
 /** An estimate for each queue and profile. */
 const ITEM_BYTES = 256
 
-type Stored = [version: number, lastNumber: number, lastTimer: number, spaces: [number, StoredSpace][]]
+type Stored = [
+  version: number,
+  lastNumber: number,
+  lastTimer: number,
+  spaces: [number, StoredSpace][],
+  own?: StoredOwnPolicies,
+]
 
 const packr = new Packr({ useRecords: false, copyBuffers: true })
 const books = new WeakMap<Rows, PrefixBook>()
@@ -27,6 +35,7 @@ export class PrefixBook extends Row implements SpaceOwner {
   readonly spaces = new Map<number, PrefixSpace>()
   readonly queues = new Map<number, ReadyQueue>()
   readonly profiles = new Map<number, CountedProfile>()
+  readonly ownPolicies = new OwnPolicies(() => this.rows.misses.suspended(() => this.touch()))
   /** The running command has changed the key of a packed stream with FSYNC ALWAYS. */
   needsSync = false
   #lastNumber = 0
@@ -59,10 +68,11 @@ export class PrefixBook extends Row implements SpaceOwner {
     const bytes = this.rows.read(Table.Meta, RECORD_KEY)
     if (bytes === undefined) return
     try {
-      const [version, lastNumber, lastTimer, spaces] = packr.unpack(bytes) as Stored
+      const [version, lastNumber, lastTimer, spaces, own] = packr.unpack(bytes) as Stored
       if (version !== VERSION) throw new Error('its version is unknown')
       this.#lastNumber = lastNumber
       this.#lastTimer = lastTimer
+      if (own !== undefined) this.ownPolicies.load(own)
       for (const [database, stored] of spaces) this.spaces.set(database, new PrefixSpace(this, stored))
     } catch (error) {
       throw new CorruptionError(`meta row "prefixes": ${(error as Error).message}`)
@@ -141,10 +151,11 @@ export class PrefixBook extends Row implements SpaceOwner {
 
   encodeRow(): Buffer {
     const spaces = Array.from(this.spaces, ([database, space]): [number, StoredSpace] => [database, space.stored()])
-    return Buffer.from(packr.pack([VERSION, this.#lastNumber, this.#lastTimer, spaces] satisfies Stored))
+    const stored: Stored = [VERSION, this.#lastNumber, this.#lastTimer, spaces, this.ownPolicies.stored()]
+    return Buffer.from(packr.pack(stored))
   }
 
   rowBytes(): number {
-    return ITEM_BYTES * (1 + this.queues.size + this.profiles.size)
+    return ITEM_BYTES * (1 + this.queues.size + this.profiles.size) + this.ownPolicies.sharedBytes
   }
 }

@@ -1,4 +1,5 @@
-// When a stream under a prefix next needs a reader or its timer. The answers read no entry, and err on the early side.
+// When a stream under a prefix next needs a reader, and a packed one its timer. The answers read no entry, and err on
+// the early side.
 
 import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import { REFRESH_FROM } from '../delivery/group-delivery.js'
@@ -7,6 +8,7 @@ import { needsIndex } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
 import type { PackedStream } from '../packed/packed-stream.js'
 import { exceedsLimitsAtMs, hasRetention } from '../policy/retention.js'
+import { dueMsOf } from '../policy/schedule.js'
 import { RETENTION_DELAY_MS } from '../policy/stream-policy.js'
 import type { StreamSettings } from '../policy/stream-policy.js'
 import { Queue } from '../scheduler/hold.js'
@@ -16,6 +18,7 @@ import type { Profile } from './membership.js'
 /** Only read: earlier releases set it in the state of a prefix group on a stream that has got that group's letters. */
 export const HOLDS_LETTERS = 'holds-letters'
 export const DEAD_LETTER_RETRY_MS = 1000
+const NO_SETTINGS: GroupPolicy = {}
 
 /** Whether the group has nothing but new entries to deliver, in ID order and limited by MAXPENDING alone. */
 export function isPlain(stream: StreamValue, group: StreamGroup, policy: GroupPolicy): boolean {
@@ -42,10 +45,15 @@ export function readyAtMs(stream: StreamValue, group: StreamGroup, policy: Group
 export function timerDueMs(stream: PackedStream, profile: Profile, nowMs: number): number {
   let dueMs = retentionDueMs(stream, profile.settings, nowMs)
   const { isQuiet } = stream
-  for (const [name, settings] of profile.groups) {
+  const scheduled = isQuiet ? undefined : stream.policy!.schedule.first()
+  if (scheduled !== undefined) dueMs = Math.min(dueMs, dueMsOf(scheduled.key))
+  // A group whose prefix has gone may still have work.
+  const names = isQuiet ? profile.groups.keys() : stream.groups().map(({ name }) => name)
+  for (const name of names) {
+    const settings = profile.groups.get(name) ?? NO_SETTINGS
     const { ackWait, consumerTtl } = settings
     const group = stream.group(name)
-    if (group === undefined) continue
+    if (group === undefined || (!isQuiet && group.delivery === undefined)) continue
     if (ackWait !== undefined) dueMs = Math.min(dueMs, group.oldestDeliveryMs + ackWait)
     if (consumerTtl !== undefined && group.consumerCount > 0) dueMs = Math.min(dueMs, nowMs + consumerTtl / 2)
     if (isQuiet && group.releasedCount === 0 && !needsIndex(settings)) continue
