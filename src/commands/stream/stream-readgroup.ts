@@ -17,7 +17,14 @@ import type { LongReply } from '../shared/long-reply.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { newEntriesMax, requireConsumerRoom, requireNothingWithheld } from './delivery/disk-limits.js'
 import { failExhausted, wakeLimitedReaders } from './delivery/failures.js'
-import { canProgress, needsPlan, nextLookMs, prepareTargets, readWithPolicy } from './delivery/policy-read.js'
+import {
+  canProgress,
+  needsPlan,
+  nextLookMs,
+  prepareTargets,
+  readWithPolicy,
+  skipsPolicy,
+} from './delivery/policy-read.js'
 import { hasDelivery } from './delivery/policy-outcome.js'
 import { listIds, pagedGroup, streamAt, streamIfAny, withRoom } from './stream-arguments.js'
 import { claim, claimable, DELIVERY_BYTES, DeliveriesReply, hasClaimable, nextClaimMs } from './stream-claim-read.js'
@@ -111,6 +118,7 @@ function take(
   options: ReadOptions,
   target: Target,
   budget: ReadBudget | undefined,
+  usesPolicies: boolean,
 ): StreamReply | undefined {
   const { key, group } = target
   reserveOutcomes(ctx, key, options, 0)
@@ -129,7 +137,7 @@ function take(
     history.redeliver(ctx, consumer, outcome)
     outcome.journal(ctx.nowMs, false)
     reply = history
-  } else if (hasDelivery(target) && needsPlan(target.group, options, ctx.nowMs)) {
+  } else if (usesPolicies && hasDelivery(target) && needsPlan(target.group, options, ctx.nowMs)) {
     reply = readWithPolicy(ctx, options, target, consumer, budget)
   } else if (options.claimIdleMs !== undefined) {
     const deliveries = claimAndDeliver(ctx, options, target, consumer, budget)
@@ -273,7 +281,9 @@ function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readon
     ctx.keyspace.rows.misses.gather(targets.length, i => preloadRead(targets[i], targets[i].id, options, ctx.nowMs))
   }
   requireReadFits(ctx, options, targets)
-  if (targets.some(hasDelivery)) targets = prepareTargets(ctx, options, targets)
+  const usesPolicies =
+    !(targets.length === 1 && skipsPolicy(targets[0], options, ctx.nowMs)) && targets.some(hasDelivery)
+  if (usesPolicies) targets = prepareTargets(ctx, options, targets)
   const replies: StreamReply[] = []
   const budget = budgetOf(options)
   let i = 0
@@ -281,7 +291,7 @@ function serveTargets(ctx: CommandContext, options: ReadOptions, targets: readon
     for (; i < targets.length; i++) {
       if (budget?.spent === true) break
       budget?.begin(targets[i].key, ctx.reply.protocol)
-      const reply = take(ctx, options, targets[i], budget)
+      const reply = take(ctx, options, targets[i], budget, usesPolicies)
       if (reply !== undefined) replies.push(reply)
     }
   } catch (error) {

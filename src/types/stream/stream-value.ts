@@ -104,6 +104,8 @@ export interface StreamGroup {
   readonly policy: PolicyRecord | undefined
   /** Undefined for a group that never had a policy. */
   readonly delivery: GroupDelivery | undefined
+  /** As that of its delivery; cheaper than asking for that. */
+  readonly isIndexed: boolean
   /** It or its stream is gone: only the figures that it had can be asked for. */
   readonly dropped: boolean
   readonly lastDeliveredId: StreamId

@@ -5,6 +5,7 @@ import { HOLD_NEW, Queue } from '../../../types/stream/scheduler/hold.js'
 import { Allowance } from '../../../types/stream/scheduler/allowance.js'
 import { laneOf } from '../../../types/stream/scheduler/route.js'
 import { Section } from '../../../types/stream/scheduler/scheduler.js'
+import { idlePolicyOf } from '../../../types/stream/prefix/readiness.js'
 import { mayBeCold, preloadEntries, preloadLimit, preloadPending } from '../../../types/stream/preload.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import type { GroupConsumer, StreamGroup, StreamValue } from '../../../types/stream/stream-api.js'
@@ -45,6 +46,13 @@ export function needsPlan(group: StreamGroup, options: ReadOptions, nowMs: numbe
   if (options.claimIdleMs !== undefined || hasPendingAhead(group)) return delivery.hasPolicy || scheduler.heldCount > 0
   if (scheduler.heldCount > 0 && (scheduler.length(Queue.New) > 0 || scheduler.hasDueRetry(nowMs))) return true
   return !options.noAck && delivery.pendingRoom < options.count
+}
+
+/** Whether a read of one packed stream can take the ordinary path, without opening the group's policy. */
+export function skipsPolicy({ stream, group, id }: ReadTarget, options: ReadOptions, nowMs: number): boolean {
+  const policy = id === ID_NEW && options.claimIdleMs === undefined ? idlePolicyOf(stream, group, nowMs) : undefined
+  if (policy === undefined || hasPendingAhead(group)) return false
+  return policy.maxPending === undefined || policy.maxPending - group.pendingCount >= options.count
 }
 
 /** Fetches the pages of the held entries that are due. */

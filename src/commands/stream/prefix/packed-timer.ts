@@ -2,6 +2,8 @@
 
 import type { KeyEntry } from '../../../keyspace/keyspace.js'
 import type { Timer } from '../../../types/stream/policy/timer-index.js'
+import type { PackedGroup } from '../../../types/stream/packed/packed-group.js'
+import { idlePolicyOf } from '../../../types/stream/prefix/readiness.js'
 import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
 import type { PackedStream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
@@ -31,14 +33,11 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
     if (!stream.isQuiet) timerMs = addDueEntries(ctx, key, stream, stream.policy!)
     // As in pages, entries that retention removes at once are never indexed.
     if (stream.policy!.hasIndexedGroups) runRetention(ctx, key, stream, stream.policy!)
-    for (const group of stream.groups()) {
-      if (group.delivery !== undefined) timerMs = Math.min(timerMs, runGroupTimer(ctx, key, stream, group))
-    }
+    for (const group of stream.groups()) timerMs = Math.min(timerMs, runGroup(ctx, key, stream, group))
+    const indexed = stream.groups().filter(group => group.isIndexed)
     timerMs = Math.min(timerMs, runRetention(ctx, key, stream, stream.policy!))
     // Retention may have left stale entries in an index.
-    for (const group of stream.groups()) {
-      if (group.delivery !== undefined) timerMs = Math.min(timerMs, nextAdvanceMs(ctx, group))
-    }
+    for (const group of indexed) timerMs = Math.min(timerMs, nextAdvanceMs(ctx, group))
   } catch (error) {
     ctx.noteMember(key)
     throw error
@@ -47,6 +46,12 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
   if (timer.dueMs !== membership.timerMs) ctx.keyspace.timers.move(timer, timer.dueMs, membership.timerMs)
   settleMember(ctx, entry, { timerMs })
   return Math.max(timerMs, ctx.nowMs)
+}
+
+function runGroup(ctx: CommandContext, key: string, stream: PackedStream, group: PackedGroup): number {
+  const idle = idlePolicyOf(stream, group, ctx.nowMs)
+  if (idle !== undefined && idle.consumerTtl === undefined) return group.oldestDeliveryMs + (idle.ackWait ?? Infinity)
+  return group.delivery === undefined ? Infinity : runGroupTimer(ctx, key, stream, group)
 }
 
 function hasRoomForSchedule(stream: PackedStream): boolean {

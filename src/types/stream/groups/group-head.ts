@@ -141,6 +141,10 @@ export abstract class GroupHead extends Row {
     return this.policyDelivery
   }
 
+  get isIndexed(): boolean {
+    return this.delivery?.isIndexed === true
+  }
+
   entry(id: StreamId): WireSlice | undefined {
     return this.policyDelivery?.payloadOf(id) ?? this.stream.get(id)
   }

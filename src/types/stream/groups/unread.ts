@@ -10,7 +10,7 @@ import type { StreamGroup, StreamValue } from '../stream-value.js'
 
 /** The last ID that the group has looked at. */
 export function reachOf(group: StreamGroup): StreamId {
-  return group.delivery?.scheduler.backlog.reach ?? group.lastDeliveredId
+  return group.isIndexed ? group.delivery!.scheduler.backlog.reach : group.lastDeliveredId
 }
 
 /** The group needs every entry after it. */

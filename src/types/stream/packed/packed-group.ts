@@ -103,12 +103,12 @@ export class PackedGroup extends PackedPel implements StreamGroup {
   catchUp(): void {}
 
   estimatedLag(): Count | undefined {
-    if (this.#isIndexed) return this.lag()
+    if (this.isIndexed) return this.lag()
     return lagOf(this.#stream, this.lastDeliveredId, this.entriesRead)
   }
 
   lag(): number {
-    return this.#isIndexed ? this.delivery!.lag() : this.#stream.length - this.#deliveredRank
+    return this.isIndexed ? this.delivery!.lag() : this.#stream.length - this.#deliveredRank
   }
 
   hasNew(): boolean {
@@ -192,7 +192,7 @@ export class PackedGroup extends PackedPel implements StreamGroup {
     return to <= from ? [] : [sliceOf(this.record, from, to)]
   }
 
-  get #isIndexed(): boolean {
+  get isIndexed(): boolean {
     return this.#stream.policies?.isIndexed(this.name, this) === true
   }
 

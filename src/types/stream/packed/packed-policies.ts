@@ -197,10 +197,11 @@ export class PackedPolicies {
     for (const [name, delivery] of this.#groups ?? []) open.set(name, delivery.record)
     if (this.#stream !== undefined) open.set(null, this.#stream)
     if (this.#own !== undefined && !this.#takeOwnSettings(open)) return false
-    const states = this.#states
-      .filter(([name]) => !open.has(name))
-      .concat(Array.from(open, ([name, policy]) => stateOf(name, policy)))
-      .filter(([, state, trees]) => trees.length + Object.keys(state).length > 0)
+    const states = this.#states.filter(([name]) => !open.has(name))
+    for (const [name, policy] of open) {
+      const stored = stateOf(name, policy)
+      if (stored[2].length + Object.keys(stored[1]).length > 0) states.push(stored)
+    }
     const bytes = states.length === 0 ? NOTHING : packr.pack(states)
     const { record } = this.#home
     const own = this.#own === this.#storedOwn ? undefined : this.#encodeOwn()
@@ -229,9 +230,10 @@ export class PackedPolicies {
   #takeOwnSettings(open: ReadonlyMap<string | null, PolicyRecord>): boolean {
     const inEffect = (name: string | null): Scalars =>
       (name === null ? this.profile!.settings : this.profile!.groups.get(name)) ?? NO_SETTINGS
-    const changed = [...open].filter(
-      ([name, one]) => one.settings !== inEffect(name) && !this.#agreed.includes(one.settings),
-    )
+    const changed: [string | null, PolicyRecord][] = []
+    open.forEach((policy, name) => {
+      if (policy.settings !== inEffect(name) && !this.#agreed.includes(policy.settings)) changed.push([name, policy])
+    })
     if (changed.length === 0) return true
     let { settings } = this.#own!
     const groups = new Map(this.#own!.groups)

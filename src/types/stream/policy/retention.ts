@@ -133,7 +133,7 @@ function dropFinished(stream: StreamValue, ids: readonly StreamId[], atFront: bo
 
 /** In indexed groups. */
 function unreadAmong(stream: StreamValue, ids: readonly StreamId[]): StreamId[] {
-  const indexed = stream.groups().filter(group => group.delivery?.isIndexed === true)
+  const indexed = stream.groups().filter(group => group.isIndexed)
   return indexed.flatMap(group => ids.filter(id => isUnread(group, id)))
 }
 

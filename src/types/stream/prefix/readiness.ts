@@ -1,11 +1,11 @@
 // When a stream under a prefix next needs a reader, and a packed one its timer. The answers read no entry, and err on
 // the early side.
 
-import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import { REFRESH_FROM } from '../delivery/group-delivery.js'
 import type { GroupDelivery } from '../delivery/group-delivery.js'
 import { needsIndex } from '../delivery/group-policy.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'
+import type { PackedGroup } from '../packed/packed-group.js'
 import type { PackedStream } from '../packed/packed-stream.js'
 import { exceedsLimitsAtMs, hasRetention } from '../policy/retention.js'
 import { dueMsOf } from '../policy/schedule.js'
@@ -24,6 +24,13 @@ const NO_SETTINGS: GroupPolicy = {}
 export function isPlain(stream: StreamValue, group: StreamGroup, policy: GroupPolicy): boolean {
   if ((policy.orderBy ?? policy.rate ?? policy.pausedUntil) !== undefined || policy.maxDeliver === 1) return false
   return stream.isQuiet && group.releasedCount === 0 && !needsIndex(policy)
+}
+
+/** The policy of a packed group that is plain, and has no delivery that is overdue. Opening it would be wasted work. */
+export function idlePolicyOf(stream: StreamValue, group: StreamGroup, nowMs: number): GroupPolicy | undefined {
+  const policy = stream.record && (stream as PackedStream).policies?.profile?.groups.get(group.name)
+  if (policy === undefined || !isPlain(stream, group, policy)) return undefined
+  return (group as PackedGroup).oldestDeliveryMs + (policy.ackWait ?? Infinity) > nowMs ? policy : undefined
 }
 
 /** Unix ms from which a read may get an entry: 0 for now, Infinity for not until the stream changes. */
@@ -85,5 +92,6 @@ function retentionDueMs(stream: PackedStream, limits: StreamSettings, nowMs: num
 function needsAll(stream: PackedStream, group: StreamGroup): boolean {
   const read = stream.length - group.lag()
   if (read === 0 || read > group.pendingCount) return read === 0
-  return group.pendingAmong(stream.idsIn(ID_MIN, ID_MAX, read)).count === read
+  for (let rank = 0; rank < read; rank++) if (group.locatePending(stream.idAtRank(rank)) === undefined) return false
+  return true
 }
