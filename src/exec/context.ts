@@ -137,7 +137,7 @@ export class ExecContext implements CommandContext {
     if (this.#members.length > 0) this.#members.length = 0
     if (!book.needsSync) return
     book.needsSync = false
-    if (this.#recordOpen && this.session.id !== 0) this.#parts.syncBeforeReply()
+    if (this.#recordOpen && (this.session.id !== 0 || this.session.isScript)) this.#parts.syncBeforeReply()
   }
 
   journalRequest(): void {

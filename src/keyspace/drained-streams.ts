@@ -9,7 +9,7 @@ const ITEM_BYTES = 100
 export interface DrainedStream {
   readonly database: number
   readonly key: string
-  readonly dueMs: number
+  readonly notedMs: number
 }
 
 export class DrainedStreams {
@@ -20,23 +20,18 @@ export class DrainedStreams {
   note(database: number, key: string, nowMs: number): void {
     const name = `${database} ${key}`
     if (this.#bytes > BYTES_MAX || this.#streams.has(name)) return
-    this.#streams.set(name, { database, key, dueMs: nowMs + DELAY_MS })
+    this.#streams.set(name, { database, key, notedMs: nowMs })
     this.#bytes += ITEM_BYTES + 2 * key.length
   }
 
-  hasDue(nowMs: number): boolean {
+  /** The oldest, if it is due. */
+  firstDue(nowMs: number): DrainedStream | undefined {
     const [first] = this.#streams.values()
     // One that is too far ahead was noted before the clock went back.
-    return first !== undefined && (first.dueMs <= nowMs || first.dueMs > nowMs + DELAY_MS)
+    return first !== undefined && Math.abs(first.notedMs - nowMs) >= DELAY_MS ? first : undefined
   }
 
-  /** Takes them out, as they are asked for. */
-  *due(nowMs: number): Generator<DrainedStream, void, undefined> {
-    for (const [name, stream] of this.#streams) {
-      if (stream.dueMs > nowMs && stream.dueMs <= nowMs + DELAY_MS) return
-      this.#streams.delete(name)
-      this.#bytes -= ITEM_BYTES + 2 * stream.key.length
-      yield stream
-    }
+  remove({ database, key }: DrainedStream): void {
+    if (this.#streams.delete(`${database} ${key}`)) this.#bytes -= ITEM_BYTES + 2 * key.length
   }
 }

@@ -279,7 +279,7 @@ export class Keyspace {
 
   /** After a flush. Nothing opens its packed streams, so their timers would stay until they are due. */
   dropPackedTimers(): void {
-    if (this.prefixes.spaces.size === 0 || [...this.allDatabases()].some(db => db.size > 0)) return
+    if (this.timers.timerCount === 0 || [...this.allDatabases()].some(db => db.size > 0)) return
     this.timers.reset()
     this.timers.markComplete()
   }

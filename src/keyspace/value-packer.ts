@@ -2,6 +2,7 @@
 // format. One checkpoint stores a key's record and deletes its rows, so a crash leaves each key in one form or the
 // other.
 
+import type { Clock } from '../base/clock.js'
 import { CorruptionError } from '../base/errors.js'
 import { nameOf, PageMiss } from '../storage/cache/page-misses.js'
 import type { RowRef } from '../storage/cache/page-misses.js'
@@ -32,9 +33,13 @@ export function* packSmallValues(keyspace: Keyspace): Steps<boolean> {
   return isComplete
 }
 
-/** As packSmallValues(), of the streams that have drained by `nowMs`. */
-export function* packDrainedStreams(keyspace: Keyspace, nowMs: number): Steps<void> {
-  for (const { database, key } of keyspace.drained.due(nowMs)) {
+/** As packSmallValues(), of the streams that have drained a while ago. */
+export function* packDrainedStreams(keyspace: Keyspace, clock: Clock): Steps<void> {
+  const { drained } = keyspace
+  for (let due; (due = drained.firstDue(clock.nowMs())) !== undefined;) {
+    const { database, key } = due
+    drained.remove(due)
+    yield
     const db = keyspace.databases.at(database)
     // A slot move works with the form that it has found.
     if (db?.info(key)?.type === 'stream' && db.mayChange(key)) yield* packKey(keyspace, db, key)

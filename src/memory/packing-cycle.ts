@@ -106,7 +106,9 @@ export class PackingCycle {
     if (bytesMax === 0) table.converted = false
     const converts = !table.converted && !this.#hasPacked
     const hasWork =
-      converts || this.#packer !== undefined || this.#host.keyspace().drained.hasDue(this.#host.clock.nowMs())
+      converts ||
+      this.#packer !== undefined ||
+      this.#host.keyspace().drained.firstDue(this.#host.clock.nowMs()) !== undefined
     if (bytesMax === 0 || !hasWork || store.congested || store.growthRefusal(0) !== undefined) return undefined
     return (this.#packer ??= converts ? this.#pack(store) : this.#packDrained())
   }
@@ -166,7 +168,7 @@ export class PackingCycle {
   }
 
   *#packDrained(): Task {
-    yield* packDrainedStreams(this.#host.keyspace(), this.#host.clock.nowMs())
+    yield* packDrainedStreams(this.#host.keyspace(), this.#host.clock)
     this.#packer = undefined
   }
 }

@@ -21,7 +21,7 @@ function describe({ server }: TimerFixture): string[] {
     return [stream, ...stream.groups()].map((one, i) => {
       const { settings, state, trees } = one.policy ?? {}
       const counts = trees?.flatMap(({ count }, at) => (count === 0 ? [] : `${at}:${count}`))
-      return `${name} ${i} ${stream.length} ${JSON.stringify([sorted(settings ?? {}), sorted(state ?? {}), counts ?? []])}`
+      return JSON.stringify([name, i, stream.length, sorted(settings ?? {}), sorted(state ?? {}), counts ?? []])
     })
   })
     .flat()
@@ -29,7 +29,7 @@ function describe({ server }: TimerFixture): string[] {
 }
 
 function packDrained({ server, clock }: TimerFixture): void {
-  for (const _ of packDrainedStreams(server.keyspace, clock.nowMs()));
+  for (const _ of packDrainedStreams(server.keyspace, clock));
 }
 
 t.test('work queues stay packed, share their policy, and time out after a restart', async t => {
@@ -48,8 +48,8 @@ t.test('work queues stay packed, share their policy, and time out after a restar
   }
   f.pass(1000)
   t.equal(await f.run('XLEN dead'), 2)
-  await f.run('FLUSHDB')
-  t.equal(await f.info('streams'), 0)
+  await f.run('XSCHEDULE q1 IN 99999999 n 1; FLUSHDB')
+  t.same([await f.info('streams'), await f.info('timers')], [0, 0])
 })
 
 t.test('policies that differ for each stream are not shared', async t => {
@@ -78,6 +78,21 @@ t.test('a few scheduled entries stay packed, and more get pages', async t => {
   await f.replay()
 })
 
+for (const [how, options] of [
+  ['a last attempt times out', 'GROUP g ACKWAIT 1000 MAXDELIVER 1'],
+  ['retention drops an entry', 'MAXAGE 1000 DROP ANY'],
+]) {
+  t.test(`a schedule that MAXBACKLOG has blocked goes on when ${how}`, async t => {
+    const f = await TimerFixture.start(t)
+    await f.run(`XGROUP CREATE s g 0 MKSTREAM; XCFGSET s MAXBACKLOG 1; XCFGSET s ${options}`)
+    await f.run('XADD s * n 1; XREADGROUP GROUP g c STREAMS s >; XSCHEDULE s IN 100 n 2')
+    f.pass(100)
+    t.match(await f.config('s'), { scheduled: 1 })
+    f.pass(1000)
+    t.match(await f.config('s'), { scheduled: 0, 'scheduled-added': 1 })
+  })
+}
+
 t.test('a timer index that is rebuilt finds the packed streams', async t => {
   const f = await TimerFixture.start(t)
   await f.run('XSCHEDULE s IN 500 n 1')
@@ -93,6 +108,7 @@ for (const [name, setUp] of [
 ]) {
   t.test(`a queue that has drained is packed again, with ${name}`, async t => {
     const f = await TimerFixture.start(t)
+    while (!f.server.keyspace.rows.packed!.table.converted) await f.run('PING')
     await f.repeat(1, setUp)
     await f.repeat(400, 'XADD q1 #-0 n #')
     await f.run('XREADGROUP GROUP g c NOACK COUNT 399 STREAMS q1 >; XREADGROUP GROUP g c STREAMS q1 >')

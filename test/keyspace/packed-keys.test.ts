@@ -149,7 +149,9 @@ t.test('the worker cycle, reads and inspection leave a stream packed', async t =
   await node.say('COPY s copy', 'RENAME copy renamed', 'INFO all')
   t.same([isPacked(node, 's'), isPacked(node, 'renamed')], [true, true])
   t.equal(await node.say('XCFGSET s GROUP g ACKWAIT 1000'), 'OK')
-  t.equal(isPacked(node, 's'), false, 'a policy needs pages')
+  t.equal(isPacked(node, 's'), true)
+  t.equal(await node.say('XCFGSET s IDMP-MAXSIZE 10'), 'OK')
+  t.equal(isPacked(node, 's'), false, 'idempotence needs pages')
 })
 
 t.test('no heap object stays per key, dirty or clean', async t => {
@@ -205,7 +207,7 @@ t.test('a higher bound packs what is below it, and nothing else', async t => {
   const keys = [...Object.keys(GROW), 'long', 'ruled']
   t.same(
     keys.filter(key => !isPacked(node, key)),
-    ['long', 'ruled'],
+    ['long'],
   )
 })
 

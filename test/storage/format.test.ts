@@ -79,7 +79,7 @@ t.test('the drawings of packed records are those the code uses', async t => {
 })
 
 t.test('the drawings of prefixes are those the code uses', async t => {
-  for (const [heading, layout] of Object.entries({ Membership: MEMBERSHIP, Mark: MARK, 'Prefix section': SECTION })) {
+  for (const [heading, layout] of Object.entries({ Membership: MEMBERSHIP, Mark: MARK, 'Policy section': SECTION })) {
     t.strictSame(offsets('prefixes.md', heading), layout, heading)
   }
 })

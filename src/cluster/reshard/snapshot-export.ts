@@ -71,6 +71,8 @@ function* exportKey(rows: Rows, key: StoredKey, settings: WriteSettings): Genera
     yield* value instanceof PackedStream
       ? exportPackedStream(name, value, isAdopted)
       : exportValue(name, value, settings)
+    const isInParts = value instanceof PackedStream && value.hasOwnPolicy
+    if (isInParts && isAdopted && space.covers(name)) yield [APPLY_COMMAND, name]
     value.unload()
   }
   if (key.expireAtMs !== 0) yield ['PEXPIREAT', key.name, wholeMs(key.expireAtMs)]

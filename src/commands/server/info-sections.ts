@@ -138,6 +138,12 @@ export function memoryFields(server: Server, readings: Readings): Fields[] {
     rss_overhead_bytes: stats['rss-overhead.bytes'],
     mem_fragmentation_ratio: ratio('fragmentation'),
     mem_fragmentation_bytes: stats['fragmentation.bytes'],
+  }
+  return [fields, overheadFields(server, stats), breakdown]
+}
+
+function overheadFields(server: Server, stats: Readonly<Record<string, number>>): Fields {
+  return {
     mem_not_counted_for_evict: 0,
     mem_replication_backlog: 0,
     mem_total_replication_buffers: 0,
@@ -157,7 +163,6 @@ export function memoryFields(server: Server, readings: Readings): Fields[] {
     lazyfree_pending_objects: server.keyspace.lazyFreePending,
     lazyfreed_objects: 0,
   }
-  return [fields, breakdown]
 }
 
 export function persistenceFields(server: Server, readings: Readings): Fields {

@@ -9,6 +9,7 @@ import type { PackedStream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
 import { nextAdvanceMs } from '../delivery/indexing.js'
 import { runGroupTimer } from '../group-timer.js'
+import { backlogRoom } from '../stream-policy.js'
 import { runRetention } from '../stream-retention.js'
 import { addDueEntries } from '../stream-schedule.js'
 import { settleMember } from './settling.js'
@@ -30,7 +31,8 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
   }
   let timerMs = Infinity
   try {
-    if (!stream.isQuiet) timerMs = addDueEntries(ctx, key, stream, stream.policy!)
+    const hasSchedule = !stream.isQuiet && stream.policy!.schedule.count > 0
+    if (hasSchedule) timerMs = addDueEntries(ctx, key, stream, stream.policy!)
     // As in pages, entries that retention removes at once are never indexed.
     if (stream.policy!.hasIndexedGroups) runRetention(ctx, key, stream, stream.policy!)
     for (const group of stream.groups()) timerMs = Math.min(timerMs, runGroup(ctx, key, stream, group))
@@ -38,6 +40,8 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
     timerMs = Math.min(timerMs, runRetention(ctx, key, stream, stream.policy!))
     // Retention may have left stale entries in an index.
     for (const group of indexed) timerMs = Math.min(timerMs, nextAdvanceMs(ctx, group))
+    // This run may have made the room that the schedule waits for.
+    if (hasSchedule && stream.policy!.scheduleBlocked && backlogRoom(stream, 1) > 0) timerMs = ctx.nowMs
   } catch (error) {
     ctx.noteMember(key)
     throw error

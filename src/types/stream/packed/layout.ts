@@ -32,7 +32,7 @@ export const NODE = { FIRST_ID: 0, LAST_ID: 16, LIVE: 32, DELETED: 34, LISTPACK_
 /** The membership is followed by the stream's own settings, if flagged, and by the state of the policies. */
 export const SECTION = { SECTION_BYTES: 0, FLAGS: 2, MEMBERSHIP: 3 } as const
 export const SECTION_FLAG = { BUSY: 1, OWN: 2 } as const
-/** The own settings are 16 bits: this plus the number of a shared policy, or else the length of the text that follows. */
+/** The own settings are 16 bits: SHARED plus the number of a shared policy, or the length of a text that follows. */
 export const OWN = { SHARED: 0x8000, TEXT: 2 } as const
 /** Then its name, its consumers by name, and its pending entries by ID, as records of a PEL page. */
 export const GROUP = {

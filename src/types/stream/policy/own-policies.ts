@@ -1,5 +1,5 @@
 // The settings that packed streams have of their own. Equal ones are stored once, and the streams have their number.
-// See docs/format/policy.md.
+// See docs/format/prefixes.md.
 
 import { CorruptionError } from '../../../base/errors.js'
 import type { GroupPolicy } from '../delivery/group-policy.js'

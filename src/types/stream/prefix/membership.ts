@@ -37,7 +37,7 @@ export interface Membership {
 }
 
 export const NO_MARK: Mark = { ticket: 0, dueMs: 0, lag: 0, pending: 0 }
-/** The profile number of a packed stream outside all prefixes, which has a policy of its own or state left of theirs. */
+/** The profile number of a packed stream that has policies outside all prefixes. */
 export const NO_PROFILE = 0xffffffff
 export const MARK_COUNT_MAX = 0xffffffff
 
