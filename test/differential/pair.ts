@@ -69,7 +69,8 @@ export class Pair {
         const a = view.textOf(batch[i], reference[i])
         const b = view.textOf(batch[i], ours[i])
         view.follow(batch[i], reference[i])
-        if (a !== b) return { at: from + i, command: batch[i], reference: a, ours: b }
+        if (a !== b && !isStricterSort(reference[i], ours[i]))
+          return { at: from + i, command: batch[i], reference: a, ours: b }
       }
       progress?.(from + batch.length)
     }
@@ -169,4 +170,10 @@ export function listing(commands: readonly Command[]): string {
     return /^[\w.:$*~=()+>-]+$/.test(text) ? text : JSON.stringify(text)
   }
   return commands.map(command => command.map(word).join(' ')).join('\n')
+}
+
+/** Redis 8 no longer sorts an empty element or one with leading blanks as a number. Redis 7.0 and Millrace do. */
+function isStricterSort(reference: Buffer, ours: Buffer): boolean {
+  const isRefused = reference.latin1Slice(0, 30).startsWith('-ERR One or more scores')
+  return isRefused && process.env.REDIS8_SERVER !== undefined && ours.latin1Slice(0, 1) === '*'
 }
