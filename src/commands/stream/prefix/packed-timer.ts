@@ -1,13 +1,14 @@
 // The one timer of a packed stream, which does the work of all its policies.
 
 import type { KeyEntry } from '../../../keyspace/keyspace.js'
+import { hasRetention } from '../../../types/stream/policy/retention.js'
+import { RETENTION_DELAY_MS } from '../../../types/stream/policy/stream-policy.js'
 import type { Timer } from '../../../types/stream/policy/timer-index.js'
 import type { PackedGroup } from '../../../types/stream/packed/packed-group.js'
 import { idlePolicyOf } from '../../../types/stream/prefix/readiness.js'
 import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
 import type { PackedStream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
-import { nextAdvanceMs } from '../delivery/indexing.js'
 import { runGroupTimer } from '../group-timer.js'
 import { backlogRoom } from '../stream-policy.js'
 import { runRetention } from '../stream-retention.js'
@@ -33,13 +34,7 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
   try {
     const hasSchedule = !stream.isQuiet && stream.policy!.schedule.count > 0
     if (hasSchedule) timerMs = addDueEntries(ctx, key, stream, stream.policy!)
-    // As in pages, entries that retention removes at once are never indexed.
-    if (stream.policy!.hasIndexedGroups) runRetention(ctx, key, stream, stream.policy!)
-    for (const group of stream.groups()) timerMs = Math.min(timerMs, runGroup(ctx, key, stream, group))
-    const indexed = stream.groups().filter(group => group.isIndexed)
-    timerMs = Math.min(timerMs, runRetention(ctx, key, stream, stream.policy!))
-    // Retention may have left stale entries in an index.
-    for (const group of indexed) timerMs = Math.min(timerMs, nextAdvanceMs(ctx, group))
+    timerMs = Math.min(timerMs, runGroupsAndRetention(ctx, key, stream))
     // This run may have made the room that the schedule waits for.
     if (hasSchedule && stream.policy!.scheduleBlocked && backlogRoom(stream, 1) > 0) timerMs = ctx.nowMs
   } catch (error) {
@@ -50,6 +45,22 @@ export function runPackedTimer(ctx: CommandContext, entry: KeyEntry, timer: Time
   if (timer.dueMs !== membership.timerMs) ctx.keyspace.timers.move(timer, timer.dueMs, membership.timerMs)
   settleMember(ctx, entry, { timerMs })
   return Math.max(timerMs, ctx.nowMs)
+}
+
+/** As in pages, retention removes what a group finishes here only a moment later. Returns when to run again. */
+function runGroupsAndRetention(ctx: CommandContext, key: string, stream: PackedStream): number {
+  const policy = stream.policy!
+  const groups = stream.groups()
+  const unfinished = (): number => groups.reduce((sum, group) => sum + group.pendingCount + group.lag(), 0)
+  // Timeouts come before DROP ANY, but entries that retention removes at once are never indexed.
+  const dropsLast = policy.limits.drop === 'any' && !policy.hasIndexedGroups
+  const isIdle = groups.every(group => idlePolicyOf(stream, group, ctx.nowMs) !== undefined)
+  let dueMs = dropsLast || isIdle ? Infinity : runRetention(ctx, key, stream, policy)
+  const before = isIdle ? 0 : unfinished()
+  for (const group of groups) dueMs = Math.min(dueMs, runGroup(ctx, key, stream, group))
+  if (dropsLast || isIdle) return Math.min(dueMs, runRetention(ctx, key, stream, policy))
+  const hasFinished = hasRetention(policy.limits) && unfinished() < before
+  return hasFinished ? Math.min(dueMs, ctx.nowMs + RETENTION_DELAY_MS) : dueMs
 }
 
 function runGroup(ctx: CommandContext, key: string, stream: PackedStream, group: PackedGroup): number {
