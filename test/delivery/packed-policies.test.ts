@@ -136,16 +136,24 @@ t.test('random commands give the same replies and data in both forms', async t =
   const id = (): string => `${Math.max(lastId - rng.below(12), 1)}-0`
   const groupOption = (name: string): string =>
     rng.pick([
-      ...[
-        'ACKWAIT 1100',
-        'ACKWAIT NONE',
-        'MAXDELIVER 2',
-        'MAXDELIVER NONE',
-        'BACKOFF 700 700',
-        `DEADLETTER dead:${name}`,
-      ],
-      ...['MAXPENDING 3', 'MAXPENDING NONE', 'ORDERBY k', 'ORDERBY NONE', 'FAIRBY k', 'FAIRBY NONE', 'WEIGHT x 2'],
-      ...['MAXPENDINGPER 1', 'FILTER k 2 x y', 'FILTER NONE', 'PAUSE 1300', 'PAUSE 0'],
+      'ACKWAIT 1100',
+      'ACKWAIT NONE',
+      'MAXDELIVER 2',
+      'MAXDELIVER NONE',
+      'BACKOFF 700 700',
+      `DEADLETTER dead:${name}`,
+      'MAXPENDING 3',
+      'MAXPENDING NONE',
+      'ORDERBY k',
+      'ORDERBY NONE',
+      'FAIRBY k',
+      'FAIRBY NONE',
+      'WEIGHT x 2',
+      'MAXPENDINGPER 1',
+      'FILTER k 2 x y',
+      'FILTER NONE',
+      'PAUSE 1300',
+      'PAUSE 0',
     ])
   const streamOption = (): string =>
     rng.pick(['MAXLEN 0', 'MAXLEN 4', 'MAXLEN NONE', 'DROP ANY', 'DROP ACKED', 'MAXBACKLOG 9', 'MAXBACKLOG NONE'])
@@ -154,7 +162,9 @@ t.test('random commands give the same replies and data in both forms', async t =
   const ack = (): string => `XACK ${key()} ${group()} ${id()} ${id()} ${id()} ${id()}`
   const configure = (name = key(), of = group()): string => `XCFGSET ${name} GROUP ${of} ${groupOption(name + of)}`
   const templates = [
-    ...[add, add, add, add, read, read, read, read, ack, ack, ack, configure, configure],
+    ...[add, read].flatMap(template => Array(4).fill(template)),
+    ...Array(3).fill(ack),
+    ...Array(2).fill(configure),
     () => `XCFGSET ${key()} ${streamOption()}`,
     () => `XGROUP CREATE ${key()} ${group()} 0 MKSTREAM`,
     () => `XNACK ${key()} ${group()} FAIL IDS 2 ${id()} ${id()}`,
