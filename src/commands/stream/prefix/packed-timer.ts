@@ -9,6 +9,7 @@ import { idlePolicyOf } from '../../../types/stream/prefix/readiness.js'
 import { PACKED_LIMITS } from '../../../types/stream/packed/packed-stream.js'
 import type { PackedStream } from '../../../types/stream/stream-api.js'
 import type { CommandContext } from '../../table/context.js'
+import { nextAdvanceMs } from '../delivery/indexing.js'
 import { runGroupTimer } from '../group-timer.js'
 import { backlogRoom } from '../stream-policy.js'
 import { runRetention } from '../stream-retention.js'
@@ -57,9 +58,11 @@ function runGroupsAndRetention(ctx: CommandContext, key: string, stream: PackedS
   const isIdle = groups.every(group => idlePolicyOf(stream, group, ctx.nowMs) !== undefined)
   let dueMs = dropsLast || isIdle ? Infinity : runRetention(ctx, key, stream, policy)
   const before = isIdle ? 0 : unfinished()
+  // The lag already leaves out what a FILTER rejects, but retention waits until the index has passed it.
+  const advances = !isIdle && groups.some(group => group.isIndexed && nextAdvanceMs(ctx, group) <= ctx.nowMs)
   for (const group of groups) dueMs = Math.min(dueMs, runGroup(ctx, key, stream, group))
   if (dropsLast || isIdle) return Math.min(dueMs, runRetention(ctx, key, stream, policy))
-  const hasFinished = hasRetention(policy.limits) && unfinished() < before
+  const hasFinished = hasRetention(policy.limits) && (advances || unfinished() < before)
   return hasFinished ? Math.min(dueMs, ctx.nowMs + RETENTION_DELAY_MS) : dueMs
 }
 
