@@ -97,7 +97,7 @@ t.test('DEL removes a hash whose due fields are corrupt, and the keys beside it'
 
 t.test('a write that fails after its first change quarantines its key on this server alone', async t => {
   const archive = tempDir(t)
-  const [primary, replica] = await pair(t, { archiveDir: archive, archiveInterval: 1 })
+  const [primary, replica] = await pair(t, { archiveDir: archive, archiveInterval: 1, packedMaxBytes: 0 })
   await primary.say('XADD q 1 n 1', 'XADD other 1 n 1')
   await archived(primary.client)
   const { timers } = primary.server.keyspace
