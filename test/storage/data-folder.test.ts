@@ -48,8 +48,8 @@ t.test('the empty root of a fresh file system is taken', async t => {
 
 t.test('an unknown version, a FORMAT that is not ours, and a file in place of the folder are refused', async t => {
   const path = temporaryFolder(t)
-  writeFileSync(join(path, 'FORMAT'), 'millrace data folder, version 9\n')
-  t.throws(() => new DataFolder(path), /has format version 9; this program reads versions 1 to 8\.$/)
+  writeFileSync(join(path, 'FORMAT'), 'millrace data folder, version 10\n')
+  t.throws(() => new DataFolder(path), /has format version 10; this program reads versions 1 to 9\.$/)
   writeFileSync(join(path, 'FORMAT'), 'tar\n')
   t.throws(() => new DataFolder(path), /is not that of a Millrace data folder\.$/)
   t.throws(() => new DataFolder(join(path, 'FORMAT')), UsageError)
