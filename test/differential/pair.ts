@@ -174,6 +174,6 @@ export function listing(commands: readonly Command[]): string {
 
 /** Redis 8 no longer sorts an empty element or one with leading blanks as a number. Redis 7.0 and Millrace do. */
 function isStricterSort(reference: Buffer, ours: Buffer): boolean {
-  const isRefused = reference.latin1Slice(0, 30).startsWith('-ERR One or more scores')
-  return isRefused && process.env.REDIS8_SERVER !== undefined && ours.latin1Slice(0, 1) === '*'
+  const isRefused = reference.toString('latin1', 0, 30).startsWith('-ERR One or more scores')
+  return isRefused && process.env.REDIS8_SERVER !== undefined && ours.toString('latin1', 0, 1) === '*'
 }
