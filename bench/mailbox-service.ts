@@ -12,6 +12,7 @@ import {
   mailboxSeq,
   Materializer,
   MemoryDispatchLog,
+  millraceMailbox,
   redisMailbox,
   StreamDispatchLog,
   streamsMailbox,
@@ -28,11 +29,15 @@ import type { Peer } from './peer.js'
 import { ownCpuSeconds } from './processes.js'
 import { Client } from './suite/client.js'
 
-/** With `isEndToEnd` the dispatch log is on the server too, and recipients pull with signed cursors. */
+/**
+ * With `isEndToEnd` the dispatch log is on the server too, and recipients pull with signed cursors. With `usesCommands`,
+ * Millrace keeps the streams with its mailbox commands, which no peer has.
+ */
 const CASES = {
-  'materializer-buckets': { layout: 'buckets', isEndToEnd: false },
-  'materializer-stream': { layout: 'stream', isEndToEnd: false },
-  'end-to-end': { layout: 'stream', isEndToEnd: true },
+  'materializer-buckets': { layout: 'buckets', isEndToEnd: false, usesCommands: false },
+  'materializer-stream': { layout: 'stream', isEndToEnd: false, usesCommands: false },
+  materializer: { layout: 'stream', isEndToEnd: false, usesCommands: true },
+  'end-to-end': { layout: 'stream', isEndToEnd: true, usesCommands: true },
 } as const
 export type ServiceCase = keyof typeof CASES
 
@@ -93,7 +98,7 @@ async function cursorReader(mailbox: Mailbox, onMessage: OnMessage): Promise<Rec
 }
 
 async function offer(peer: Peer, name: ServiceCase, keyPrefix: string, load: ServiceLoad): Promise<ServiceFigures> {
-  const { layout, isEndToEnd } = CASES[name]
+  const { layout, isEndToEnd, usesCommands } = CASES[name]
   const { rate, seconds, graceMs = GRACE_MS } = load
   const total = Math.ceil(rate * seconds)
   const [dueMs, latenciesMs] = [new Float64Array(total), new Float64Array(total).fill(Infinity)]
@@ -117,7 +122,9 @@ async function offer(peer: Peer, name: ServiceCase, keyPrefix: string, load: Ser
     return redis
   }
   const options = { clock: systemClock, retentionS: 7 * DAY_S, keyPrefix, durability: 'trusted' } as const
-  const openMailbox = (): Mailbox => (layout === 'stream' ? streamsMailbox : redisMailbox)(connect(), options)
+  const scripted = layout === 'stream' ? streamsMailbox : redisMailbox
+  const backEnd = usesCommands && peer.name === 'millrace' ? millraceMailbox : scripted
+  const openMailbox = (): Mailbox => backEnd(connect(), options)
   const log = isEndToEnd ? new StreamDispatchLog(connect(), keyPrefix) : new MemoryDispatchLog()
   /** For each shard, the messages that have not been announced, in the order of its log. */
   const unannounced = Array.from({ length: SHARDS }, (): number[] => [])

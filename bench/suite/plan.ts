@@ -48,6 +48,7 @@ const MAILBOX_SECONDS = {
   stream: 28,
   'materializer-buckets': 130,
   'materializer-stream': 130,
+  materializer: 130,
   'end-to-end': 130,
 }
 const QUEUE_SECONDS: Record<QueueMode, number> = { batched: 26, each: 36, work: 60, single: 70 }

@@ -5,7 +5,8 @@
 -- layout
 -- ARGV 1 epoch of the owner, 2 the epoch as four hex digits, 3 seconds the clock is ahead, 4 what follows the day in a
 -- bucket's name, 5 id of this rebuild, 6 '1' if finish_rebuild.lua ends it (else it ends at the previous highest_seq),
--- 7 the greatest offset that cannot be replayed, or -1
+-- 7 the greatest offset that cannot be replayed, or -1, 8 the retention format: 4, or 5, which replaces either layout
+-- of format 4
 -- Returns the offset of the previous highest_seq, -1 if unknown.
 -- include ../client/_checks.lua
 -- include _need.lua
@@ -21,7 +22,8 @@ local function kept_offset(i) return kept[i] and offset_in(kept[i], prefix) or -
 local gap, trim, highest = math.max(kept_offset(1), tonumber(ARGV[7])), kept_offset(2), kept_offset(3)
 local rebuild_until = ARGV[6] == '1' and 2 ^ 48 or math.max(highest, tonumber(kept[4] or -1) or -1)
 local keys = { KEYS[2], KEYS[3], KEYS[4], KEYS[6] }
-if not KEYS[6] then
+local format = ARGV[8] or '4'
+if not KEYS[6] or format == '5' then
   local today = math.floor((tonumber(redis.call('TIME')[1]) + tonumber(ARGV[3])) / DAY_S)
   for day = today - SPAN_DAYS - 1, today + SPAN_DAYS do
     keys[#keys + 1] = KEYS[5] .. string.format('%d', day) .. ARGV[4]
@@ -30,8 +32,9 @@ end
 need('HSET', KEYS[2], '', '')
 
 redis.call('DEL', unpack(keys))
-redis.call('HSET', KEYS[2], 'retention_format_version', '4', 'active_day_count', 0,
+redis.call('HSET', KEYS[2], 'retention_format_version', format,
   'rebuild_id', ARGV[5], 'rebuild_until', string.format('%d', rebuild_until))
+if format == '4' then redis.call('HSET', KEYS[2], 'active_day_count', 0) end
 -- highest_seq is not raised to the gap: what the log replays in active days may lie below what has expired.
 if gap >= 0 then redis.call('HSET', KEYS[2], 'expired_gap_boundary', seq_text(prefix, gap)) end
 if trim >= 0 then

@@ -142,8 +142,8 @@ const ZERO = 48
 const SAFE_DIGITS = 15
 /** Longer text is no ID, whatever it says. */
 const TEXT_BYTES_MAX = 127
-const U64_MAX = 0xffffffffffffffffn
-const INT64_MIN_MAGNITUDE = 0x8000000000000000n
+/** The high half of 2^63. */
+const INT64_MIN_HI = 0x80000000
 
 // The halves of the number last scanned: a pair of results without an object for each.
 const scanned = { hi: 0, lo: 0 }
@@ -262,18 +262,22 @@ function scanU64(bytes: Uint8Array, from: number, to: number): boolean {
   if (at < to && (negative || bytes[at] === PLUS)) at++
   if (at >= to) return false
   const canonical = !spaced && bytes[at] !== ZERO
-  let big = 0n
+  let hi = 0
+  let lo = 0
   for (; at < to; at++) {
     const digit = bytes[at] - ZERO
     if (digit < 0 || digit > 9) return false
-    big = big * 10n + BigInt(digit)
+    lo = lo * 10 + digit
+    hi = hi * 10 + Math.floor(lo / TWO_32)
+    lo >>>= 0
+    if (hi > U32_MAX) return false
   }
-  if (big > U64_MAX) return false
   if (negative) {
-    if (canonical && big <= INT64_MIN_MAGNITUDE) return false
-    big = BigInt.asUintN(64, -big)
+    if (canonical && (hi < INT64_MIN_HI || (hi === INT64_MIN_HI && lo === 0))) return false
+    hi = lo === 0 ? -hi : ~hi
+    lo = -lo
   }
-  scanned.hi = Number(big >> 32n)
-  scanned.lo = Number(big & 0xffffffffn)
+  scanned.hi = hi >>> 0
+  scanned.lo = lo >>> 0
   return true
 }

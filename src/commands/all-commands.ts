@@ -8,6 +8,7 @@ import { functionCommands } from './scripting/function.js'
 import { hashCommands } from './hash/hash-commands.js'
 import { keyCommands } from './keys/key-commands.js'
 import { listCommands } from './list/list-commands.js'
+import { mailboxCommands } from './mailbox/mailbox-commands.js'
 import { monitorCommand } from './connection/monitor.js'
 import { prefixEffects } from './stream/prefix/prefix-effects.js'
 import { outcomeCommands } from './stream/stream-outcomes.js'
@@ -37,6 +38,7 @@ const FAMILIES: readonly (readonly CommandSpec<never>[])[] = [
   listCommands,
   zsetCommands,
   streamCommands,
+  mailboxCommands,
   sortCommands,
   transactionCommands,
   pubsubCommands,

@@ -9,8 +9,8 @@
 
 import type { StreamId } from '../base/stream-id.js'
 import { digestOfId } from '../types/stream/idempotence.js'
+import type { ProducerWindow } from '../types/stream/idempotence-window.js'
 import { DIGEST_BYTES } from '../types/stream/producer.js'
-import type { Producer } from '../types/stream/producer.js'
 import type { Stream } from '../types/stream/stream.js'
 import type { StreamValue } from '../types/stream/stream-value.js'
 import { PayloadError } from './payload-error.js'
@@ -32,12 +32,12 @@ const PRODUCER_BYTES = 400
 const ENTRY_BYTES = 220
 
 export function writeIdempotence(writer: RdbWriter, stream: StreamValue): void {
-  const idempotence = stream.usesIdempotence ? (stream as Stream).idempotence : undefined
+  const idempotence = stream.usesIdempotence ? stream.idempotence : undefined
   const { durationS, sizeMax, added, duplicates } = idempotence?.figures(0, UNTOUCHED) ?? NOTHING
   writer.length(durationS)
   writer.length(sizeMax)
   writer.length(idempotence?.producerCount ?? 0)
-  const write = (producer: Producer): void => {
+  const write = (producer: ProducerWindow): void => {
     writer.text(producer.name)
     writer.length(producer.size)
     for (const { digest, id } of producer.contents()) {

@@ -9,7 +9,6 @@ import { RELEASED_OWNER } from '../rdb/rdb-dialect.js'
 import type { Request } from '../resp/request.js'
 import { getCount } from '../types/stream/count.js'
 import { firstIdText } from '../types/stream/entries/entry-run.js'
-import { Stream } from '../types/stream/stream-api.js'
 import { argumentsOf, streamOf, streamOptions } from './command-parts.js'
 import type { Command, Effect } from './command-parts.js'
 import { acknowledgedTrim } from './relayed-to-redis.js'
@@ -37,7 +36,7 @@ export function addOrTrim(effect: Effect): Command[] | undefined {
   if (policy.length + idempotence.length === 0) return undefined
   const key = request.bytes(1)
   const stream = streamOf(request, db)
-  if (idempotence.length > 0 && stream instanceof Stream && stream.idempotence.lastWasDuplicate) return []
+  if (idempotence.length > 0 && stream?.idempotence.lastWasDuplicate === true) return []
   const commands: Command[] = []
   // Without IDMP: the replica's window may close later than ours, and would then swallow a new entry.
   if (request.is(0, 'XADD')) commands.push(['XADD', key, ...argumentsOf(request, end)])

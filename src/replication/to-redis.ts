@@ -17,6 +17,7 @@ import type { Request } from '../resp/request.js'
 import { HashValue } from '../types/hash/hash-value.js'
 import { argumentsOf, encodeCommand, keywordAt, streamOf } from './command-parts.js'
 import type { Command, Effect } from './command-parts.js'
+import { mailboxCommands } from './mailbox-to-redis.js'
 import { conditionalSet, deleteFields, expireFields, persistFields, setFields, setStrings } from './relayed-to-redis.js'
 import { addOrTrim, deletion, delivery, release } from './stream-to-redis.js'
 
@@ -47,6 +48,9 @@ const TRANSLATIONS = new Map<string, Translation>([
   ['XACKDEL', deletion],
   ['XNACK', release],
   ['XSETID', setId],
+  ['MBAPPEND', mailbox],
+  ['MBREPLACED', mailbox],
+  ['MBTRIM', mailbox],
   ['XCFGSET', onlyWith('idempotence')],
   ['XIDMPRECORD', onlyWith('idempotence')],
   ['SET', conditionalSet],
@@ -71,6 +75,10 @@ export function toRedis(request: Request, db: Database, nowMs: number, dialect: 
   if (commands !== undefined) return commands.map(encodeCommand)
   const outcome = outcomeAsCommands(request)?.flatMap(command => toRedis(requestOf(command), db, nowMs, dialect))
   return outcome ?? [request.buffer.subarray(request.from, request.to)]
+}
+
+function mailbox(effect: Effect): Command[] {
+  return mailboxCommands(effect, byValue)
 }
 
 function needsFullSync(): never {

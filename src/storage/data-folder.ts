@@ -17,14 +17,15 @@ import { systemErrorText } from './system-error.js'
 
 export { syncPath } from '../base/durable-file.js'
 
-export const FOLDER_VERSION = 9
+export const FOLDER_VERSION = 10
 /** A release that writes this version, or a later one, can apply today's journal records. */
 export const JOURNAL_SINCE_VERSION = 3
 /** In store/: where `millrace compact` builds its copy. */
 export const COMPACTION_NAME = 'compacting'
 export const FORMAT_NAME = 'FORMAT'
 const FORMAT_LINE = Buffer.from(`millrace data folder, version ${FOLDER_VERSION}\n`)
-const FORMAT = /^millrace data folder, version (\d+)\n$/
+/** A crash while the line grows by a digit can leave its new bytes with the old length, or the reverse. */
+const FORMAT = /^millrace data folder, version (?:(\d+)\n\0?|(\d\d+))$/
 /** What may be in a folder that we take as new: our own beginnings, and what mkfs makes. */
 const NOBODYS = new Set([LOCK_NAME, `${FORMAT_NAME}.new`, 'lost+found'])
 
@@ -141,15 +142,16 @@ function isFormatted(path: string): boolean {
   if (statSync(file, { throwIfNoEntry: false }) === undefined) return false
   const match = FORMAT.exec(readFileSync(file, 'latin1'))
   if (match === null) throw new UsageError(`The file ${file} is not that of a Millrace data folder.`)
-  if (Number(match[1]) < 1 || Number(match[1]) > FOLDER_VERSION) {
+  const version = Number(match[1] ?? match[2])
+  if (version < 1 || version > FOLDER_VERSION) {
     throw new UsageError(
-      `The data folder ${path} has format version ${match[1]}; this program reads versions 1 to ${FOLDER_VERSION}.`,
+      `The data folder ${path} has format version ${version}; this program reads versions 1 to ${FOLDER_VERSION}.`,
     )
   }
   return true
 }
 
-/** Marks a folder as being of the current version. One digit changes in place: atomic, and needs no free space. */
+/** Marks a folder as being of the current version. The line changes in place, which needs no free space. */
 export function upgradeFormat(path: string): void {
   const file = join(path, FORMAT_NAME)
   if (readFileSync(file).equals(FORMAT_LINE)) return

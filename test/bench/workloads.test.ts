@@ -8,7 +8,7 @@ await new Peer('millrace', 'everysec').use(async peer => {
   const client = await Client.connect(peer.port)
   const context = { peer, scale: 0.001, phaseSeconds: Infinity }
 
-  for (const name of ['materializer-buckets', 'materializer-stream', 'end-to-end'] as const) {
+  for (const name of ['materializer-buckets', 'materializer-stream', 'materializer', 'end-to-end'] as const) {
     await t.test(`${name} delivers every message`, async t => {
       t.equal((await measureMailboxService(peer, name, { rate: 1000, seconds: 0.05, graceMs: Infinity })).done, 1)
       await client.call('FLUSHALL')

@@ -151,7 +151,9 @@ t.test('the worker cycle, reads and inspection leave a stream packed', async t =
   t.equal(await node.say('XCFGSET s GROUP g ACKWAIT 1000'), 'OK')
   t.equal(isPacked(node, 's'), true)
   t.equal(await node.say('XCFGSET s IDMP-MAXSIZE 10'), 'OK')
-  t.equal(isPacked(node, 's'), false, 'idempotence needs pages')
+  t.equal(isPacked(node, 's'), true)
+  await node.say('XSCHEDULE s IDMP p i IN 1000 f v')
+  t.equal(isPacked(node, 's'), false, 'receipts need pages')
 })
 
 t.test('no heap object stays per key, dirty or clean', async t => {

@@ -10,7 +10,8 @@ import { tempDir } from '../support/temp-dir.js'
 import { PrefixFixture } from './prefix-fixture.js'
 
 /** Only a paged stream can have this option. */
-const PAGED = 'IDMP-MAXSIZE 10'
+/** No packed record has room for this producer. */
+const paged = (key: string) => `XIDMPRECORD ${key} ${'p'.repeat(50_000)} i 1`
 const WEIGHTS = Array.from({ length: 1000 }, (_, i) => `WEIGHT tenant-number-${i} ${2 + (i % 7)}`).join(' ')
 
 /** Stops the server. */
@@ -36,11 +37,13 @@ async function weights(f: PrefixFixture, key: string): Promise<Record<string, un
 
 t.test('streams in pages store no inherited setting, however they got there', async t => {
   const f = await PrefixFixture.start(t)
-  await f.run(`XADD h:before 1 k v; XCFGSET h:before MAXLEN 9 ${PAGED}; XADD outside 1 k v; XCFGSET outside ${PAGED}`)
+  await f.run(
+    `XADD h:before 1 k v; XCFGSET h:before MAXLEN 9; ${paged('h:before')}; XADD outside 1 k v; ${paged('outside')}`,
+  )
   await f.run(
     `XPREFIXSET h: MAXBACKLOG 99; XPREFIXSET h: GROUP g DEADLETTER graveyard MAXDELIVER 3 FAIRBY k ${WEIGHTS}`,
   )
-  await f.run(`XADD h:small 1 k v; XADD h:own 1 k v; XCFGSET h:own GROUP g MAXDELIVER 5; XCFGSET h:own ${PAGED}`)
+  await f.run(`XADD h:small 1 k v; XADD h:own 1 k v; XCFGSET h:own GROUP g MAXDELIVER 5; ${paged('h:own')}`)
   await f.run(`XADD h:large 1 k ${'x'.repeat(100_000)}; COPY h:own h:copy; SAVE; RENAME outside h:renamed`)
   await f.run('XPREFIXSET h: GROUP g ACKWAIT 1000; RENAME h:before h:after')
   const keys = ['h:small', 'h:after', 'h:own', 'h:large', 'h:copy', 'h:renamed']
@@ -147,7 +150,7 @@ for (const packedMaxBytes of [32 << 10, 0]) {
 t.test('a stream that was corrupt while its profile went is adopted after its repair', async t => {
   const f = await PrefixFixture.start(t)
   await f.run('XPREFIXSET h: GROUP g ACKWAIT 1000; XADD h:1 1 k v; XCFGSET h:1 GROUP g MAXPENDING 1')
-  await f.run(`XGROUP CREATE h:1 unreadable 0; XCFGSET h:1 ${PAGED}`)
+  await f.run(`XGROUP CREATE h:1 unreadable 0; ${paged('h:1')}`)
   await f.close(true)
   const environment = new Environment(join(f.dir, 'store'))
   const keys = Array.from(environment.keys(Table.Parts), key => Buffer.from(key))

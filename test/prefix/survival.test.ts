@@ -114,7 +114,8 @@ for (const [name, journey] of Object.entries(JOURNEYS)) {
 
 t.test('a corrupt stream does not hold up the others', async t => {
   const f = await PrefixFixture.start(t)
-  await f.run('XPREFIXSET h: GROUP g; XADD h:bad 1 k unreadable; XCFGSET h:bad IDMP-MAXSIZE 9; XADD h:good 1 k 1')
+  await f.run('XPREFIXSET h: GROUP g; XADD h:bad 1 k unreadable')
+  await f.run(`XIDMPRECORD h:bad ${'p'.repeat(50_000)} i 1; XADD h:good 1 k 1`)
   await corrupt(f, 'unreadable')
   await f.open()
   t.same([await f.read(), await f.read()], ['h:good=1', ''])

@@ -66,6 +66,17 @@ export const FAMILIES: Readonly<Record<string, Family>> = {
       XPREFIXDEL $prefix |GROUP,$group; XPREFIXLIST; 8x XADD $stream * f $member; 2x DEL $stream
       12x XREADPREFIX $stream $group $consumer COUNT $count|$many ||||NOACK|BLOCK,0`,
   },
+  // Days pass through AHEAD. Other commands reach these keys too, which a mailbox must report and survive.
+  mailbox: {
+    fill: `MBAPPEND 2 $mailbox 1 259200 $ahead GROUPS $logOffset 1 0 $day $value`,
+    commands: `
+      12x MBAPPEND 2 $mailbox 1 259200 $ahead GROUPS $logOffset 1 0 $day $value|$value|$value|$blob
+      2x MBAPPEND 2 $mailbox 1 259200 $ahead GROUPS $logOffset 2 0 $day a 7 $sameDay b
+      2x MBAPPEND 4 $mailbox $mailbox 1 259200 |STOP $ahead GROUPS $logOffset 1 0 $day a $logOffset 1 0 $day c
+      3x MBRANGE $mailbox 1 -1|$logOffset 1000000 |COUNT,$count $ahead; MBINFO $mailbox 1 $ahead
+      2x MBTRIM $mailbox 1 |BEFORE,$logOffset $ahead; DEL $mailbox
+      HSET marks wm_layout packed-v2 wm_epoch 1 wm_blob $lanes & MBREAD $mailbox marks registry 1 0 $logOffset $ahead`,
+  },
   crowd: {
     fill: `EVAL $xaddMany 1 $stream $many v & EVAL $manyGroups|$manyConsumers 1 $same 70|270`,
     commands: `

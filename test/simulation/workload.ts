@@ -15,6 +15,9 @@ export interface Surroundings {
 
 const TYPES = ['stream', 'string', 'hash', 'list', 'set', 'zset']
 const IDS_KEPT = 60
+const MAILBOXES = [0, 0, 1, 2].map((n, i) =>
+  i === 3 ? [`hash${n}`, `stream${n}`] : [`hash${n + 3}`, `stream${n + 3}`],
+)
 
 function parse(text: string): string[] {
   return text.split(/[;\n]/).flatMap(line => {
@@ -38,6 +41,7 @@ export class Workload {
   #key = ''
   #dump = { key: 'none', payload: '' }
   #functions = ''
+  #mailbox = { offset: 0, daysAhead: 0, day: 0 }
 
   constructor(rng: Seeded, world: Surroundings) {
     this.#rng = rng
@@ -46,6 +50,7 @@ export class Workload {
     if (names.includes('group') && rng.chance(0.2)) names.push('crowd')
     if (names.includes('group') && rng.chance(0.5)) names.push('fair')
     if (names.includes('group') && rng.chance(0.4)) names.push('prefix')
+    if (names.includes('stream') && names.includes('hash')) names.push('mailbox')
     this.#fills = names.map(name => FAMILIES[name].fill)
     this.#templates = names.flatMap(name => parse(FAMILIES[name].commands))
     this.#types = names.map(name => (TYPES.includes(name) ? name : 'stream'))
@@ -104,6 +109,8 @@ export class Workload {
   #argument(name: string): string[] {
     if (name in MACROS) return this.#word(MACROS[name])
     if (TYPES.includes(name)) return [this.#pickKey(name)]
+    if (name === 'mailbox') return this.#rng.pick(MAILBOXES)
+    if (name === 'ahead') return ['AHEAD', String((this.#mailbox.daysAhead += this.#rng.chance(0.05) ? 1 : 0) * 86_400)]
     return [SCRIPTS[name] ?? String(this.#generators[name](this.#rng))]
   }
 
@@ -131,6 +138,13 @@ export class Workload {
     score: rng => rng.between(-40, 400) / 4,
     soonMs: rng => this.#world.nowMs() + rng.between(-50, 3000),
     soonS: rng => Math.floor(this.#world.nowMs() / 1000) + rng.below(20),
+    logOffset: rng => (rng.chance(0.7) ? ++this.#mailbox.offset : Math.max(this.#mailbox.offset - rng.below(9), 0)),
+    day: rng => {
+      const today = Math.floor(this.#world.nowMs() / 86_400_000) + this.#mailbox.daysAhead
+      return (this.#mailbox.day = today + rng.pick([0, 0, 0, 0, 0, -1, 1, -4]))
+    },
+    sameDay: () => this.#mailbox.day,
+    lanes: () => `\x01${'\x01'.repeat(6)}${'\0'.repeat(6)}${'\x01'.repeat(6)}`,
     port: () => this.#world.port(),
     dumped: () => this.#dump.key,
     dump: () => this.#dump.payload,

@@ -2,14 +2,14 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path'
 import t from 'tap'
 import { UsageError } from '../../src/base/errors.js'
-import { DataFolder } from '../../src/storage/data-folder.js'
+import { DataFolder, upgradeFormat } from '../../src/storage/data-folder.js'
 import { temporaryFolder } from './wal/journal-fixture.js'
 
 t.test('a new folder is made, formatted, and opened again', async t => {
   const path = join(temporaryFolder(t), 'deep', 'data')
   const folder = new DataFolder(path)
   t.same(readdirSync(path).sort(), ['FORMAT', 'LOCK', 'journal', 'store'])
-  t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 9\n')
+  t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 10\n')
   t.equal(folder.fileBytes, 0)
   folder.release()
   new DataFolder(path).release()
@@ -48,9 +48,20 @@ t.test('the empty root of a fresh file system is taken', async t => {
 
 t.test('an unknown version, a FORMAT that is not ours, and a file in place of the folder are refused', async t => {
   const path = temporaryFolder(t)
-  writeFileSync(join(path, 'FORMAT'), 'millrace data folder, version 10\n')
-  t.throws(() => new DataFolder(path), /has format version 10; this program reads versions 1 to 9\.$/)
+  writeFileSync(join(path, 'FORMAT'), 'millrace data folder, version 11\n')
+  t.throws(() => new DataFolder(path), /has format version 11; this program reads versions 1 to 10\.$/)
   writeFileSync(join(path, 'FORMAT'), 'tar\n')
   t.throws(() => new DataFolder(path), /is not that of a Millrace data folder\.$/)
   t.throws(() => new DataFolder(join(path, 'FORMAT')), UsageError)
+})
+
+t.test('a FORMAT that a crash left between one digit and two still opens, and is then completed', async t => {
+  for (const torn of ['9\n\0', '10']) {
+    const path = temporaryFolder(t)
+    new DataFolder(path).release()
+    writeFileSync(join(path, 'FORMAT'), `millrace data folder, version ${torn}`)
+    new DataFolder(path).release()
+    upgradeFormat(path)
+    t.equal(readFileSync(join(path, 'FORMAT'), 'latin1'), 'millrace data folder, version 10\n')
+  }
 })

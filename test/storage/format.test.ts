@@ -11,7 +11,16 @@ import { SYNC_MARK, SYNC_MARK_MAGIC, SYNC_MARK_VERSION } from '../../src/storage
 import { KEY_LIST, LISTED_KEY, STORED_RECORD } from '../../src/storage/packed/block-format.js'
 import { BLOCK_ENTRY } from '../../src/storage/packed/block-group.js'
 import { SUMMARY } from '../../src/storage/packed/block-table.js'
-import { CONSUMER, GROUP, HEADER, INDEX, NODE, SECTION } from '../../src/types/stream/packed/layout.js'
+import {
+  CONSUMER,
+  GROUP,
+  HEADER,
+  INDEX,
+  NODE,
+  PACKED_PRODUCER,
+  SECTION,
+  WINDOW,
+} from '../../src/types/stream/packed/layout.js'
 import { MARK, MEMBERSHIP } from '../../src/types/stream/prefix/membership.js'
 import { TABLE_NAMES } from '../../src/storage/lmdb/table-name.js'
 
@@ -71,6 +80,8 @@ t.test('the drawings of packed records are those the code uses', async t => {
     Stream: HEADER,
     'Index item': INDEX,
     'Logical node': NODE,
+    'Idempotence window': WINDOW,
+    Producer: PACKED_PRODUCER,
     Group: GROUP,
     Consumer: CONSUMER,
   }

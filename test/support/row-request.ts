@@ -57,6 +57,8 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   msetex: '1 K 1 NX',
   pfmerge: 'K K',
   xschedule: 'K IN 100000000 f v',
+  mbappend: '2 K K 1 86400 GROUPS 1 1 0 0 body',
+  mbreplaced: '2 K K 1 86400 GROUPS 1 1 0 0 body',
   xunschedule: 'K 1-1',
   xextend: 'K g c IDS 1 1-1',
   xtenants: 'K g',

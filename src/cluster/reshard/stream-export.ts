@@ -16,6 +16,7 @@ import { decodeGroupRow } from '../../types/stream/groups/group-row.js'
 import type { GroupRow } from '../../types/stream/groups/group-row.js'
 import type { GroupCounters } from '../../types/stream/groups/read-progress.js'
 import { IDEMPOTENCE } from '../../types/stream/idempotence.js'
+import type { ProducerWindow } from '../../types/stream/idempotence-window.js'
 import { PART, PART_PREFIX_BYTES, partPrefix } from '../../types/stream/part-key.js'
 import { pelCodec } from '../../types/stream/pel/pel-record.js'
 import { ItemTree } from '../../types/stream/policy/item-tree.js'
@@ -54,6 +55,16 @@ function* packedParts(stream: PackedStream): Generator<Effect> {
     if (group.pendingCount > 0) yield ['PENDING', group.name, group.pendingRecords()]
     if (group.policy !== undefined) yield* packedPolicyParts(['GROUP', group.name], group.policy)
   }
+  const { idempotence } = stream
+  if (idempotence.limits === undefined) return
+  for (const producer of idempotence.producers()) yield* producerParts(producer)
+  const { durationS, sizeMax, added, duplicates } = idempotence.figures(0, idempotence.limits)
+  yield ['IDMP', durationS, sizeMax, added, duplicates]
+}
+
+function producerParts(producer: ProducerWindow): Iterable<Effect> {
+  const window = Array.from(producer.contents(), ({ digest, id, addedMs }) => [digest, formatId(id), addedMs])
+  return batched(['PRODUCER', producer.name], window)
 }
 
 function* packedPolicyParts(selector: Effect, { settings, state, trees }: PolicyRecord): Generator<Effect> {
@@ -131,9 +142,7 @@ function* treeItems(tree: ItemTree): Generator<Effect> {
 
 function* idempotenceParts(stream: TreeOwner, section: Buffer): Generator<Effect> {
   for (const { key, value } of records(stream, 'producer', section.readUInt32BE(IDEMPOTENCE.PRODUCERS))) {
-    const producer = Producer.decode(stream.rows, stream.object, key, value)
-    const window = Array.from(producer.contents(), ({ digest, id, addedMs }) => [digest, formatId(id), addedMs])
-    yield* batched(['PRODUCER', producer.name], window)
+    yield* producerParts(Producer.decode(stream.rows, stream.object, key, value))
   }
   yield [
     'IDMP',

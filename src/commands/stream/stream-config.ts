@@ -5,7 +5,7 @@ import { GROUP_OPTIONS, STREAM_OPTIONS } from '../../base/policy-options.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import type { Scalars } from '../../types/stream/policy/policy-codec.js'
 import { inherit, ownSettings } from '../../types/stream/prefix/resolve.js'
-import { Stream } from '../../types/stream/stream-api.js'
+import { windowRoom } from '../../types/stream/packed/packed-idempotence.js'
 import type { IdempotenceLimits, StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -13,7 +13,7 @@ import { defineCommand, Flag, keysAt } from '../table/spec.js'
 import { replyGroupConfig, setGroupConfig } from './group-config.js'
 import { DEAD_LETTER_KEY, parseGroupConfig } from './group-options.js'
 import { profileOf } from './prefix/adoption.js'
-import { attempt, granted, inPages, policyStream, streamAt } from './stream-arguments.js'
+import { attempt, granted, policyStream, streamAt, withRoom } from './stream-arguments.js'
 import { idempotenceDefaults, takeIdempotenceLimit } from './stream-idempotence.js'
 import {
   EFFECT_FRAMING_BYTES,
@@ -80,8 +80,8 @@ function setStreamConfig(ctx: CommandContext, key: string, parsed: StreamConfig 
   const { durationS, sizeMax } = config.idempotence
   ctx.reserveEffects(EFFECT_FRAMING_BYTES + key.length)
   if ((durationS ?? sizeMax) !== undefined) {
-    const paged = (stream = inPages(ctx, key, stream))
-    paged.idempotence.configure(config.idempotence, idempotenceDefaults(ctx))
+    stream = withRoom(ctx, key, stream, windowRoom(''))
+    stream.idempotence.configure(config.idempotence, idempotenceDefaults(ctx))
     const effect: (string | number)[] = ['XCFGSET', key]
     if (durationS !== undefined) effect.push('IDMP-DURATION', durationS)
     if (sizeMax !== undefined) effect.push('IDMP-MAXSIZE', sizeMax)
@@ -118,7 +118,7 @@ function replyStreamConfig(ctx: CommandContext, key: string): void {
   if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
   const { policy } = stream
   const limits = policy?.limits ?? {}
-  const idempotence = (stream instanceof Stream ? stream.idempotence.limits : undefined) ?? idempotenceDefaults(ctx)
+  const idempotence = stream.idempotence.limits ?? idempotenceDefaults(ctx)
   const slowest = slowestGroup(stream)
   const dueMs = policy === undefined ? Infinity : nextDueMs(policy)
   const fields: (readonly [string, Value])[] = [

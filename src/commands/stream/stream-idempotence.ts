@@ -8,12 +8,13 @@ import { streamErrors } from '../../base/stream-errors.js'
 import { idOf, compareIds } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'
 import type { Request } from '../../resp/request.js'
+import { windowRoom } from '../../types/stream/packed/packed-idempotence.js'
 import { digestOfId, digestOfPairs } from '../../types/stream/stream-api.js'
 import type { IdempotenceLimits, Stream } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { defineCommand, Flag, keysAt } from '../table/spec.js'
-import { pagedStream, takeId } from './stream-arguments.js'
+import { pagedStream, streamToWrite, takeId, withRoom } from './stream-arguments.js'
 
 export interface IdempotentAdd {
   readonly producer: string
@@ -95,7 +96,8 @@ function parseRecord(a: Args): RecordOptions {
 }
 
 function runRecord(ctx: CommandContext, { key, producer, idempotentId, id }: RecordOptions): void {
-  const stream = streamNeeded(ctx, key)
+  const stream = withRoom(ctx, key, streamToWrite(ctx, key), windowRoom(producer))
+  if (stream === undefined) throw new ReplyError(replyErrors.noSuchKey)
   if (!stream.has(id)) throw new ReplyError(streamErrors.recordEntryMissing)
   const digest = digestOfId(idempotentId)
   // Only a new record is journaled.

@@ -11,6 +11,7 @@ import { decodePolicy, TREES_MAX } from '../../types/stream/policy/policy-codec.
 import type { PolicyRecord } from '../../types/stream/policy/policy-record.js'
 import { NO_PROFILE, uncounted } from '../../types/stream/prefix/membership.js'
 import { DIGEST_BYTES } from '../../types/stream/producer.js'
+import { UNLIMITED_WINDOW } from '../../types/stream/idempotence-window.js'
 import { packedStreamOf, Stream } from '../../types/stream/stream.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -23,8 +24,6 @@ import { ensureGroupPolicy, ensureStreamPolicy, takeInRange } from './stream-pol
 export const IMPORT_COMMAND = 'XIMPORT'
 
 const UINT32_MAX = 0xffffffff
-/** In force until the IDMP part, so that adding one producer's window cuts no other. */
-const UNLIMITED_WINDOW = { durationS: UINT32_MAX, sizeMax: UINT32_MAX }
 const ENTRY_PREFIX = '*2\r\n$'
 const LINE_FEED = 10
 

@@ -5,7 +5,7 @@ import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'
 import { versionNumber } from '../../base/version.js'
 import type { Reply } from '../../resp/reply.js'
-import type { GroupConsumer, Stream, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
+import type { GroupConsumer, StreamGroup, StreamValue } from '../../types/stream/stream-api.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
 import { helpRow } from '../shared/help.js'
@@ -72,7 +72,7 @@ function writeIdempotence(ctx: CommandContext, stream: StreamValue): void {
   const { reply } = ctx
   const defaults = idempotenceDefaults(ctx)
   const { durationS, sizeMax, producers, ids, added, duplicates } = stream.usesIdempotence
-    ? (stream as Stream).idempotence.figures(ctx.nowMs, defaults)
+    ? stream.idempotence.figures(ctx.nowMs, defaults)
     : { ...defaults, producers: 0, ids: 0, added: 0, duplicates: 0 }
   reply.latin1('idmp-duration')
   reply.integer(durationS)

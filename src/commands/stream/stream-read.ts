@@ -94,10 +94,21 @@ function parseRange(a: Args, reverse: boolean): RangeOptions {
   return { key, start, end, count }
 }
 
-function runRange(ctx: CommandContext, { key, start, end, count }: RangeOptions, reverse: boolean): void {
-  const stream = streamAt(ctx, key)
+function runRange(ctx: CommandContext, options: RangeOptions, reverse: boolean): void {
+  const stream = streamAt(ctx, options.key)
   if (stream === undefined) return ctx.reply.array(0)
-  if (count === 0) return ctx.reply.nullArray()
+  if (options.count === 0) return ctx.reply.nullArray()
+  replyRange(ctx, stream, options, options.count, reverse)
+}
+
+/** Writes up to `count` entries as an array. A long one is streamed, so this is the last thing that a command does. */
+export function replyRange(
+  ctx: CommandContext,
+  stream: StreamValue,
+  { start, end }: Pick<RangeOptions, 'start' | 'end'>,
+  count: number,
+  reverse = false,
+): void {
   if (mayBeLong(ctx, stream, count)) {
     const range = rangeOf(stream, start, end, count, reverse)
     if (isLong(stream, range)) {

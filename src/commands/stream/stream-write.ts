@@ -7,7 +7,8 @@ import { compareIds, equalIds, ID_MAX, ID_MIN, idOf, isZeroId, nextId, parseAuto
 import type { StreamId } from '../../base/stream-id.js'
 import type { Request } from '../../resp/request.js'
 import { eachOnce } from '../../types/stream/stream-api.js'
-import type { Count, Stream, StreamValue } from '../../types/stream/stream-api.js'
+import type { Count, StreamValue } from '../../types/stream/stream-api.js'
+import { windowRoom } from '../../types/stream/packed/packed-idempotence.js'
 import { preloadDeletion } from '../../types/stream/preload.js'
 import type { Args } from '../table/args.js'
 import type { CommandContext } from '../table/context.js'
@@ -18,7 +19,6 @@ import {
   attempt,
   granted,
   idAt,
-  inPages,
   nodeLimits,
   noteRemoval,
   putStream,
@@ -130,11 +130,10 @@ function namedId(named: StreamId, autoSeq: boolean, last: StreamId): StreamId {
   return id
 }
 
-/** The room that a packed stream needs for the entry; it has none for idempotence. */
+/** The room that a packed stream needs for the entry. */
 function roomFor({ starts, to, argc }: Request, { idIndex, idempotence }: AddOptions): number {
-  if (idempotence !== undefined) return Infinity
   // A new macro node keeps a copy of the field names.
-  let bytes = to - starts[idIndex]
+  let bytes = to - starts[idIndex] + (idempotence === undefined ? 0 : windowRoom(idempotence.producer))
   for (let i = idIndex + 1; i + 1 < argc; i += 2) bytes += starts[i + 1] - starts[i]
   return bytes
 }
@@ -182,14 +181,14 @@ function runAddWith(ctx: CommandContext, options: AddOptions): void {
   const present = withRoom(ctx, key, streamToWrite(ctx, key), roomFor(request, options))
   if (present === undefined && !options.makeStream) return ctx.reply.nullBulk()
   const digest = idempotence === undefined ? undefined : digestOfAdd(idempotence, request, idIndex + 1)
-  if (digest !== undefined && answersDuplicate(ctx, options, present && inPages(ctx, key, present), digest)) return
+  if (digest !== undefined && answersDuplicate(ctx, options, present, digest)) return
   const id = newId(options, present, ctx.nowMs)
   // Before anything is changed: among very many groups the command comes back for it.
   const trimmable = present && trim && planTrim(ctx, trim, present, 1)
   const held = trim && HeldEntries.of(ctx, key, present)
   const stream = append(ctx, options, present, id)
   if (digest !== undefined) {
-    inPages(ctx, key, stream).idempotence.add(idempotence!.producer, digest, id, ctx.nowMs, idempotenceDefaults(ctx))
+    stream.idempotence.add(idempotence!.producer, digest, id, ctx.nowMs, idempotenceDefaults(ctx))
   }
   const trimmed = trim && runTrim(ctx, trim, stream, trimmable)
   ctx.reply.streamId(id)
@@ -216,7 +215,7 @@ function journalTrimmedAdd(ctx: CommandContext, options: AddOptions, id: StreamI
 function answersDuplicate(
   ctx: CommandContext,
   { id, idIndex, idempotence }: AddOptions,
-  stream: Stream | undefined,
+  stream: StreamValue | undefined,
   digest: string,
 ): boolean {
   if (stream === undefined) return false

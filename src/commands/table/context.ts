@@ -108,6 +108,7 @@ export interface Transaction {
 
 /** A command that waits for keys. */
 export interface Wait {
+  /** A serve() that returns false may add keys at the end. */
   readonly keys: readonly string[]
   /** Milliseconds, 0 = for ever. */
   readonly timeoutMs: number

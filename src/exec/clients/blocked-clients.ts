@@ -30,6 +30,8 @@ export class Waiter<S> {
   waiting = true
   /** How many queues had been served when it began to wait. */
   turn = 0
+  /** It stands in the queues of so many of its first keys. */
+  queuedKeys = 0
   constructor(
     readonly session: S,
     readonly wait: Wait,
@@ -80,20 +82,7 @@ export class BlockedClients<S> {
     onTimeout: (waiter: Waiter<S>) => void,
     beforeTimeout?: (waiter: Waiter<S>) => 'later' | void,
   ): void {
-    let queues = this.#queues.get(waiter.database)
-    if (queues === undefined) {
-      queues = new Map()
-      this.#queues.set(waiter.database, queues)
-    }
-    for (const key of waiter.wait.keys) {
-      let queue = queues.get(key)
-      if (queue === undefined) {
-        queue = new Set()
-        queues.set(key, queue)
-        this.keyCount++
-      }
-      queue.add(waiter)
-    }
+    this.#enqueue(waiter)
     this.count++
     waiter.turn = this.#turn
     if (waiter.wait.timeoutMs > 0) {
@@ -107,6 +96,25 @@ export class BlockedClients<S> {
       waiter.deadline = this.#deadlines.add(waiter.wait.timeoutMs, timeOut)
     }
     this.#arm(waiter)
+  }
+
+  /** Puts the waiter in the queues of those of its keys that are new. */
+  #enqueue(waiter: Waiter<S>): void {
+    let queues = this.#queues.get(waiter.database)
+    if (queues === undefined) {
+      queues = new Map()
+      this.#queues.set(waiter.database, queues)
+    }
+    for (const { keys } = waiter.wait; waiter.queuedKeys < keys.length; waiter.queuedKeys++) {
+      const key = keys[waiter.queuedKeys]
+      let queue = queues.get(key)
+      if (queue === undefined) {
+        queue = new Set()
+        queues.set(key, queue)
+        this.keyCount++
+      }
+      queue.add(waiter)
+    }
   }
 
   /** The time has come for `waiter`, which serveReady() will serve. */
@@ -188,6 +196,7 @@ export class BlockedClients<S> {
         continue
       }
       if (exclusive === true) hungry = kind
+      if (waiter.waiting && waiter.queuedKeys < waiter.wait.keys.length) this.#enqueue(waiter)
       this.#arm(waiter)
     }
   }

@@ -96,11 +96,16 @@ export class Connection {
     return node && new Connection(node, false, this.#prefix)
   }
 
-  /** As `text`, for a command that ioredis may not know, and so would neither prefix nor route. */
+  /** As `send`, for a command that begins with its keys and that ioredis may not know, and so neither prefix nor route. */
+  sendWithKeys<Reply = unknown>(name: CommandName, keys: readonly string[], ...args: Arguments): Promise<Reply> {
+    const command = new Command(name, [keys.map(key => this.keyPrefix + key), ...args] as Argument[])
+    command.getSlot = () => this.#command('EXISTS', [keys[0]]).getSlot()
+    return this.#dispatch(command) as Promise<Reply>
+  }
+
+  /** As `sendWithKeys`, for one key, with strings in place of Buffers. */
   async textWithKey<Reply = unknown>(name: CommandName, key: string, ...args: Arguments): Promise<Reply> {
-    const command = new Command(name, [this.keyPrefix + key, ...args] as Argument[])
-    command.getSlot = () => this.#command('EXISTS', [key]).getSlot()
-    return asText(await this.#dispatch(command)) as Reply
+    return asText(await this.sendWithKeys(name, [key], ...args)) as Reply
   }
 
   /** As `textWithKey`, for a key as the server named it, in bytes and with the `keyPrefix` already in front. */

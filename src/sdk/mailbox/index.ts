@@ -15,7 +15,7 @@ export { DAY_S, dayOf, EVENTS_MAX } from './event-group.js'
 export type { EventGroup, MailboxEvent } from './event-group.js'
 export { laneOf, LANES } from './lane.js'
 export type { LaneWatermark } from './lane.js'
-export { memoryMailbox, redisMailbox, streamsMailbox } from './mailbox-backend.js'
+export { memoryMailbox, millraceMailbox, redisMailbox, streamsMailbox } from './mailbox-backend.js'
 export type { Mailbox, MemoryMailboxOptions, ServerMailboxOptions } from './mailbox-backend.js'
 export * from './mailbox-error.js'
 export { MailboxKeys } from './mailbox-keys.js'
@@ -37,8 +37,11 @@ export type {
   AppendOutcome,
   FreshOutcome,
   FreshRecord,
+  LanePage,
+  LaneRequest,
   MailboxPlace,
   MailboxStore,
+  PullWait,
   RangePage,
   RangeRequest,
   Rebuild,

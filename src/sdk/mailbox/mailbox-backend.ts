@@ -8,6 +8,7 @@ import { MemoryRegistry } from './memory-registry.js'
 import { MemoryShards } from './memory-shards.js'
 import { MemoryMailboxStore } from './memory-store.js'
 import { MemoryWatermarks } from './memory-watermarks.js'
+import { MillraceMailboxStore } from './millrace-store.js'
 import { RedisRegistry } from './redis-registry.js'
 import type { RegistryOptions } from './redis-registry.js'
 import { RedisMailboxStore } from './redis-store.js'
@@ -45,6 +46,12 @@ export function memoryMailbox(options: MemoryMailboxOptions): Mailbox<MemoryMail
     watermarks: new MemoryWatermarks(shards),
     store: new MemoryMailboxStore(shards, options),
   }
+}
+
+/** One stream per user and epoch, kept by the server's mailbox commands; on Millrace only. */
+export function millraceMailbox(client: RedisClient, options: ServerMailboxOptions): Mailbox {
+  const keys = new MailboxKeys(options.keyPrefix)
+  return { ...serverParts(client, keys, options), store: new MillraceMailboxStore(client, { ...options, keys }) }
 }
 
 /** Day buckets in sorted sets; on redis-server 7 and on Millrace. */

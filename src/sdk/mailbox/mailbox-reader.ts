@@ -2,16 +2,22 @@
 //
 // Invariants: nothing above the watermark of the user's lane is given out; a token never steps backwards.
 
+import { setTimeout as sleep } from 'node:timers/promises'
+import { systemClock } from '../../base/clock.js'
 import type { CursorSigner, Cursor } from './cursor.js'
 import { laneOf } from './lane.js'
 import { CursorExpired, CursorRebased, Malformed, Rebuilding, ShardNotOpen } from './mailbox-error.js'
 import type { Mailbox } from './mailbox-backend.js'
 import { beforeEpoch, mailboxSeq } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
-import type { ScannedEvent } from './mailbox-store.js'
+import { SCAN_LIMIT_MAX } from './mailbox-store.js'
+import type { PullWait, ScannedEvent } from './mailbox-store.js'
 import { RegressionCount } from './regression-count.js'
 import { historyOf, placeOf, positionEpoch, resolveCursor, segmentsOf } from './resolve-cursor.js'
 import type { Resolution, Segment, ShardHistory } from './resolve-cursor.js'
+
+/** How often a waiting pull looks again when the server cannot wait for it. */
+const POLL_MS = 50
 
 export interface Pull {
   readonly events: readonly ScannedEvent[]
@@ -57,13 +63,58 @@ export class MailboxReader {
   }
 
   /**
-   * Events behind the token, about `limit`.
+   * Events behind the token, about `limit`. With `wait`, a client that has caught up waits for its next event.
    * @throws CursorExpired: rebuild the client; CursorRebased: store its newCursor and pull again; BadToken,
    * UnknownEpoch; Rebuilding: pull again later
    */
-  async pull(user: string, token: string, limit: number): Promise<Pull> {
+  async pull(user: string, token: string, limit: number, wait?: PullWait): Promise<Pull> {
     if (!(limit >= 1)) throw new Malformed(`the limit of a pull is at least 1, not ${limit}`)
+    if (wait !== undefined) return this.#pullWaiting(user, token, limit, wait)
     const cursor = this.#signer.verify(user, token)
+    return (await this.#pullLane(user, cursor, limit)) ?? this.#pullSegments(user, cursor, limit)
+  }
+
+  async #pullWaiting(user: string, token: string, limit: number, { blockMs, client }: PullWait): Promise<Pull> {
+    if (!Number.isSafeInteger(blockMs) || blockMs < 1) throw new Malformed(`blockMs is at least 1, not ${blockMs}`)
+    const endUs = systemClock.monotonicUs() + blockMs * 1000
+    const leftMs = (): number => Math.ceil((endUs - systemClock.monotonicUs()) / 1000)
+    for (let from = token, polls = 0; ;) {
+      const cursor = this.#signer.verify(user, from)
+      const waited = await this.#pullLane(user, cursor, limit, { blockMs: Math.max(leftMs(), 1), client })
+      const pull = waited ?? (await this.#pullSegments(user, cursor, limit))
+      if (pull.events.length > 0 || !pull.isCaughtUp || leftMs() <= 0) return pull
+      // The first such pull may only have brought the cursor to where the server can wait.
+      if (waited === undefined && polls++ > 0) await sleep(Math.min(POLL_MS, Math.max(leftMs(), 0)))
+      from = pull.token
+    }
+  }
+
+  /** One round trip, if the store can do that and the cursor stands in the shard's current epoch. */
+  async #pullLane(user: string, cursor: Cursor, limit: number, wait?: PullWait): Promise<Pull | undefined> {
+    const { store } = this.#mailbox
+    const { shard, shardEpoch: epoch, lastApplied } = cursor
+    const history = this.#histories.get(shard)
+    if (store.readLane === undefined || !Number.isInteger(limit) || limit > SCAN_LIMIT_MAX) return undefined
+    if (history?.epoch !== epoch || positionEpoch(lastApplied) !== epoch) return undefined
+    if (placeOf(history, user, cursor).code !== 'CURRENT') return undefined
+    const observe = this.regressions.beforeRead(`${shard}:${laneOf(user)}`)
+    const page = await store.readLane({ shard, user, epoch, afterSeq: lastApplied, limit, wait })
+    if (page === undefined) return undefined
+    const { events, covered, watermark = covered } = page
+    if (page.watermark !== undefined) observe(page.watermark)
+    if (covered === lastApplied && watermark > covered) throw unfinishedRebuild(shard, user)
+    this.regressions.observePage(
+      lastApplied,
+      events.map(({ seq }) => seq),
+    )
+    return {
+      events,
+      token: this.#signer.sign(user, { ...cursor, lastApplied: covered }),
+      isCaughtUp: covered >= watermark,
+    }
+  }
+
+  async #pullSegments(user: string, cursor: Cursor, limit: number): Promise<Pull> {
     const watermark = await this.#visible(cursor.shard, user)
     const history = await this.#history(cursor.shard, watermark.epoch)
     const resolution = placeOf(history, user, cursor)
@@ -95,7 +146,7 @@ export class MailboxReader {
       if (upTo > lastApplied) {
         const request = { shard, user, epoch, afterSeq: lastApplied, upTo, limit: limit - events.length }
         const page = await this.#mailbox.store.rangeScan(request)
-        if (page.covered === lastApplied) throw new Rebuilding(`shard ${shard}, user ${user}: a rebuild is unfinished`)
+        if (page.covered === lastApplied) throw unfinishedRebuild(shard, user)
         events.push(...page.events)
         lastApplied = page.covered
         if (page.covered < upTo) {
@@ -116,11 +167,12 @@ export class MailboxReader {
 
   /** Up to where the user's lane is whole, in the epoch of the shard. */
   async #visible(shard: number, user: string): Promise<{ epoch: number; upTo: MailboxSeq }> {
-    const { epoch, lanes } = await this.#mailbox.watermarks.read(shard)
     const lane = laneOf(user)
+    const observe = this.regressions.beforeRead(`${shard}:${lane}`)
+    const { epoch, lanes } = await this.#mailbox.watermarks.read(shard)
     const w = lanes[lane]?.w
     const upTo = w === undefined ? beforeEpoch(epoch) : mailboxSeq(epoch, w)
-    this.regressions.observe(`${shard}:${lane}`, upTo)
+    observe(upTo)
     return { epoch, upTo }
   }
 
@@ -140,4 +192,8 @@ export class MailboxReader {
     this.#histories.set(shard, history)
     return history
   }
+}
+
+function unfinishedRebuild(shard: number, user: string): Rebuilding {
+  return new Rebuilding(`shard ${shard}, user ${user}: a rebuild is unfinished`)
 }

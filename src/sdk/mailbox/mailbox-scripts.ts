@@ -3,12 +3,12 @@
 import { LuaScripts } from '../client/lua-scripts.js'
 import type { ScriptCall } from '../client/lua-scripts.js'
 import type { RedisClient } from '../client/redis-client.js'
-import { CorruptEntry, errorFromReply } from './mailbox-error.js'
-import type { MailboxError } from './mailbox-error.js'
+import { CorruptEntry, errorFromReply, MailboxError } from './mailbox-error.js'
 
 export type MailboxScript =
   | 'advance_log_watermark'
   | 'advance_log_watermarks'
+  | 'append_batch'
   | 'append_dispatch'
   | 'append_event_group'
   | 'begin_rebuild'
@@ -16,6 +16,7 @@ export type MailboxScript =
   | 'convert_watermarks'
   | 'finish_rebuild'
   | 'gc_completed_dispatch'
+  | 'materialize_batch'
   | 'materialize_fresh_batch'
   | 'materialize_fresh_single_recipient'
   | 'promote'
@@ -62,4 +63,13 @@ export class MailboxScripts {
 /** A bulk string or status of a script as text. */
 export function textOf(reply: unknown): string {
   return Buffer.isBuffer(reply) ? reply.toString('latin1') : String(reply)
+}
+
+/** Replies of appends as outcomes and refusals. Throws the first error that is no MailboxError. */
+export function outcomesOf<Outcome extends string>(replies: readonly unknown[]): (Outcome | MailboxError)[] {
+  return replies.map(reply => {
+    if (reply instanceof MailboxError) return reply
+    if (reply instanceof Error) throw reply
+    return textOf(reply) as Outcome
+  })
 }

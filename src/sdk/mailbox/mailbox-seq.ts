@@ -25,6 +25,11 @@ export function mailboxSeq(epoch: number, logOffset: number): MailboxSeq {
   return ((BigInt(epoch) << OFFSET_BITS) | BigInt(logOffset)) as MailboxSeq
 }
 
+/** As mailboxSeq(), for an offset from a server, where -1 stands for none. */
+export function seqAt(epoch: number, offset: number): MailboxSeq | undefined {
+  return offset < 0 ? undefined : mailboxSeq(epoch, offset)
+}
+
 export function epochOf(seq: MailboxSeq): number {
   return Number(seq >> OFFSET_BITS)
 }

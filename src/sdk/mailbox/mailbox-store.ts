@@ -1,6 +1,7 @@
 // The mailboxes themselves: what every backend offers. Used by: memory-store, redis-store, streams-store, materializer,
 // mailbox-reader. The contract is test/sdk/mailbox/contract.
 
+import type { RedisClient } from '../client/redis-client.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'
 import { CursorExpired, ForeignEpoch, Malformed } from './mailbox-error.js'
 import type { MailboxError } from './mailbox-error.js'
@@ -63,6 +64,22 @@ export interface RangePage {
   readonly covered: MailboxSeq
 }
 
+export interface PullWait {
+  /** How long to wait for an event, at least 1. */
+  readonly blockMs: number
+  /** A connection to the same server, with the same `keyPrefix`. It answers nothing else while the pull waits. */
+  readonly client: RedisClient
+}
+
+export interface LaneRequest extends Omit<RangeRequest, 'upTo'> {
+  readonly wait?: PullWait | undefined
+}
+
+export interface LanePage extends RangePage {
+  /** Of the user's lane; undefined when a wait has timed out. */
+  readonly watermark: MailboxSeq | undefined
+}
+
 /** A read that lies between Promote and its repetition; tests put an expiry there. */
 export type BetweenReads = () => void | Promise<void>
 
@@ -78,6 +95,11 @@ export interface MailboxStore {
   materializeFresh(records: readonly FreshRecord[]): Promise<(FreshOutcome | MailboxError)[]>
   /** @throws ForeignEpoch, CursorExpired, CorruptEntry, UnknownFormat */
   rangeScan(request: RangeRequest): Promise<RangePage>
+  /**
+   * A scan up to the watermark of the user's lane, in one round trip. Undefined when the shard is in another epoch, or
+   * when reading the watermarks and calling rangeScan would throw or needs another layout.
+   */
+  readLane?(request: LaneRequest): Promise<LanePage | undefined>
   /** Folds what has expired into the gap boundary. @throws CorruptEntry, UnknownFormat; then nothing is half done */
   promote(place: MailboxPlace): Promise<Retention>
   /** Removes events below `before`, as far as the user has any. Answers the trim watermark. */
@@ -96,6 +118,10 @@ export interface Rebuild {
   readonly highest: MailboxSeq | undefined
   /** Opens the mailbox to readers. False if another rebuild has begun since. */
   finish(): Promise<boolean>
+}
+
+export function placeName(place: { readonly shard: number; readonly user: string }): string {
+  return `shard ${place.shard}, user ${place.user}`
 }
 
 /** What a scan can be refused for before anything is read; true when there is nothing to read. */

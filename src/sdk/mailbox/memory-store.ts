@@ -15,7 +15,7 @@ import {
 } from './mailbox-error.js'
 import { epochOf, formatSeq, logOffsetOf, maxSeq } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
-import { checkCursor, checkTruncation, isEmptyRange, pageOf } from './mailbox-store.js'
+import { checkCursor, checkTruncation, isEmptyRange, pageOf, placeName } from './mailbox-store.js'
 import type {
   AppendOutcome,
   BetweenReads,
@@ -29,7 +29,7 @@ import type {
   Retention,
 } from './mailbox-store.js'
 import type { MemoryShard, MemoryShards } from './memory-shards.js'
-import { checkedRetention, placeName } from './script-store.js'
+import { checkedRetention } from './script-store.js'
 
 const FORMAT = 4
 

@@ -6,8 +6,9 @@ import { decodeMember, encodeMember } from './event-body.js'
 import type { MailboxEvent } from './event-group.js'
 import { beforeEpoch, logOffsetOf } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
+import { placeName } from './mailbox-store.js'
 import type { MailboxPlace, RangeRequest, ScannedEvent } from './mailbox-store.js'
-import { placeName, ScriptStore } from './script-store.js'
+import { ScriptStore } from './script-store.js'
 import type { Slice } from './script-store.js'
 
 export class RedisMailboxStore extends ScriptStore {

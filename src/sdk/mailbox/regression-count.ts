@@ -21,6 +21,18 @@ export class RegressionCount {
     return isBack
   }
 
+  /**
+   * As observe(), for a read that is about to be sent. Replies can overtake each other, so its result is compared only
+   * with what had been seen by now.
+   */
+  beforeRead(what: string): (seq: MailboxSeq) => void {
+    const known = this.#highest.get(what)
+    return seq => {
+      if (known !== undefined && seq < known) this.#count++
+      else if (seq > (this.#highest.get(what) ?? -1n)) this.#highest.set(what, seq)
+    }
+  }
+
   /** Sequences given to one client in one go, behind `after`. */
   observePage(after: MailboxSeq, seqs: readonly MailboxSeq[]): void {
     let last = after

@@ -1,20 +1,20 @@
 // What redis-store and streams-store share: everything but where the events lie. Used by: these two.
 // Identity, days and boundaries are the same keys and scripts in both (lua/mailbox/_retention.lua).
 
-import { randomInt } from 'node:crypto'
 import type { ScriptArgument } from '../client/lua-scripts.js'
 import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'
 import { checkedEvents, DAY_S, RETENTION_S_MAX } from './event-group.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'
 import { runInBatches } from './fresh-batches.js'
-import { CorruptEntry, errorFromReply, ForeignEpoch, MailboxError, Malformed } from './mailbox-error.js'
+import { CorruptEntry, errorFromReply, ForeignEpoch, Malformed } from './mailbox-error.js'
+import type { MailboxError } from './mailbox-error.js'
 import { MailboxKeys } from './mailbox-keys.js'
-import { epochOf, formatSeq, logOffsetOf, mailboxSeq } from './mailbox-seq.js'
+import { epochOf, formatSeq, logOffsetOf, mailboxSeq, seqAt } from './mailbox-seq.js'
 import type { MailboxSeq } from './mailbox-seq.js'
-import { MailboxScripts, textOf } from './mailbox-scripts.js'
+import { MailboxScripts, outcomesOf, textOf } from './mailbox-scripts.js'
 import type { MailboxCall } from './mailbox-scripts.js'
-import { checkCursor, checkTruncation, isEmptyRange, pageOf } from './mailbox-store.js'
+import { checkCursor, checkTruncation, isEmptyRange, pageOf, placeName } from './mailbox-store.js'
 import type {
   AppendOutcome,
   BetweenReads,
@@ -28,6 +28,7 @@ import type {
   Retention,
   ScannedEvent,
 } from './mailbox-store.js'
+import { startRebuild } from './script-rebuild.js'
 
 export interface StoreOptions {
   readonly keys?: MailboxKeys
@@ -90,13 +91,13 @@ export abstract class ScriptStore implements MailboxStore {
   async appendAll(groups: readonly EventGroup[], epoch: number): Promise<(AppendOutcome | MailboxError)[]> {
     if (groups.length === 0) return []
     const calls = groups.map(group => this.#appendCall(group, epoch))
-    return this.#outcomes(await this.#scripts.runAll(calls, 'mailbox'))
+    return outcomesOf(await this.#scripts.runAll(calls, 'mailbox'))
   }
 
   async materializeFresh(records: readonly FreshRecord[]): Promise<(FreshOutcome | MailboxError)[]> {
     if (records.length === 0) return []
     const calls = records.map(record => this.#freshCall(record))
-    return this.#outcomes(await runInBatches(this.#scripts, calls, 'mailbox'))
+    return outcomesOf(await runInBatches(this.#scripts, calls, 'mailbox'))
   }
 
   async rangeScan(request: RangeRequest): Promise<RangePage> {
@@ -142,19 +143,9 @@ export abstract class ScriptStore implements MailboxStore {
     return this.#rebuild(place, ownerEpoch, true, lost === undefined ? -1 : logOffsetOf(lost))
   }
 
-  async #rebuild(place: MailboxPlace, ownerEpoch: number, needsFinish: boolean, lostOffset: number): Promise<Rebuild> {
-    const { keys, bucketSuffix } = this.#allKeys(place)
-    const id = randomInt(1, 2 ** 47)
-    const begin: MailboxCall = {
-      script: 'begin_rebuild',
-      keys: [this.keys.watermarks(place.shard), ...keys],
-      args: [ownerEpoch, epochDigits(place.epoch), this.#aheadS(), bucketSuffix, id, Number(needsFinish), lostOffset],
-    }
-    const finish: MailboxCall = { script: 'finish_rebuild', keys: [keys[0]], args: [id] }
-    return {
-      highest: seqAt(place.epoch, Number(await this.#scripts.run(begin, placeName(place)))),
-      finish: async () => Number(await this.#scripts.run(finish, placeName(place))) === 1,
-    }
+  #rebuild(place: MailboxPlace, ownerEpoch: number, needsFinish: boolean, lostOffset: number): Promise<Rebuild> {
+    const request = { place, ownerEpoch, layout: this.layout, aheadS: this.#aheadS(), needsFinish, lostOffset }
+    return startRebuild(this.#scripts, this.keys, request)
   }
 
   /** The start of the bucket names is passed as a key, so that the client's `keyPrefix` applies to it. */
@@ -189,14 +180,6 @@ export abstract class ScriptStore implements MailboxStore {
         throw new CorruptEntry(`${placeName(request)}: day ${day} proves ${formatSeq(max)}, which is gone`)
       }
     }
-  }
-
-  #outcomes<Outcome extends string>(replies: readonly unknown[]): (Outcome | MailboxError)[] {
-    return replies.map(reply => {
-      if (reply instanceof MailboxError) return reply
-      if (reply instanceof Error) throw reply
-      return textOf(reply) as Outcome
-    })
   }
 
   #appendCall(group: EventGroup, epoch: number): MailboxCall {
@@ -253,10 +236,6 @@ export abstract class ScriptStore implements MailboxStore {
   }
 }
 
-export function placeName(place: { readonly shard: number; readonly user: string }): string {
-  return `shard ${place.shard}, user ${place.user}`
-}
-
 export function checkedRetention(retentionS: number): number {
   if (!Number.isSafeInteger(retentionS) || retentionS < 1 || retentionS > RETENTION_S_MAX) {
     throw new Malformed(`retention is 1 to ${RETENTION_S_MAX} seconds (${RETENTION_S_MAX / DAY_S} days)`)
@@ -266,8 +245,4 @@ export function checkedRetention(retentionS: number): number {
 
 function epochDigits(epoch: number): string {
   return epoch.toString(16).padStart(4, '0')
-}
-
-function seqAt(epoch: number, offset: number): MailboxSeq | undefined {
-  return offset < 0 ? undefined : mailboxSeq(epoch, offset)
 }

@@ -7,11 +7,12 @@ import type { MailboxEvent } from './event-group.js'
 import { CorruptEntry } from './mailbox-error.js'
 import type { MailboxSeq } from './mailbox-seq.js'
 import { seqOf } from './mailbox-seq.js'
+import { placeName } from './mailbox-store.js'
 import type { MailboxPlace, RangeRequest, ScannedEvent } from './mailbox-store.js'
-import { placeName, ScriptStore } from './script-store.js'
+import { ScriptStore } from './script-store.js'
 import type { Slice } from './script-store.js'
 
-type Entry = readonly [id: Buffer, fields: readonly Buffer[]]
+export type Entry = readonly [id: Buffer, fields: readonly Buffer[]]
 
 const CONSUMER = 'device'
 const ORDINAL_END = '18446744073709551615'
@@ -79,7 +80,7 @@ export class StreamsMailboxStore extends ScriptStore {
   }
 }
 
-function eventOf([id, fields]: Entry, place: { readonly shard: number; readonly user: string }): ScannedEvent {
+export function eventOf([id, fields]: Entry, place: { readonly shard: number; readonly user: string }): ScannedEvent {
   const found = /^(\d+)-(\d+)$/.exec(id.toString('latin1'))
   if (found === null || fields.length !== 2) {
     throw new CorruptEntry(`${placeName(place)}: entry ${id.toString('latin1')} is none of ours`)

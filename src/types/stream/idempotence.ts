@@ -1,6 +1,5 @@
-// The idempotence of a stream: for each producer the IDs it gave its entries lately, so that an entry sent again is
-// known. Read when it is first needed: most streams have none. Used by: stream. Uses: producer (a row each).
-// A window ends where its duration or its size per producer does, whichever comes first.
+// The idempotence window of a stream in pages, with a record for each producer. It is read when it is first needed:
+// most streams have none.
 //
 // Section of the stream's head. Version by that of the head; frozen, see docs/format/stream.md.
 // offset  size  field                          offset  size  field
@@ -14,6 +13,8 @@ import type { StreamId } from '../../base/stream-id.js'
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'
 import { getCount, putCount } from './count.js'
+import { addedMsMin } from './idempotence-window.js'
+import type { IdempotenceFigures, IdempotenceLimits, IdempotenceWindow } from './idempotence-window.js'
 import { DIGEST_BYTES } from './producer.js'
 import type { Producer } from './producer.js'
 import { Producers } from './producers.js'
@@ -27,21 +28,6 @@ export const IDEMPOTENCE = {
   PRODUCERS: 28,
   BYTES: 32,
 } as const
-
-export interface IdempotenceLimits {
-  /** How long an ID is known. */
-  durationS: number
-  /** IDs per producer. */
-  sizeMax: number
-}
-
-export interface IdempotenceFigures extends IdempotenceLimits {
-  readonly producers: number
-  readonly ids: number
-  /** Over the stream's life. */
-  readonly added: number
-  readonly duplicates: number
-}
 
 /** The digest that stands for an idempotent ID as the client gave it. */
 export function digestOfId(id: Uint8Array): string {
@@ -70,8 +56,7 @@ function shortened(hash: ReturnType<typeof createHash>): string {
   return hash.digest().toString('latin1', 0, DIGEST_BYTES)
 }
 
-export class Idempotence {
-  /** Whether the last XADD was a duplicate, which its effect does not show. Not stored. */
+export class Idempotence implements IdempotenceWindow {
   lastWasDuplicate = false
   readonly #onChange: () => void
   /** Undefined until the first use; then they are the stream's own. */
@@ -114,13 +99,11 @@ export class Idempotence {
     return section
   }
 
-  /** The entry that the producer sent before under this ID; undefined when it is new, or forgotten. */
   find(producer: string, digest: string, nowMs: number): StreamId | undefined {
     if (this.#limits === undefined) return undefined
-    return this.#producers.get(producer)?.find(digest, this.#addedMsMin(this.#limits, nowMs))
+    return this.#producers.get(producer)?.find(digest, addedMsMin(this.#limits, nowMs))
   }
 
-  /** What a dump tells beside the entries that were added. */
   adopt(limits: IdempotenceLimits, added: number, duplicates: number): void {
     this.#onChange()
     this.#limits = limits
@@ -128,21 +111,18 @@ export class Idempotence {
     this.#duplicates = duplicates
   }
 
-  /** Counts an entry that was sent again. */
   countDuplicate(): void {
     this.#onChange()
     this.#duplicates++
     this.lastWasDuplicate = true
   }
 
-  /** Notes an entry that was added at `addedMs`. @param defaults taken over at the first use */
   add(producer: string, digest: string, id: StreamId, addedMs: number, defaults: IdempotenceLimits): void {
     this.#note(producer, digest, id, addedMs, defaults)
     this.#added++
     this.lastWasDuplicate = false
   }
 
-  /** Sets limits; those that differ from what was in force end the windows of all producers. True when they do. */
   configure(limits: Partial<IdempotenceLimits>, defaults: IdempotenceLimits): boolean {
     const { durationS, sizeMax } = this.#limits ?? defaults
     const wanted = { durationS: limits.durationS ?? durationS, sizeMax: limits.sizeMax ?? sizeMax }
@@ -156,21 +136,19 @@ export class Idempotence {
     return true
   }
 
-  /** @param defaults in force while it was never used */
   figures(nowMs: number, defaults: IdempotenceLimits): IdempotenceFigures {
     const limits = this.#limits ?? defaults
-    const addedMsMin = this.#addedMsMin(limits, nowMs)
+    const oldestMs = addedMsMin(limits, nowMs)
     let producers = 0
     let ids = 0
     this.#producers.inspect(producer => {
-      const known = producer.countFrom(addedMsMin)
+      const known = producer.countFrom(oldestMs)
       ids += known
       if (known > 0) producers++
     })
     return { ...limits, producers, ids, added: this.#added, duplicates: this.#duplicates }
   }
 
-  /** Undefined until it is first used. */
   get limits(): IdempotenceLimits | undefined {
     return this.#limits
   }
@@ -202,7 +180,6 @@ export class Idempotence {
     return this.#limits !== undefined
   }
 
-  /** All producers, by name. */
   producers(): readonly Producer[] {
     return this.#producers.all()
   }
@@ -215,7 +192,6 @@ export class Idempotence {
     return this.#producers.get(name) !== undefined
   }
 
-  /** See PartTable.inspect(). */
   inspectProducers(visit: (producer: Producer) => void): void {
     this.#producers.inspect(visit)
   }
@@ -224,17 +200,13 @@ export class Idempotence {
     const known = this.#producers.get(name)
     this.#onChange()
     const limits = (this.#limits ??= { ...defaults })
-    const addedMsMin = this.#addedMsMin(limits, addedMs)
+    const oldestMs = addedMsMin(limits, addedMs)
     const producer = known ?? this.#create(name, addedMs)
-    producer.add(digest, id, addedMs, addedMsMin, limits.sizeMax)
-    this.#producers.expire(addedMsMin)
+    producer.add(digest, id, addedMs, oldestMs, limits.sizeMax)
+    this.#producers.expire(oldestMs)
   }
 
   #create(name: string, lastMs: number): Producer {
     return this.#producers.create(this.#nextProducer++, name, lastMs)
-  }
-
-  #addedMsMin({ durationS }: IdempotenceLimits, nowMs: number): number {
-    return nowMs - durationS * 1000 + 1
   }
 }

@@ -2,7 +2,7 @@
 // macro nodes they lie in.
 
 import { formatId, ID_MAX, ID_MIN } from '../../base/stream-id.js'
-import type { Idempotence } from './idempotence.js'
+import type { IdempotenceWindow } from './idempotence-window.js'
 import type { StreamGroup, StreamValue } from './stream-value.js'
 
 type Feed = (bytes: Uint8Array) => void
@@ -13,6 +13,7 @@ export function digestStream(stream: StreamValue, feed: Feed): void {
   for (const { bytes, from, to } of stream.rangeReverse(ID_MIN, ID_MAX, stream.length)) feed(bytes.subarray(from, to))
   stream.policy?.digest(feed)
   for (const group of stream.groups()) digestGroup(group, feed)
+  if (stream.usesIdempotence) digestIdempotence(stream.idempotence, feed)
 }
 
 function digestGroup(group: StreamGroup, feed: Feed): void {
@@ -28,7 +29,7 @@ function digestGroup(group: StreamGroup, feed: Feed): void {
   for (const { id, owner } of group.oldestPending(0)) if (owner === undefined) say(feed, formatId(id))
 }
 
-export function digestIdempotence(idempotence: Idempotence, feed: Feed): void {
+function digestIdempotence(idempotence: IdempotenceWindow, feed: Feed): void {
   const { durationS, sizeMax, added, duplicates } = idempotence.figures(0, { durationS: 0, sizeMax: 0 })
   say(feed, durationS, sizeMax, added, duplicates)
   for (const producer of idempotence.producers()) {

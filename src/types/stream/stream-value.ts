@@ -1,5 +1,4 @@
-// What commands can do with a stream, whether it is packed or in pages. Idempotence and long reads exist only in
-// pages: see Stream.
+// What commands can do with a stream, whether it is packed or in pages. Long reads exist only in pages: see Stream.
 
 import type { StreamId } from '../../base/stream-id.js'
 import type { StreamIdList } from '../../base/stream-id-list.js'
@@ -9,6 +8,7 @@ import type { Count } from './count.js'
 import type { GroupDelivery } from './delivery/group-delivery.js'
 import type { WireSlice } from './entries/entry-run.js'
 import type { StreamCounters } from './groups/read-progress.js'
+import type { IdempotenceWindow } from './idempotence-window.js'
 import type { PelState } from './pel/pel.js'
 import type { Look, LookQuery } from './pel/pel-look.js'
 import type { Claimable, Located, Pending } from './pel/pending.js'
@@ -33,6 +33,8 @@ export interface StreamValue extends KeyValue, StreamCounters {
   readonly isQuiet: boolean
   /** Whether anything was ever set or noted about idempotence. */
   readonly usesIdempotence: boolean
+  /** A packed stream must have room before this changes. */
+  readonly idempotence: IdempotenceWindow
   readonly entryBytes: number
   /** Macro nodes, as XINFO's radix-tree-keys shows them. */
   readonly nodeCount: number

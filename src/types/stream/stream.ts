@@ -33,7 +33,7 @@ import type { MacroNode, NodeLimits } from './trim/node-rules.js'
 import { capacityOf } from './stream-capacity.js'
 import type { StreamCapacity } from './stream-capacity.js'
 import { checkStream } from './stream-check.js'
-import { digestIdempotence, digestStream } from './stream-digest.js'
+import { digestStream } from './stream-digest.js'
 import { decodeHead } from './stream-head.js'
 import type { OpenNode, StreamHead } from './stream-head.js'
 import { StreamRecord } from './stream-record.js'
@@ -452,7 +452,6 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   digest(feed: (bytes: Uint8Array) => void): void {
     digestStream(this, feed)
-    if (this.usesIdempotence) digestIdempotence(this.idempotence, feed)
   }
 }
 

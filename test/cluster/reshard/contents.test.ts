@@ -18,7 +18,7 @@ import type { SlotState } from './evidence.js'
 
 const ROUNDS = Number(process.env.RESHARD_ROUNDS ?? 1)
 const SLOT = hashSlot('{b}')
-const KEY = /^((stream|string|hash|list|set|zset)\d|dead|hll2?|lex|(long)+)$/
+const KEY = /^((stream|string|hash|list|set|zset)\d|dead|marks|registry|hll2?|lex|(long)+)$/
 
 let nowMs = Date.now()
 let elapsedUs = 0

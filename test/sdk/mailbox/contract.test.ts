@@ -1,4 +1,4 @@
-// One contract for the memory backend and for both layouts on each server. The cases do not know what they run on.
+// One contract for the memory backend and for every layout on each server that has it. The cases do not know what they run on.
 
 import t from 'tap'
 import type { Test } from 'tap'
@@ -32,4 +32,5 @@ await onEachDeployment(t, 'the contract', async (t, deployment) => {
   const durability = deployment.name.startsWith('millrace') ? undefined : 'trusted'
   await contract(t, serverBackend('day buckets', client, 'scripts', durability))
   await contract(t, serverBackend('streams', client, 'streams', durability))
+  if (durability === undefined) await contract(t, serverBackend('commands', client, 'commands'))
 })

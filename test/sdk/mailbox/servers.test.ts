@@ -10,6 +10,7 @@ import {
   laneOf,
   MailboxKeys,
   mailboxSeq,
+  millraceMailbox,
   rebuildUser,
   redisMailbox,
   StreamDispatchLog,
@@ -24,7 +25,7 @@ import { BYTES, drain, serviceOf } from './contract/service.js'
 
 const PLACE = { shard: 0, user: 'u', epoch: 1 }
 const NOW_MS = systemClock.nowMs()
-const LAYOUTS = [redisMailbox, streamsMailbox]
+const LAYOUTS = [redisMailbox, streamsMailbox, millraceMailbox]
 let serial = 0
 
 function open(client: Redis, layout = LAYOUTS[1], keyPrefix = `mail:${++serial}:`) {
@@ -38,8 +39,9 @@ function open(client: Redis, layout = LAYOUTS[1], keyPrefix = `mail:${++serial}:
   return { ...serviceOf(mailbox, log, clock), clock, put, keys: new MailboxKeys(keyPrefix) }
 }
 
-async function useEverything(t: Test, client: Redis, admin = client): Promise<void> {
+async function useEverything(t: Test, { name }: Deployment, client: Redis, admin = client): Promise<void> {
   for (const layout of LAYOUTS) {
+    if (layout === millraceMailbox && !name.startsWith('millrace')) continue
     const s = open(client, layout)
     for (const id of 'abc') await s.send(id, id === 'b' ? ['u', 'v'] : ['u'])
     const owner = await s.own()
@@ -49,6 +51,7 @@ async function useEverything(t: Test, client: Redis, admin = client): Promise<vo
     seen.push(await s.sync(), await s.store.truncateBefore(PLACE, mailboxSeq(1, 3)))
     const devices = s.store as StreamsMailboxStore
     if (layout === redisMailbox) seen.push(Number(await admin.zcard(s.keys.bucket(0, 1, dayOf(NOW_MS), 'u'))))
+    else if (layout === millraceMailbox) seen.push(Number(await admin.xlen(s.keys.stream(0, 1, 'u'))))
     else seen.push(await devices.ackDevice(PLACE, 'phone', await devices.readDevice(PLACE, 'phone', 9)))
     await s.registry.split({ oldShard: 0, newShard: 1, lanes: [laneOf('v')], splitAtOffset: 4 })
     seen.push(await s.sync('v'), await s.log.trimBefore(0, 3), await s.registry.raise(0, 'E3'))
@@ -93,11 +96,13 @@ await onEachDeployment(t, 'mailboxes', async (t, deployment) => {
   const admin = await deployment.connect()
   for (const variant of CLIENT_VARIANTS) {
     await deployment.onEveryNode('SCRIPT', 'FLUSH')
-    await t.test(JSON.stringify(variant), async t => useEverything(t, await deployment.connect(variant)))
+    await t.test(JSON.stringify(variant), async t => useEverything(t, deployment, await deployment.connect(variant)))
   }
   await t.test('the documented rights suffice', async t => {
     await deployment.onEveryNode('SCRIPT', 'FLUSH')
-    await useEverything(t, await restrictedClient(deployment, documentedRights('docs/guides/mailbox.md')), admin)
+    const rights = documentedRights('docs/guides/mailbox.md')
+    const known = rights.filter(right => deployment.name.startsWith('millrace') || !right.startsWith('+mb'))
+    await useEverything(t, deployment, await restrictedClient(deployment, known), admin)
   })
   await t.test('a refused script writes nothing', t => failsWithoutWriting(t, deployment, admin))
   await t.test('a replace keeps the other events and the devices, in a stream that can be restored', async t => {

@@ -5,14 +5,17 @@ import { ID_MAX, ID_MIN } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'
 import { packedBytesMax } from '../../key-value.js'
 import type { ConsumerGroup } from '../groups/group.js'
+import { copyWindow } from '../idempotence-window.js'
+import type { IdempotenceWindow } from '../idempotence-window.js'
 import { PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
 import { differ } from '../prefix/catalog.js'
 import { LETTERS_EXPECTED_FROM, LETTERS_FROM } from '../prefix/letter-origins.js'
 import { NO_PROFILE, uncounted } from '../prefix/membership.js'
+import { IDEMPOTENT_ENTRY } from '../producer.js'
 import type { OpenNode } from '../stream-head.js'
 import type { StreamValue } from '../stream-value.js'
 import type { Stream } from '../stream.js'
-import { CONSUMER, GROUP, HEADER, INDEX, NODE } from './layout.js'
+import { CONSUMER, GROUP, HEADER, INDEX, NODE, PACKED_PRODUCER, WINDOW } from './layout.js'
 import { appendEntry } from './packed-entries.js'
 import type { PackedGroup } from './packed-group.js'
 import { addNode, closeNode, isOpen, nodesOf } from './packed-nodes.js'
@@ -21,6 +24,7 @@ import { PACKED_LIMITS, PACKED_SCHEDULE } from './packed-stream.js'
 import type { PackedStream } from './packed-stream.js'
 
 const LINE_FEED = 10
+const REPACKED_PRODUCERS_MAX = 32
 
 type VisitEntry = (id: StreamId, pairs: number, bytes: Buffer, from: number, to: number) => void
 
@@ -44,6 +48,7 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
   for (const node of nodesOf(source.record)) target.adoptNode(node)
   if (!isOpen(source.record)) target.closeNode()
   target.setId(source.lastId, source.entriesAdded, source.maxDeletedId)
+  if (source.usesIdempotence) copyWindow(source.idempotence, target.idempotence)
   if (source.policy !== undefined) {
     target.createPolicy().copyFrom(source.policy)
     target.policy!.share(source.policies!.base)
@@ -68,9 +73,10 @@ export function copyToPages(source: PackedStream, target: Stream): Stream {
 /** Whether a stream in pages would be packed, with room to grow. @throws PageMiss, CorruptionError */
 export function isSmall(stream: Stream): boolean {
   const bytesMax = packedBytesMax(stream.rows)
-  if (stream.usesIdempotence || stream.dropped.size > 0) return false
+  if (stream.dropped.size > 0) return false
   if (stream.length >= PACKED_LIMITS.entries || stream.groupCount >= PACKED_LIMITS.groups) return false
   let bytes = HEADER.BYTES + stream.entryBytes + stream.length * INDEX.BYTES + stream.nodeCount * NODE.BYTES
+  if (bytes <= bytesMax && stream.usesIdempotence) bytes += windowBytes(stream.idempotence)
   if (bytes > bytesMax) return false
   const groups = stream.groups()
   const sum = (of: (group: ConsumerGroup) => number): number => groups.reduce((all, group) => all + of(group), 0)
@@ -82,6 +88,16 @@ export function isSmall(stream: Stream): boolean {
     for (const { name } of group.consumers()) bytes += CONSUMER.NAME + name.length
   }
   return bytes <= bytesMax && (stream.policy === undefined || hasSmallPolicies(stream, groups))
+}
+
+/** Each producer is a record to read, so a stream with many stays in pages. */
+function windowBytes(window: IdempotenceWindow): number {
+  if (window.producerCount > REPACKED_PRODUCERS_MAX) return Infinity
+  let bytes: number = WINDOW.PRODUCERS
+  window.inspectProducers(
+    ({ name, size }) => (bytes += PACKED_PRODUCER.NAME + name.length + size * IDEMPOTENT_ENTRY.BYTES),
+  )
+  return bytes
 }
 
 /** Receipts, the origins of dead letters and redriven entries exist only in pages. */
@@ -112,6 +128,7 @@ export function copyToRecord(
   for (const node of nodes) addNode(record, node)
   if (source.openNode === undefined) closeNode(record)
   target.setId(source.lastId, source.entriesAdded, source.maxDeletedId)
+  if (source.usesIdempotence) copyWindow(source.idempotence, target.idempotence)
   for (const group of source.groups()) {
     copyGroup(group, target.createGroup(group.name, group.lastDeliveredId, group.entriesRead))
   }

@@ -1,7 +1,8 @@
 // The record of a packed stream, and access to the fields in it. Frozen; docs/format/packed.md draws it.
 //
-// The header is followed by the entries, their index, the macro nodes, the open node's field names, the policy
-// section and the groups. The entries come first because they are most of it, and a change moves what lies behind it.
+// The header is followed by the entries, their index, the macro nodes, the open node's field names, the idempotence
+// window, the policy section and the groups. The entries come first because they are most of it, and a change moves
+// what lies behind it.
 
 import type { StreamId } from '../../../base/stream-id.js'
 import type { PackedRecord } from '../../../storage/packed/packed-record.js'
@@ -10,6 +11,8 @@ import type { Count } from '../count.js'
 import { MEMBERSHIP, membershipBytes } from '../prefix/membership.js'
 
 export const PACKED_STREAM_VERSION = 1
+/** Of a record that has an idempotence window. */
+export const WITH_WINDOW_VERSION = 2
 export const HEADER = {
   VERSION: 0,
   /** 1 while the last macro node is open. */
@@ -29,6 +32,9 @@ export const HEADER = {
 /** Of one entry. It ends so many bytes after the first one begins. */
 export const INDEX = { ID: 0, END: 16, BYTES: 18 } as const
 export const NODE = { FIRST_ID: 0, LAST_ID: 16, LIVE: 32, DELETED: 34, LISTPACK_BYTES: 38, BYTES: 42 } as const
+export const WINDOW = { SECTION_BYTES: 0, DURATION: 2, SIZE_MAX: 6, ADDED: 10, DUPLICATES: 18, PRODUCERS: 26 } as const
+/** Its name is followed by its entries, as in the record of a paged stream's producer. */
+export const PACKED_PRODUCER = { NAME_BYTES: 0, ENTRIES: 2, NAME: 4 } as const
 /** The membership is followed by the stream's own settings, if flagged, and by the state of the policies. */
 export const SECTION = { SECTION_BYTES: 0, FLAGS: 2, MEMBERSHIP: 3 } as const
 export const SECTION_FLAG = { BUSY: 1, OWN: 2 } as const
@@ -83,8 +89,17 @@ export function hasSection({ view, at }: PackedRecord): boolean {
   return view.getInt32(at + HEADER.SHARED_POLICY) !== 0
 }
 
-export function sectionOffset(record: PackedRecord): number {
+export function hasWindow({ bytes, at }: PackedRecord): boolean {
+  return bytes[at + HEADER.VERSION] === WITH_WINDOW_VERSION
+}
+
+export function windowOffset(record: PackedRecord): number {
   return masterOffset(record) + headerField(record, HEADER.MASTER_BYTES)
+}
+
+export function sectionOffset(record: PackedRecord): number {
+  const offset = windowOffset(record)
+  return hasWindow(record) ? offset + record.view.getUint16(record.at + offset + WINDOW.SECTION_BYTES) : offset
 }
 
 /** The record must have a policy section. */

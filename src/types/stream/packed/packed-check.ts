@@ -7,6 +7,7 @@ import { EntryCursor } from '../../../storage/pages/wire-entry.js'
 import { PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
 import { OwnPolicy } from '../policy/own-policies.js'
 import { MEMBERSHIP } from '../prefix/membership.js'
+import { IDEMPOTENT_ENTRY } from '../producer.js'
 import { PENDING } from './group-cursor.js'
 import {
   compareWith,
@@ -14,17 +15,21 @@ import {
   GROUP,
   groupsOffset,
   hasSection,
+  hasWindow,
   HEADER,
   headerField,
   indexOffset,
   OWN,
   ownOffset,
+  PACKED_PRODUCER,
   PACKED_STREAM_VERSION,
   readId,
   SECTION,
   SECTION_FLAG,
   sectionOffset,
   stateOffset,
+  WINDOW,
+  windowOffset,
 } from './layout.js'
 import { entryOffset, idAtRank, rankOf } from './packed-entries.js'
 import { nodesOf } from './packed-nodes.js'
@@ -36,9 +41,10 @@ function expect(condition: boolean, what: string): void {
 
 /** @throws CorruptionError */
 export function checkPackedStream(record: PackedRecord): void {
-  expect(record.length >= HEADER.BYTES && sectionOffset(record) <= record.length, 'is cut off')
+  expect(record.length >= HEADER.BYTES && windowOffset(record) <= record.length, 'is cut off')
+  if (hasWindow(record)) checkWindow(record)
+  else expect(record.bytes[record.at + HEADER.VERSION] === PACKED_STREAM_VERSION, 'has an unknown version')
   if (hasSection(record)) checkSection(record)
-  expect(record.bytes[record.at + HEADER.VERSION] === PACKED_STREAM_VERSION, 'has an unknown version')
   checkEntries(record)
   let entries = 0
   for (const { firstId, live } of nodesOf(record)) {
@@ -49,6 +55,18 @@ export function checkPackedStream(record: PackedRecord): void {
   let offset = groupsOffset(record)
   for (let left = headerField(record, HEADER.GROUPS); left > 0; left--) offset += checkGroup(record, offset)
   expect(offset === record.length, 'has bytes behind its groups')
+}
+
+function checkWindow(record: PackedRecord): void {
+  const { view, at } = record
+  let offset = windowOffset(record) + WINDOW.PRODUCERS
+  expect(offset <= record.length && sectionOffset(record) <= record.length, 'is cut off')
+  while (offset + PACKED_PRODUCER.NAME <= sectionOffset(record)) {
+    const entries = view.getUint16(at + offset + PACKED_PRODUCER.ENTRIES)
+    expect(entries > 0, 'has a producer without entries')
+    offset += PACKED_PRODUCER.NAME + view.getUint16(at + offset) + entries * IDEMPOTENT_ENTRY.BYTES
+  }
+  expect(offset === sectionOffset(record), 'has an idempotence window of the wrong length')
 }
 
 function checkSection(record: PackedRecord): void {

@@ -32,6 +32,7 @@ import {
   GROUP,
   groupsOffset,
   hasSection,
+  hasWindow,
   HEADER,
   headerField,
   PACKED_STREAM_VERSION,
@@ -52,6 +53,7 @@ import {
   sliceOf,
 } from './packed-entries.js'
 import { PackedGroup } from './packed-group.js'
+import { PackedIdempotence } from './packed-idempotence.js'
 import { PackedPolicies } from './packed-policies.js'
 import { applyTrim, countAppended, countRemoved, dropNodesAbove, nodesOf, planTrim } from './packed-nodes.js'
 
@@ -74,6 +76,7 @@ export class PackedStream implements StreamValue, GroupsHome {
   #firstGroup: PackedGroup | undefined = undefined
   #otherGroups: Map<string, PackedGroup> | undefined = undefined
   #policies: PackedPolicies | undefined = undefined
+  #idempotence: PackedIdempotence | undefined = undefined
 
   constructor(
     readonly rows: Rows,
@@ -161,7 +164,11 @@ export class PackedStream implements StreamValue, GroupsHome {
   }
 
   get usesIdempotence(): boolean {
-    return false
+    return hasWindow(this.record)
+  }
+
+  get idempotence(): PackedIdempotence {
+    return (this.#idempotence ??= new PackedIdempotence(this.record))
   }
 
   get length(): number {

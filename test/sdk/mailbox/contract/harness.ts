@@ -5,7 +5,12 @@ import { Redis as RedisClient } from 'ioredis'
 import { FakeClock, systemClock } from '../../../../src/base/clock.js'
 import type { EventGroup, MailboxEvent } from '../../../../src/sdk/mailbox/event-group.js'
 import { DAY_S, dayOf } from '../../../../src/sdk/mailbox/event-group.js'
-import { memoryMailbox, redisMailbox, streamsMailbox } from '../../../../src/sdk/mailbox/mailbox-backend.js'
+import {
+  memoryMailbox,
+  millraceMailbox,
+  redisMailbox,
+  streamsMailbox,
+} from '../../../../src/sdk/mailbox/mailbox-backend.js'
 import type { Mailbox } from '../../../../src/sdk/mailbox/mailbox-backend.js'
 import { MailboxKeys } from '../../../../src/sdk/mailbox/mailbox-keys.js'
 import { mailboxSeq } from '../../../../src/sdk/mailbox/mailbox-seq.js'
@@ -84,7 +89,8 @@ export function memoryBackend(): Backend {
   }
 }
 
-type Layout = 'scripts' | 'streams'
+const LAYOUTS = { scripts: redisMailbox, streams: streamsMailbox, commands: millraceMailbox }
+type Layout = keyof typeof LAYOUTS
 
 export function serverBackend(name: string, client: Redis, layout: Layout, durability?: 'trusted'): Backend {
   let worlds = 0
@@ -95,8 +101,7 @@ export function serverBackend(name: string, client: Redis, layout: Layout, durab
       const keys = new MailboxKeys(keyPrefix)
       let aheadS = Math.round(noonAheadMs() / 1000)
       const hook: { between: BetweenReads | undefined } = { between: undefined }
-      const make = layout === 'streams' ? streamsMailbox : redisMailbox
-      const mailbox = make(client, {
+      const mailbox = LAYOUTS[layout](client, {
         clock: systemClock,
         retentionS,
         keyPrefix,
@@ -136,6 +141,12 @@ async function expire(client: Redis, prefix: string, nowS: number, retentionS: n
     const [, score] = String(await client.call('ZRANGE', key, -1, -1, 'WITHSCORES')).split(',')
     if (Number(score) <= nowS) await client.del(key, key.replace('mbseqbucket:', 'mbstream:'))
   }
+  for (const key of await keysOf(client, `${prefix}mbmeta:*`)) {
+    const days = await client.hgetBuffer(key, 'days')
+    if (days === null) continue
+    const expiries = Array.from({ length: (days.length - 6) / 24 }, (_, i) => days.readUIntBE(12 + 24 * i, 6))
+    if (Math.max(...expiries) <= nowS) await client.del(key.replace('mbmeta:', 'mbstream:'))
+  }
 }
 
 type Parts = Pick<World, 'mailbox' | 'client' | 'keys' | 'nowMs' | 'advanceDays' | 'plantFormat'>
@@ -173,7 +184,7 @@ async function finished(hook: { between: BetweenReads | undefined }, parts: Part
   })
 }
 
-/** The four of the issue; the servers end with `t`. */
+/** The servers end with `t`. */
 export async function allBackends(t: Teardown): Promise<Backend[]> {
   // The registry counts an epoch only when it is on the disk: so this redis-server syncs each write.
   const redis = await startRedisServer(['--appendonly', 'yes', '--appendfsync', 'always'])
@@ -189,6 +200,7 @@ export async function allBackends(t: Teardown): Promise<Backend[]> {
     serverBackend('redis-server with scripts', clients[0], 'scripts'),
     serverBackend('Millrace with scripts', clients[1], 'scripts'),
     serverBackend('Millrace with streams', clients[1], 'streams'),
+    serverBackend('Millrace with its commands', clients[1], 'commands'),
     serverBackend('redis-server with streams', clients[0], 'streams'),
   ]
 }

@@ -1,0 +1,197 @@
+// MBAPPEND: writes event groups into mailboxes. Each group that changes something is journaled as one MBAPPEND of its
+// own, so corrupt data at replay cost only that mailbox. Replay runs these rules again, so they must not change.
+
+import { ReplyError, replyErrors } from '../../base/errors.js'
+import type { Database } from '../../keyspace/keyspace.js'
+import type { Args } from '../table/args.js'
+import type { CommandContext } from '../table/context.js'
+import { defineCommand, Flag } from '../table/spec.js'
+import type { CommandSpec } from '../table/spec.js'
+import { addEntries, dayOfGroup, isStored, replaceGroup } from './group-entries.js'
+import type { EventEntry } from './group-entries.js'
+import { COMMON, DAY_S, eventId, OFFSET_MAX, takeAhead, takeBetween, takeEpoch } from './mailbox-arguments.js'
+import type { Place } from './mailbox-arguments.js'
+import { corrupt, SPAN_DAYS_MAX } from './mailbox-state.js'
+import { Mailbox } from './mailbox.js'
+
+export const APPEND_COMMAND = 'MBAPPEND'
+/** The same command under another name, for a group that took the place of another. Only the journal has it. */
+export const REPLACE_COMMAND = 'MBREPLACED'
+
+const GROUPS_MAX = 1024
+const EVENTS_MAX = 1024
+const ORDINAL_MAX = 2 ** 32 - 1
+const DAY_MAX = 2 ** 31
+const FUTURE_DAYS_MAX = 30
+const RETENTION_S_MAX = (SPAN_DAYS_MAX + 1) * DAY_S
+/** As for XADD. */
+const BODY_BYTES_MAX = 1 << 30
+/** An effect without its keys and its group. */
+const EFFECT_FRAMING_BYTES = 160
+const NO_ARGUMENTS = [] as const
+
+type Outcome = 'appended' | 'replayed' | 'replaced' | 'expired' | 'trimmed'
+
+interface Group extends Place {
+  readonly offset: number
+  readonly day: number
+  readonly entries: readonly EventEntry[]
+  /** Its arguments in the request. */
+  readonly from: number
+  readonly to: number
+}
+
+export interface Append {
+  readonly retentionS: number
+  readonly stopsAtRefusal: boolean
+  readonly aheadS: number
+  readonly groups: readonly Group[]
+}
+
+export function parseAppend(a: Args): Append {
+  const keyCount = takeBetween(a, 'numkeys', 2, 2 * GROUPS_MAX)
+  if (keyCount % 2 === 1) throw new ReplyError('ERR numkeys must be even: each group has a state and a stream')
+  const keys: string[] = []
+  while (keys.length < keyCount) keys.push(a.key())
+  const epoch = takeEpoch(a)
+  const retentionS = takeBetween(a, 'retention', 1, RETENTION_S_MAX)
+  const stopsAtRefusal = a.take('STOP')
+  const aheadS = takeAhead(a)
+  if (!a.take('GROUPS')) throw new ReplyError(replyErrors.syntax)
+  const groups: Group[] = []
+  for (let i = 0; i < keyCount; i += 2) groups.push(parseGroup(a, keys[i], keys[i + 1], epoch))
+  a.end()
+  return { retentionS, stopsAtRefusal, aheadS, groups }
+}
+
+function parseGroup(a: Args, stateKey: string, streamKey: string, epoch: number): Group {
+  const { request, at: from } = a
+  const offset = takeBetween(a, 'offset', 0, OFFSET_MAX)
+  const count = takeBetween(a, 'numevents', 1, EVENTS_MAX)
+  if (a.remaining < 3 * count) throw new ReplyError(replyErrors.syntax)
+  const entries: EventEntry[] = []
+  let day = 0
+  for (let i = 0; i < count; i++) {
+    const ordinal = takeBetween(a, 'ordinal', 0, ORDINAL_MAX)
+    if (i > 0 && ordinal <= entries[i - 1].id.seqLo) throw new ReplyError('ERR the ordinals of a group must ascend')
+    const fieldAt = request.headerOf(a.at)
+    const own = takeBetween(a, 'day', 0, DAY_MAX)
+    if (i > 0 && own !== day) throw new ReplyError('ERR the events of a group must have the same day')
+    day = own
+    const body = a.at++
+    if (request.lengths[body] > BODY_BYTES_MAX) throw new ReplyError('ERR the body of an event is too large')
+    const to = request.starts[body] + request.lengths[body] + 2
+    entries.push({ id: eventId(epoch, offset, ordinal), bytes: request.buffer, from: fieldAt, to })
+  }
+  return { stateKey, streamKey, epoch, offset, day, entries, from, to: a.at }
+}
+
+/** @throws ReplyError before any change, when the mailbox refuses the group */
+function appendGroup(ctx: CommandContext, { retentionS, aheadS }: Append, group: Group): Outcome {
+  const { offset, day: number, entries } = group
+  const mailbox = Mailbox.toWrite(ctx, group, aheadS)
+  const { state, nowS } = mailbox
+  if (number > Math.floor(nowS / DAY_S) + FUTURE_DAYS_MAX) {
+    throw new ReplyError(`MBXFUTURE day ${number} lies more than ${FUTURE_DAYS_MAX} days ahead`)
+  }
+  const home = dayOfGroup(mailbox, offset)
+  if (home !== undefined) return repeatGroup(mailbox, group, home.number)
+  if (offset <= state.trim) return 'trimmed'
+  const day = state.day(number)
+  const expiresAtS = day?.expiresAtS ?? number * DAY_S + retentionS
+  if (expiresAtS <= nowS) {
+    if (mailbox.hasExpiredDays) mailbox.removeOld()
+    state.gap = Math.max(state.gap, offset)
+    state.highest = Math.max(state.highest, offset)
+    mailbox.save()
+    return 'expired'
+  }
+  if (offset <= state.highest) {
+    throw corrupt(`${state.seqText(offset)} is not above ${state.seqText(state.highest)} and is not in the stream`)
+  }
+  if (day === undefined) checkSpan(mailbox, number)
+  mailbox.stream?.preload?.()
+  if (mailbox.hasExpiredDays) mailbox.removeOld()
+  addEntries(mailbox, entries)
+  if (day === undefined) state.days.push({ number, expiresAtS, first: offset, last: offset })
+  else day.last = offset
+  state.highest = offset
+  mailbox.save()
+  return 'appended'
+}
+
+function repeatGroup(mailbox: Mailbox, { offset, day, entries }: Group, storedDay: number): Outcome {
+  if (day !== storedDay) {
+    throw new ReplyError(`MBXCONFLICT ${mailbox.state.seqText(offset)} lives in another day than ${day}`)
+  }
+  if (isStored(mailbox, offset, entries)) return 'replayed'
+  replaceGroup(mailbox, offset, entries)
+  if (mailbox.hasExpiredDays) mailbox.removeOld()
+  mailbox.save()
+  return 'replaced'
+}
+
+function checkSpan(mailbox: Mailbox, added: number): void {
+  const numbers = [added, ...mailbox.state.days.filter(day => mailbox.isActive(day)).map(day => day.number)]
+  const [low, high] = [Math.min(...numbers), Math.max(...numbers)]
+  if (high - low > SPAN_DAYS_MAX) throw new ReplyError(`MBXSPAN the active days would be ${low} to ${high}`)
+}
+
+function preload(db: Database, { groups }: Append): void {
+  db.slot.rows.misses.gather(2 * groups.length, i => {
+    const group = groups[i >> 1]
+    db.held(i % 2 === 0 ? group.stateKey : group.streamKey)?.value.preload?.()
+  })
+}
+
+function runAppend(ctx: CommandContext, append: Append): void {
+  const { retentionS, aheadS, groups } = append
+  preload(ctx.db, append)
+  ctx.reserveEffects(groups.length * EFFECT_FRAMING_BYTES)
+  const ahead = aheadS === 0 ? NO_ARGUMENTS : ['AHEAD', aheadS]
+  const outcomes: (Outcome | ReplyError)[] = []
+  for (const group of groups) {
+    const outcome = outcomeOf(ctx, append, group)
+    outcomes.push(outcome)
+    if (outcome instanceof ReplyError && append.stopsAtRefusal) break
+    if (outcome !== 'appended' && outcome !== 'replaced' && outcome !== 'expired') continue
+    const name = outcome === 'replaced' ? REPLACE_COMMAND : APPEND_COMMAND
+    const { stateKey, streamKey, epoch, from, to } = group
+    ctx.effect(name, 2, stateKey, streamKey, epoch, retentionS, ahead, 'GROUPS', ctx.request.encoded(from, to))
+  }
+  ctx.reply.array(outcomes.length)
+  for (const outcome of outcomes) {
+    if (outcome instanceof ReplyError) ctx.reply.error(outcome.message)
+    else ctx.reply.latin1(outcome)
+  }
+}
+
+function outcomeOf(ctx: CommandContext, append: Append, group: Group): Outcome | ReplyError {
+  try {
+    return appendGroup(ctx, append, group)
+  } catch (error) {
+    if (error instanceof ReplyError) return error
+    throw error
+  }
+}
+
+function appendCommand(name: string, flags: number): CommandSpec<never> {
+  return defineCommand<Append>({
+    ...COMMON,
+    name: name.toLowerCase(),
+    arity: -12,
+    flags: Flag.Write | Flag.DenyOom | Flag.MovableKeys | flags,
+    keys: [{ flags: ['RW', 'update'], begin: { index: 1 }, find: { keyNumIndex: 0, firstKey: 1, step: 1 } }],
+    summary: 'Writes event groups into mailboxes, each once, and answers for each group what became of it.',
+    complexity: 'O(1) for each new event; O(N) in the later events to replace a group',
+    syntax:
+      'numkeys state:0 stream:0 [state:0 stream:0 ...] epoch:integer retention:integer [STOP] [AHEAD seconds] ' +
+      'GROUPS offset numevents ordinal:integer day:integer body [argument ...]',
+    parse: parseAppend,
+    preload,
+    run: runAppend,
+  })
+}
+
+export const mbappend = appendCommand(APPEND_COMMAND, 0)
+export const mbreplaced = appendCommand(REPLACE_COMMAND, Flag.Internal)

@@ -1,0 +1,8 @@
+// The definitions of all mailbox commands. docs/reference/mailbox-commands.md describes them.
+
+import type { CommandSpec } from '../table/spec.js'
+import { mbappend, mbreplaced } from './mailbox-append.js'
+import { mbrange, mbread } from './mailbox-read.js'
+import { mbinfo, mbtrim } from './mailbox-retention.js'
+
+export const mailboxCommands: readonly CommandSpec<never>[] = [mbappend, mbinfo, mbrange, mbread, mbreplaced, mbtrim]

@@ -1,0 +1,189 @@
+// MBRANGE and MBREAD: the events of a mailbox after an offset, in whole groups. MBREAD stops at the watermark of the
+// user's lane, and can wait for it to pass an event. Both only read, so a replica can answer them.
+
+import { ReplyError } from '../../base/errors.js'
+import type { Reply } from '../../resp/reply.js'
+import { COUNT_ALL } from '../stream/stream-arguments.js'
+import { BLOCK_NOT, takeTimeoutMs } from '../stream/stream-read-options.js'
+import { rangeOf, replyRange } from '../stream/stream-read.js'
+import type { Args } from '../table/args.js'
+import type { CommandContext, Wait } from '../table/context.js'
+import { defineCommand, Flag, keysAt } from '../table/spec.js'
+import { LANES, laneWatermark } from './lane-watermark.js'
+import type { LaneWatermark } from './lane-watermark.js'
+import {
+  COMMON,
+  eventId,
+  lastIdOf,
+  NO_OFFSET,
+  OFFSET_MAX,
+  offsetOf,
+  takeAhead,
+  takeBetween,
+  takeEpoch,
+  takePlace,
+} from './mailbox-arguments.js'
+import type { Place } from './mailbox-arguments.js'
+import { Mailbox, preloadMailbox } from './mailbox.js'
+
+const COUNT_DEFAULT = 100
+const COUNT_MAX = 10_000
+
+interface Scan {
+  readonly place: Place
+  readonly after: number
+  readonly count: number
+  readonly aheadS: number
+}
+
+interface Read extends Scan {
+  readonly watermarksKey: string
+  readonly registryKey: string
+  readonly lane: number
+  readonly blockMs: number
+}
+
+interface Page {
+  /** Every event up to this offset is in the page, or was never there. */
+  readonly covered: number
+  readonly events: number
+}
+
+function takeOffset(a: Args, name: string): number {
+  return takeBetween(a, name, NO_OFFSET, OFFSET_MAX)
+}
+
+function takeCount(a: Args): number {
+  return a.take('COUNT') ? takeBetween(a, 'COUNT', 1, COUNT_MAX) : COUNT_DEFAULT
+}
+
+/** The first `count` events up to `upTo`, but whole groups and at least one. @throws ReplyError MBXEXPIRED */
+function pageOf({ state, stream, nowS }: Mailbox, { place, after, count }: Scan, upTo: number): Page {
+  if (upTo <= after) return { covered: after, events: 0 }
+  const lost = Math.max(state.gapAt(nowS), state.trim)
+  if (after < lost) throw new ReplyError(`MBXEXPIRED ${lost} events up to this offset may be gone`)
+  if (state.isRebuilding) return { covered: after, events: 0 }
+  if (stream === undefined || state.highest <= after) return { covered: upTo, events: 0 }
+  const { epoch } = place
+  const start = eventId(epoch, after + 1)
+  const { from, to } = rangeOf(stream, start, lastIdOf(epoch, upTo), COUNT_ALL, false)
+  if (to - from <= count) return { covered: upTo, events: to - from }
+  const cut = offsetOf(stream.idAtRank(from + count))
+  const events = stream.rank(eventId(epoch, cut)) - from || stream.countRange(start, lastIdOf(epoch, cut))
+  return { covered: from + events === to ? upTo : offsetOf(stream.idAtRank(from + events - 1)), events }
+}
+
+/** The last thing that a command does. */
+function writePage(ctx: CommandContext, mailbox: Mailbox | undefined, { place, after }: Scan, page: Page): void {
+  ctx.reply.integer(page.covered)
+  if (page.events === 0) return ctx.reply.array(0)
+  const { epoch } = place
+  replyRange(
+    ctx,
+    mailbox!.stream!,
+    { start: eventId(epoch, after + 1), end: lastIdOf(epoch, page.covered) },
+    page.events,
+  )
+}
+
+export const mbrange = defineCommand<Scan & { readonly upTo: number }>({
+  ...COMMON,
+  name: 'mbrange',
+  arity: -6,
+  flags: Flag.ReadOnly,
+  keys: keysAt(['RO', 'access'], 1, 2),
+  summary: 'The events of a mailbox between two offsets, in whole groups.',
+  complexity: 'O(log N) to find the start, then a copy of the bytes of the events',
+  syntax: 'state:0 stream:0 epoch:integer after:integer up-to:integer [COUNT count] [AHEAD seconds]',
+  parse(a) {
+    const place = takePlace(a)
+    const scan = { place, after: takeOffset(a, 'after'), upTo: takeOffset(a, 'up-to'), count: takeCount(a) }
+    const aheadS = takeAhead(a)
+    a.end()
+    return { ...scan, aheadS }
+  },
+  run(ctx, scan) {
+    preloadMailbox(ctx.db, scan.place)
+    const mailbox = Mailbox.toRead(ctx, scan.place, scan.aheadS)
+    const page = pageOf(mailbox, scan, scan.upTo)
+    ctx.reply.array(2)
+    writePage(ctx, mailbox, scan, page)
+  },
+})
+
+/** One MBREAD, from its first try until it is answered. */
+class LaneRead implements Wait {
+  readonly kind = 'stream'
+  /**
+   * Every record changes the shard's watermarks, so a reader waits on them only while its mailbox has an event above
+   * its lane's. A new epoch changes the registry.
+   */
+  readonly keys: string[]
+  readonly timeoutMs: number
+
+  constructor(readonly read: Read) {
+    this.keys = [read.place.stateKey, read.place.streamKey, read.registryKey]
+    this.timeoutMs = read.blockMs
+  }
+
+  /** False, and nothing written, if it may wait and has nothing to tell. */
+  answer(ctx: CommandContext, mayWait: boolean): boolean {
+    const { read } = this
+    const { place, after, watermarksKey } = read
+    const watermark = laneWatermark(ctx, watermarksKey, read.lane)
+    if (watermark.epoch !== place.epoch || (watermark.offset <= after && !mayWait)) {
+      return this.#write(ctx, watermark, undefined, { covered: after, events: 0 })
+    }
+    preloadMailbox(ctx.db, place)
+    const mailbox = Mailbox.toRead(ctx, place, read.aheadS)
+    const page = pageOf(mailbox, read, watermark.offset)
+    if (!mayWait || page.events > 0 || page.covered < watermark.offset)
+      return this.#write(ctx, watermark, mailbox, page)
+    if (mailbox.state.highest > page.covered && !this.keys.includes(watermarksKey)) this.keys.push(watermarksKey)
+    return false
+  }
+
+  serve(ctx: CommandContext): boolean {
+    return this.answer(ctx, true)
+  }
+
+  onTimeout(reply: Reply): void {
+    reply.nullArray()
+  }
+
+  #write(ctx: CommandContext, watermark: LaneWatermark, mailbox: Mailbox | undefined, page: Page): true {
+    ctx.reply.array(4)
+    ctx.reply.integer(watermark.epoch)
+    ctx.reply.integer(watermark.offset)
+    writePage(ctx, mailbox, this.read, page)
+    return true
+  }
+}
+
+export const mbread = defineCommand<Read>({
+  ...COMMON,
+  name: 'mbread',
+  arity: -8,
+  flags: Flag.ReadOnly | Flag.Blocking,
+  keys: keysAt(['RO', 'access'], 1, 4),
+  summary: "The events of a mailbox after an offset and up to its lane's watermark; can wait until there are some.",
+  complexity: 'O(log N) to find the start, then a copy of the bytes of the events',
+  syntax:
+    'state:0 stream:0 watermarks:0 registry:0 epoch:integer lane:integer after:integer [COUNT count] ' +
+    '[BLOCK milliseconds] [AHEAD seconds]',
+  parse(a) {
+    const [stateKey, streamKey, watermarksKey, registryKey] = [a.key(), a.key(), a.key(), a.key()]
+    const place = { stateKey, streamKey, epoch: takeEpoch(a) }
+    const lane = takeBetween(a, 'lane', 0, LANES - 1)
+    const after = takeOffset(a, 'after')
+    const count = takeCount(a)
+    const blockMs = a.take('BLOCK') ? takeTimeoutMs(a) : BLOCK_NOT
+    const aheadS = takeAhead(a)
+    a.end()
+    return { place, watermarksKey, registryKey, lane, after, count, blockMs, aheadS }
+  },
+  run(ctx, options) {
+    const read = new LaneRead(options)
+    if (!read.answer(ctx, options.blockMs !== BLOCK_NOT && ctx.mayBlock)) ctx.block(read)
+  },
+})

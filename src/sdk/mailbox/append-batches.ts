@@ -1,0 +1,108 @@
+// Turns event groups into calls of the two scripts that write with MBAPPEND.
+
+import type { ScriptArgument } from '../client/lua-scripts.js'
+import { encodeBody } from './event-body.js'
+import { checkedEvents } from './event-group.js'
+import type { EventGroup } from './event-group.js'
+import { ForeignEpoch } from './mailbox-error.js'
+import type { MailboxKeys } from './mailbox-keys.js'
+import type { MailboxCall } from './mailbox-scripts.js'
+import { epochOf, formatSeq, logOffsetOf } from './mailbox-seq.js'
+import { placeName } from './mailbox-store.js'
+import type { FreshRecord } from './mailbox-store.js'
+
+/** These bound how long one script blocks other clients. Lua passes fewer than 8,000 arguments to a command. */
+const BATCH_MAX = { groups: 128, bytes: 256 * 1024, words: 4000 }
+
+export interface Batch {
+  readonly call: MailboxCall
+  groups: number
+}
+
+export interface BatchSettings {
+  readonly keys: MailboxKeys
+  readonly retentionS: number
+  readonly aheadS: number
+}
+
+interface OpenCall extends MailboxCall {
+  readonly keys: string[]
+  readonly args: ScriptArgument[]
+}
+
+class Batcher {
+  readonly batches: (Batch & { readonly call: OpenCall })[] = []
+  #bytes = 0
+
+  constructor(readonly keys: MailboxKeys) {}
+
+  /**
+   * @param follows whether it may share a call with the group before it
+   * @param head its arguments before those of MBAPPEND
+   * @throws BadGroup
+   */
+  add(group: EventGroup, follows: boolean, begin: () => OpenCall, ...head: ScriptArgument[]): void {
+    const { day, events } = checkedEvents(group)
+    const bytes = events.reduce((sum, { payload }) => sum + payload.length, 0)
+    let batch = follows ? this.batches.at(-1) : undefined
+    this.#bytes += bytes
+    if (
+      batch === undefined ||
+      batch.groups === BATCH_MAX.groups ||
+      this.#bytes > BATCH_MAX.bytes ||
+      batch.call.args.length + 3 * events.length > BATCH_MAX.words
+    ) {
+      this.batches.push((batch = { call: begin(), groups: 0 }))
+      this.#bytes = bytes
+    }
+    const { shard, user, seq } = group
+    const { keys, args } = batch.call
+    const epoch = epochOf(seq)
+    keys.push(this.keys.meta(shard, epoch, user), this.keys.stream(shard, epoch, user))
+    args.push(...head, logOffsetOf(seq), events.length)
+    for (const event of events) args.push(event.ordinal, day, encodeBody(event))
+    batch.groups++
+  }
+}
+
+/** @throws BadGroup, ForeignEpoch */
+export function appendBatches(groups: readonly EventGroup[], ownerEpoch: number, settings: BatchSettings): Batch[] {
+  const { keys, retentionS, aheadS } = settings
+  const batcher = new Batcher(keys)
+  for (const [i, group] of groups.entries()) {
+    const epoch = epochOf(group.seq)
+    if (epoch > ownerEpoch) {
+      throw new ForeignEpoch(`${placeName(group)}: ${formatSeq(group.seq)} is of an epoch after ${ownerEpoch}`)
+    }
+    const follows = i > 0 && groups[i - 1].shard === group.shard && epochOf(groups[i - 1].seq) === epoch
+    batcher.add(group, follows, () => ({
+      script: 'append_batch',
+      keys: [keys.watermarks(group.shard)],
+      args: [ownerEpoch, epoch, retentionS, 'AHEAD', aheadS, 'GROUPS'],
+    }))
+  }
+  return batcher.batches
+}
+
+/** @throws BadGroup, ForeignEpoch */
+export function freshBatches(records: readonly FreshRecord[], { keys, retentionS, aheadS }: BatchSettings): Batch[] {
+  const batcher = new Batcher(keys)
+  let previous: FreshRecord | undefined
+  for (const record of records) {
+    const { group, epoch, expectedPrevious, dispatchId } = record
+    const { shard } = group
+    if (epochOf(group.seq) !== epoch) throw new ForeignEpoch(`${placeName(group)}: the record is not of epoch ${epoch}`)
+    const follows =
+      previous?.group.shard === shard &&
+      previous.epoch === epoch &&
+      logOffsetOf(previous.group.seq) === expectedPrevious
+    const begin = (): OpenCall => ({
+      script: 'materialize_batch',
+      keys: [keys.watermarks(shard), keys.dispatches(shard), keys.earlierDispatches(shard)],
+      args: [epoch, expectedPrevious ?? '', retentionS, aheadS],
+    })
+    batcher.add(group, follows, begin, dispatchId)
+    previous = record
+  }
+  return batcher.batches
+}

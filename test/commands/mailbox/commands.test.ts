@@ -1,0 +1,264 @@
+// The mailbox commands as any client sees them, and where they meet the journal, cold data, replicas and archives.
+
+import t from 'tap'
+import type { Test } from 'tap'
+import { JournalSink } from '../../../src/storage/wal/journal-sink.js'
+import { archived, askAt, moment } from '../../archive/support.js'
+import { differences, REDIS7, startRedis } from '../../migration/peers.js'
+import { caughtUp, info, startNode, until, words } from '../../replication/harness.js'
+import type { Node } from '../../replication/harness.js'
+import { emptyKernelCache } from '../../support/cold-device.js'
+import { tempDir } from '../../support/temp-dir.js'
+import { unloadEverything } from '../../support/unload.js'
+
+const DAY_S = 86_400
+const TODAY = Math.floor(Date.now() / 1000 / DAY_S)
+const WEEK_S = 7 * DAY_S
+const LATER = `AHEAD ${8 * DAY_S}`
+
+const idOf = (offset: number, ordinal = 0) => `${2 ** 48 + offset}-${ordinal}`
+const event = (offset: number, body = `e${offset}`, day = TODAY) => `${idOf(offset)} ${day} ${body}`
+const append = (offset: number, body = `e${offset}`, day = TODAY, keys = 'state box', options = '') =>
+  `MBAPPEND 2 ${keys} 1 ${WEEK_S} ${options} GROUPS ${offset} 1 0 ${day} ${body}`
+
+/** All lanes at one offset, unless `lanes` gives others. */
+async function setWatermark({ client }: Node, offset: number, epoch = 1, lanes?: number[]): Promise<void> {
+  const records = (lanes ?? [offset]).map(w => {
+    const record = Buffer.alloc(19)
+    record[0] = 1
+    for (const at of [1, 13]) record.writeUIntBE(w, at, 6)
+    return record
+  })
+  await client.text('HSET', 'wm', 'wm_layout', 'packed-v2', 'wm_epoch', epoch, 'wm_blob', Buffer.concat(records))
+}
+
+async function blockedRead(node: Node, after: number, blockMs = 0) {
+  const reader = await node.connect()
+  const before = Number((await clients(node)).blocked_clients)
+  const reply = reader.text('MBREAD', 'state', 'box', 'wm', 'registry', 1, 5, after, 'BLOCK', blockMs).then(words)
+  await until('it waits', async () => Number((await clients(node)).blocked_clients) > before)
+  return { reply }
+}
+
+async function clients(node: Node): Promise<Record<string, string>> {
+  return Object.fromEntries(Array.from((await node.say('INFO clients')).matchAll(/(\w+):(\S*)/g), m => m.slice(1)))
+}
+
+/** Appends, an expiry, a replacement, a truncation and a mailbox that empties. */
+const HISTORY = [
+  append(1, 'old', TODAY - 3),
+  `MBAPPEND 4 state box s2 b2 1 ${WEEK_S} GROUPS 2 2 0 ${TODAY} a 5 ${TODAY} b 2 1 0 ${TODAY} c`,
+  ...[3, 4, 5].map(offset => append(offset)),
+  append(4, 'new'),
+  append(6, 'late', TODAY - 20),
+  append(7, 'e7', TODAY + 5, 'state box', `AHEAD ${5 * DAY_S}`),
+  `MBTRIM state box 1 BEFORE 3 AHEAD ${5 * DAY_S}`,
+  'MBTRIM s2 b2 1 BEFORE 9',
+]
+
+function inBothForms(name: string, run: (t: Test, node: Node) => Promise<void>): void {
+  t.test(`${name}, packed`, async t => run(t, await startNode(t)))
+  t.test(`${name}, paged`, async t => run(t, await startNode(t, { packedMaxBytes: 0 })))
+}
+
+inBothForms('a batch answers for each group, and STOP ends it at a refusal', async (t, { say }) => {
+  await say('SET text 1')
+  const groups = `GROUPS 1 1 0 ${TODAY} a 2 1 0 ${TODAY} b 3 1 0 ${TODAY} c`
+  const batch = (option: string) => say(`MBAPPEND 6 state box text b2 s3 b3 1 ${WEEK_S} ${option} ${groups}`)
+  t.match(await batch('STOP'), /^appended -WRONGTYPE [^-]*$/)
+  t.equal(await say('EXISTS b2 s3 b3'), '0')
+  t.match(await batch(''), /^replayed -WRONGTYPE .* appended$/)
+  t.equal(await say('MBRANGE state box 1 -1 9', 'MBINFO s3 b3 1'), `9 ${event(1, 'a')} -1 -1 3 ${TODAY}`)
+})
+
+inBothForms('the stream expires with its last day, and the state keeps the gap', async (t, { say }) => {
+  await say(append(1, 'a', TODAY + 1), append(2))
+  t.equal(await say('EXPIRETIME box', 'EXPIRETIME state'), `${(TODAY + 8) * DAY_S} -1`)
+  await say('DEL box')
+  t.match(await say(`MBRANGE state box 1 1 9 ${LATER}`), /^-MBXEXPIRED 2 /)
+  t.equal(await say(`MBRANGE state box 1 2 9 ${LATER}`), '9')
+})
+
+inBothForms('expired events leave the stream once no active day has an earlier one', async (t, { say }) => {
+  await say(append(1, 'a', TODAY - 3), append(2, 'b', TODAY), append(3, 'c', TODAY - 3), append(4, 'd', TODAY + 3))
+  t.equal(await say(`MBTRIM state box 1 AHEAD ${5 * DAY_S}`, 'XLEN box'), `3 -1 4 ${TODAY} ${TODAY + 3} 3`)
+  t.equal(await say(`MBTRIM state box 1 ${LATER}`, 'XLEN box'), `3 -1 4 ${TODAY + 3} 1`)
+  t.equal(await say(`MBTRIM state box 1 AHEAD ${20 * DAY_S}`, 'EXISTS box'), '4 -1 4 0')
+})
+
+inBothForms('what other commands do to the keys is reported, never passed over', async (t, { say }) => {
+  for (const damage of [
+    'DEL box',
+    'DEL state',
+    `XDEL box ${idOf(2)}`,
+    'XTRIM box MAXLEN 2',
+    `XADD box ${idOf(3, 1)} a b`,
+    `XSETID box ${idOf(50)}`,
+    'HDEL state days',
+    'HDEL state highest_seq',
+    'HSET state days short',
+    'HSET state highest_seq 0002000000000003',
+    'HSET state trim_watermark x',
+  ]) {
+    await say('FLUSHALL', append(1), append(2), append(3), damage)
+    for (const command of ['MBRANGE state box 1 -1 9', 'MBINFO state box 1', 'MBTRIM state box 1', append(4)]) {
+      t.match(await say(command), /^-MBXCORRUPT /, `${damage}: ${command}`)
+    }
+  }
+})
+
+t.test('bad arguments are refused, and nothing is written', async t => {
+  const { say } = await startNode(t)
+  const head = `MBAPPEND 2 state box 1 ${WEEK_S} GROUPS`
+  for (const [command, error] of [
+    [`MBAPPEND 3 state box c 1 ${WEEK_S} GROUPS 1 1 0 ${TODAY} a`, /must be even/],
+    [`MBAPPEND 4000 state box 1 ${WEEK_S} GROUPS 1 1 0 ${TODAY} a`, /numkeys must be between 2 and 2048/],
+    [`MBAPPEND 2 state box 0 ${WEEK_S} GROUPS 1 1 0 ${TODAY} a`, /epoch must be between 1 and 65535/],
+    [`MBAPPEND 2 state box 1 0 GROUPS 1 1 0 ${TODAY} a`, /retention must be between/],
+    [`${head} ${2 ** 48} 1 0 ${TODAY} a`, /offset must be between/],
+    [`${head} 1 2 0 ${TODAY} a`, /syntax error/],
+    [`${head} 1 1 0 ${TODAY} a extra`, /syntax error/],
+    [`${head} 1 2 3 ${TODAY} a 3 ${TODAY} b`, /must ascend/],
+    [`${head} 1 2 0 ${TODAY} a 1 ${TODAY - 1} b`, /same day/],
+    [`${head} 1 1 0 0${TODAY} a`, /not an integer/],
+    [`MBAPPEND 4 state box s2 b2 1 ${WEEK_S} GROUPS 1 1 0 ${TODAY} a 2 1 -1 ${TODAY} b`, /ordinal must be between/],
+    [append(1, 'a', TODAY, 'same same'), /different keys/],
+    ['MBRANGE state box 1 -2 9', /after must be between/],
+    ['MBRANGE state box 1 -1 9 COUNT 10001', /COUNT must be between/],
+    ['MBREAD state box wm registry 1 64 -1', /lane must be between/],
+    ['MBREAD state box wm registry 1 0 -1', /MBXNOTOPEN/],
+    [`MBREPLACED 2 state box 1 ${WEEK_S} GROUPS 1 1 0 ${TODAY} a`, /unknown command/],
+  ] as const) {
+    t.match(await say(command), error, command)
+  }
+  t.equal(await say('DBSIZE'), '0')
+})
+
+t.test('a stream with a policy, or under a prefix, takes no event', async t => {
+  const { say } = await startNode(t)
+  await say(append(1), 'XCFGSET box MAXLEN 100', 'XPREFIXSET jobs: MAXLEN 1')
+  t.match(await say(append(2)), /^-MBXMALFORMED .* policy/)
+  t.match(await say(append(2, 'a', TODAY, 's2 jobs:box')), /^-MBXMALFORMED .* prefix/)
+  t.equal(await say('MBRANGE state box 1 -1 9', 'EXISTS s2 jobs:box'), `9 ${event(1)} 0`)
+})
+
+t.test('a mailbox grows out of its packed form, and a long page is whole', async t => {
+  const { say, client } = await startNode(t)
+  const body = 'x'.repeat(3000)
+  await say(...Array.from({ length: 600 }, (_, offset) => append(offset, body)))
+  t.equal(await say(append(100, 'short'), append(600)), 'replaced appended')
+  const expected = Array.from({ length: 601 }, (_, n) => event(n, { 100: 'short', 600: 'e600' }[n] ?? body))
+  t.ok(words(await client.text('MBRANGE', 'state', 'box', 1, -1, 999, 'COUNT', 1000)) === `999 ${expected.join(' ')}`)
+})
+
+t.test('MBREAD gives nothing above the watermark of its lane', async t => {
+  const node = await startNode(t)
+  await node.say(append(1), append(2), append(3))
+  await setWatermark(node, 0, 1, [3, 1, ...Array<number>(62).fill(0)])
+  const read = (lane: number) => node.say(`MBREAD state box wm registry 1 ${lane} -1`)
+  t.same(
+    [await read(0), await read(1), await read(2)],
+    [`1 3 3 ${event(1)} ${event(2)} ${event(3)}`, `1 1 1 ${event(1)}`, '1 0 0'],
+  )
+  await node.say('HSET wm wm_blob 1234567890123456789')
+  t.match(await read(0), /^-MBXWATERMARK/)
+})
+
+t.test('MBREAD waits until the watermark passes an event', async t => {
+  const node = await startNode(t)
+  await setWatermark(node, 0)
+  const { reply } = await blockedRead(node, 0)
+  await setWatermark(node, 1)
+  await node.say(append(3))
+  await setWatermark(node, 2)
+  t.equal((await clients(node)).blocked_clients, '1', 'neither an event nor the watermark alone ends the wait')
+  await setWatermark(node, 4)
+  t.equal(await reply, `1 4 4 ${event(3)}`)
+  t.match(await clients(node), { blocked_clients: '0', total_blocking_keys: '0' })
+})
+
+t.test('a wait ends with a new epoch, a timeout or the loss of access, and never begins in a transaction', async t => {
+  const node = await startNode(t)
+  await setWatermark(node, 0)
+  t.equal(await node.say('MULTI', 'MBREAD state box wm registry 1 0 0 BLOCK 0', 'EXEC'), 'OK QUEUED 1 0 0')
+  t.equal(await node.say('MBREAD state box wm registry 1 0 0 BLOCK 1'), 'nil')
+  const denied = await blockedRead(node, 0)
+  await node.say('ACL SETUSER default -mbread')
+  await setWatermark(node, 1)
+  await node.say(append(1), 'ACL SETUSER default +mbread')
+  t.match(await denied.reply, /^-NOPERM/)
+  const overtaken = await blockedRead(node, 1)
+  await setWatermark(node, 1, 2)
+  await node.say('HSET registry epoch 2')
+  t.equal(await overtaken.reply, '2 1 1')
+})
+
+inBothForms('the journal, a replica and an export have the same mailboxes', async (t, primary) => {
+  const replica = await startNode(t)
+  await replica.follow(primary)
+  await primary.say(...HISTORY)
+  await caughtUp(primary.client, replica.client)
+  const look = [`MBRANGE state box 1 6 9 AHEAD ${5 * DAY_S}`, 'MBINFO state box 1', 'MBINFO s2 b2 1', 'XLEN box']
+  const expected = `9 ${event(7, 'e7', TODAY + 5)} 6 2 7 ${TODAY} ${TODAY + 5} -1 2 2 4`
+  const digest = await primary.say('DEBUG DIGEST')
+  t.same([await primary.say(...look), await replica.say(...look)], [expected, expected])
+  t.same(
+    [await replica.say('DEBUG DIGEST'), await primary.say('DEBUG LOADAOF', 'DEBUG DIGEST')],
+    [digest, `OK ${digest}`],
+  )
+  for (const key of ['state', 'box', 's2']) {
+    const dump = await primary.client.command('DUMP', key)
+    await primary.client.text('RESTORE', key, 0, dump.subarray(dump.indexOf('\n') + 1, -2), 'REPLACE')
+  }
+  t.equal(await primary.say(...look, append(8)), `${expected} appended`)
+})
+
+t.test('a new group is one effect, and a replayed one is none', async t => {
+  const { say } = await startNode(t)
+  await say(append(1))
+  const add = t.capture(JournalSink.prototype, 'add', JournalSink.prototype.add)
+  await say(`MBAPPEND 4 state box state box 1 ${WEEK_S} GROUPS 1 1 0 ${TODAY} e1 2 2 0 ${TODAY} a 1 ${TODAY} b`)
+  t.same(
+    add().map(({ args }) => args[1][0]),
+    ['MBAPPEND'],
+  )
+})
+
+t.test('a Redis replica gets the same keys', { skip: REDIS7.skip }, async t => {
+  const [primary, replica] = await Promise.all([startNode(t), startRedis(t, REDIS7)])
+  await replica.client.text('REPLICAOF', '127.0.0.1', primary.port)
+  await until('the link is up', async () => (await info(replica.client)).master_link_status === 'up')
+  await primary.say(...HISTORY, 'SET mark 1')
+  await until('it has caught up', async () => words(await replica.client.text('GET', 'mark')) === '1')
+  t.notMatch(await replica.client.text('INFO', 'errorstats'), /errorstat_/)
+  t.same(await differences(primary, replica), [])
+})
+
+t.test('an archive restores a mailbox to a moment', async t => {
+  const archiveDir = tempDir(t)
+  const node = await startNode(t, { archiveDir })
+  await archived(node.client)
+  await node.say(append(1), append(2))
+  const before = await moment()
+  await node.say('MBTRIM state box 1 BEFORE 9')
+  await archived(node.client)
+  t.equal(await askAt(t, archiveDir, before, 'MBRANGE state box 1 -1 9'), `9 ${event(1)} ${event(2)}`)
+})
+
+inBothForms('cold mailboxes are fetched off the main thread, a batch at once', async (t, node) => {
+  const users = Array.from({ length: 20 }, (_, n) => `s${n} b${n}`)
+  const batch = (offset: number) =>
+    `MBAPPEND 40 ${users.join(' ')} 1 ${WEEK_S} GROUPS ${users.map(() => `${offset} 1 0 ${TODAY} e${offset}`).join(' ')}`
+  await node.say(batch(1))
+  const device = emptyKernelCache(t)
+  for (const [command, expected, inFlight] of [
+    [batch(2), users.map(() => 'appended').join(' '), 20],
+    ['MBRANGE s7 b7 1 -1 9', `9 ${event(1)} ${event(2)}`, 2],
+  ] as const) {
+    await unloadEverything(node.server)
+    device.clear()
+    t.equal(await node.say(command), expected)
+    t.same(device.blocking, [])
+    t.ok(device.inFlightMax >= inFlight, `${device.inFlightMax} reads at once`)
+  }
+})
