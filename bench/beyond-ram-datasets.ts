@@ -1,6 +1,7 @@
 // The data and the operations of the beyond-ram benchmark. Operations are spread over all of the data.
 
 import { randomInt } from 'node:crypto'
+import { mailboxes } from './beyond-ram-mailboxes.js'
 import { Client } from './suite/client.js'
 import { check, ordered, payload, saturate } from './suite/load-generator.js'
 import type { Context } from './suite/load-generator.js'
@@ -190,5 +191,5 @@ function fairBacklog(bytes: number): Dataset {
 
 /** Each holds about `bytes` of random text. */
 export function datasetsOf(bytes: number): Dataset[] {
-  return [inboxes, history, delayedJobs, fairBacklog].map(make => make(bytes))
+  return [inboxes, history, delayedJobs, fairBacklog, mailboxes].map(make => make(bytes))
 }

@@ -30,8 +30,8 @@ import { ownCpuSeconds } from './processes.js'
 import { Client } from './suite/client.js'
 
 /**
- * With `isEndToEnd` the dispatch log is on the server too, and recipients pull with signed cursors. With `usesCommands`,
- * Millrace keeps the streams with its mailbox commands, which no peer has.
+ * With `isEndToEnd` the dispatch log is on the server too, and recipients pull with signed cursors. With
+ * `usesCommands`, Millrace keeps the streams with its mailbox commands, which no peer has.
  */
 const CASES = {
   'materializer-buckets': { layout: 'buckets', isEndToEnd: false, usesCommands: false },

@@ -310,6 +310,10 @@ export class Store implements Rows {
     this.#dirty.capture(row)
   }
 
+  notePageRemoval(page: Row, bytes: number): void {
+    this.#dirty.notePageRemoval(page, bytes)
+  }
+
   withdraw(row: Row): boolean {
     // It stands in for touch(): the command is changing something and must not be retried.
     this.misses.changing(row.owner)

@@ -35,7 +35,8 @@ t.test('random commands give the same replies and digests in both forms, and acr
   let lastId = '1-1'
   for (let step = 0; step < STEPS; step++) {
     const producer = rng.pick(['a', 'ab', 'b', 'z'.repeat(300)])
-    const add = `XADD s MAXLEN 9 ${rng.pick([`IDMP ${producer} ${rng.below(12)}`, `IDMPAUTO ${producer}`])} * n ${rng.below(4)}`
+    const once = rng.pick([`IDMP ${producer} ${rng.below(12)}`, `IDMPAUTO ${producer}`])
+    const add = `XADD s MAXLEN 9 ${once} * n ${rng.below(4)}`
     const line = rng.pick([
       ...Array<string>(12).fill(add),
       `XIDMPRECORD s ${producer} ${rng.below(12)} ${lastId}`,

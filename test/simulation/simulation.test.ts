@@ -54,21 +54,22 @@ t.test('the same holds with everything unloaded after every command', async t =>
   for (const event of ['unloading', 'everything unloaded', 'cold read']) t.ok(counts[event] > counts.crashes, event)
 })
 
-for (const { fix, seed, row, finding } of [
-  { fix: 'tree-id', seed: '22', row: '(Stream|Consumer(Group)?)', finding: /in use before it was given out/ },
-  { fix: 'producer-release', seed: '18', row: 'Producer', finding: /has lost its idempotent IDs/ },
+// Seeds are tried in turn, from the first that showed the fault. Both faults are in pages.
+for (const { fix, seeds, row, finding } of [
+  { fix: 'tree-id', seeds: [28, 180], row: '(Stream|Consumer(Group)?)', finding: /in use before it was given out/ },
+  { fix: 'producer-release', seeds: [18, 47], row: 'Producer', finding: /has lost its idempotent IDs/ },
 ]) {
-  const args = ['--crashes', '5000', '--seed', seed]
+  const [verified, unverified] = seeds.map(seed => ['--crashes', '5000', '--bound', '0', '--seed', String(seed)])
   const skip = process.env.LONG === undefined && 'runs in test:long'
   t.test(
     `with the ${fix} fix reverted, the verifying mode fails`,
     { skip: fix !== 'producer-release' && skip },
     async t => {
-      const { stderr } = simulate([...args, '--always-verify'], fix)
+      const { stderr } = simulate([...verified, '--always-verify'], fix)
       t.match(stderr, new RegExp(`${row} \\w+ changed after the checkpoint's snapshot point`))
     },
   )
   t.test(`with the ${fix} fix reverted, check fails without the verifying mode`, { skip }, async t => {
-    t.match(simulate([...args, '--no-verify'], fix).stderr, finding)
+    t.match(simulate([...unverified, '--no-verify'], fix).stderr, finding)
   })
 }

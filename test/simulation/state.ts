@@ -4,7 +4,7 @@ import { ID_MAX, ID_MIN, formatId } from '../../src/base/stream-id.js'
 import type { MillraceServer } from '../../src/server/server.js'
 import type { KeyValue } from '../../src/types/key-value.js'
 import { EMPTY_CATALOG, encodeCatalog } from '../../src/types/stream/prefix/catalog.js'
-import type { Stream, StreamGroup, StreamValue } from '../../src/types/stream/stream-api.js'
+import type { StreamGroup, StreamValue } from '../../src/types/stream/stream-api.js'
 import { assertPrefixesRight } from '../prefix/invariants.js'
 
 /** @param ignored keys, as `database/name` */
@@ -55,9 +55,15 @@ function describeStream(stream: StreamValue): string[] {
   for (const node of stream.macroNodes()) parts.push(`node ${formatId(node.firstId)} ${node.live}`)
   for (const group of stream.groups()) parts.push(describeGroup(group))
   if (!stream.usesIdempotence) return parts
-  const { idempotence } = stream as Stream
+  const { idempotence } = stream
   parts.push(JSON.stringify(idempotence.figures(0, { durationS: 0, sizeMax: 0 })))
-  for (const producer of idempotence.producers()) parts.push(producer.encodeRow().toString('latin1'))
+  for (const producer of idempotence.producers())
+    parts.push(
+      JSON.stringify([
+        producer.name,
+        ...Array.from(producer.contents(), ({ digest, id, addedMs }) => [digest, formatId(id), addedMs]),
+      ]),
+    )
   return parts
 }
 

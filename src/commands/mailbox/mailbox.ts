@@ -92,7 +92,7 @@ export class Mailbox {
     ctx.notify('t', 'xtrim', streamKey)
   }
 
-  /** Stores the state. The stream expires with its last day, so a mailbox that nobody uses again costs only its hash. */
+  /** Stores the state. The stream expires with its last day, so an abandoned mailbox costs only its hash. */
   save(): void {
     const { ctx, state, stream } = this
     const { stateKey, streamKey } = this.place

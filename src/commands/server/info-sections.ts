@@ -18,6 +18,16 @@ const CLOCK_TICK_US = 10_000
 /** Redis' clock of access times: seconds in 24 bits. */
 const LRU_CLOCK_MASK = 0xffffff
 
+let knownMachine: { readonly system: string; readonly memoryBytes: number } | undefined
+
+/** Asked once, because each answer takes system calls. */
+function machine(): NonNullable<typeof knownMachine> {
+  return (knownMachine ??= {
+    system: `${systemName()} ${release()} ${arch() === 'x64' ? 'x86_64' : arch()}`,
+    memoryBytes: totalmem(),
+  })
+}
+
 export function serverFields(server: Server): Fields {
   const { clock, config } = server
   const uptimeS = Math.floor((clock.nowMs() - server.startedAtMs) / 1000)
@@ -29,7 +39,7 @@ export function serverFields(server: Server): Fields {
     redis_mode: server.cluster === undefined ? 'standalone' : 'cluster',
     millrace_version: MILLRACE_VERSION,
     node_version: process.version,
-    os: `${systemName()} ${release()} ${arch() === 'x64' ? 'x86_64' : arch()}`,
+    os: machine().system,
     arch_bits: 64,
     monotonic_clock: 'performance.now',
     multiplexing_api: 'libuv',
@@ -112,8 +122,8 @@ export function memoryFields(server: Server, readings: Readings): Fields[] {
     allocator_active: stats['allocator.active'],
     allocator_resident: stats['allocator.resident'],
     allocator_muzzy: 0,
-    total_system_memory: totalmem(),
-    total_system_memory_human: humanBytes(totalmem()),
+    total_system_memory: machine().memoryBytes,
+    total_system_memory_human: humanBytes(machine().memoryBytes),
     used_memory_lua: 0,
     used_memory_vm_eval: 0,
     used_memory_lua_human: '0B',
@@ -241,17 +251,7 @@ export function storageFields({ durability, keyspace }: Server, { store }: Readi
     damage_refusals: 0,
     quarantined_keys: keyspace.databases.reduce((sum, db) => sum + db.quarantinedCount, 0),
   }
-  const figures: Fields = {}
-  for (const name in store) figures[snakeCase(name)] = store[name]
-  return [fields, figures]
-}
-
-const snakeNames = new Map<string, string>()
-
-function snakeCase(name: string): string {
-  const snake = snakeNames.get(name) ?? name.replace(/[A-Z]/g, letter => `_${letter.toLowerCase()}`)
-  snakeNames.set(name, snake)
-  return snake
+  return [fields, store]
 }
 
 /** Ours: what all streams keep, for replay and for deliveries, and what of the disk is in use. */

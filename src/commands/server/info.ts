@@ -39,7 +39,7 @@ const SECTIONS: readonly Section[] = [
   { name: 'Threads', usual: true, fields: threadsFields },
   { name: 'Stats', usual: true, fields: statsFields },
   { name: 'Replication', usual: true, fields: replicationFields },
-  { name: 'CPU', usual: true, fields: cpuFields },
+  { name: 'CPU', usual: true, fields: (_, readings) => readings.sampled(cpuFields) },
   { name: 'Modules', usual: true, fields: () => ({}) },
   { name: 'Commandstats', usual: false, fields: commandFields },
   { name: 'Errorstats', usual: true, fields: errorFields },
@@ -109,23 +109,42 @@ export function infoText(server: Server, asked: readonly string[]): string {
   return texts.join('\r\n')
 }
 
+interface Printed {
+  readonly names: string[]
+  readonly values: Fields[string][]
+  readonly lines: string[]
+  text: string
+}
+
 /** Of each section, as it was last printed. Most lines stay the same, and making one costs more than comparing it. */
-const printed = new Map<string, { names: string[]; values: Fields[string][]; lines: string[] }>()
+const printed = new Map<string, Printed>()
 
 function printSection(section: string, parts: readonly Fields[], corrections: Readonly<Fields>): string {
-  if (!printed.has(section)) printed.set(section, { names: [], values: [], lines: [] })
-  const { names, values, lines } = printed.get(section)!
+  let last = printed.get(section)
+  if (last === undefined) printed.set(section, (last = { names: [], values: [], lines: [], text: '' }))
+  const { names, values, lines } = last
   let at = 0
+  let isSame = last.text !== ''
   for (const part of parts) {
-    const [partNames, partValues] = [Object.keys(part), Object.values(part)]
-    for (let i = 0; i < partNames.length; i++, at++) {
-      const name = partNames[i]
-      const value = corrections[name] ?? partValues[i]
-      if (name !== names[at] || value !== values[at]) lines[at] = [(names[at] = name), (values[at] = value)].join(':')
+    for (const name in part) {
+      const value = corrections[name] ?? part[name]
+      if (name !== names[at] || value !== values[at]) {
+        names[at] = name
+        values[at] = value
+        lines[at] = `${section === 'Storage' ? snakeCase(name) : name}:${value}\r\n`
+        isSame = false
+      }
+      at++
     }
   }
+  if (isSame && at === lines.length) return last.text
   names.length = values.length = lines.length = at
-  return at === 0 ? `# ${section}\r\n` : `# ${section}\r\n${lines.join('\r\n')}\r\n`
+  return (last.text = `# ${section}\r\n${lines.join('')}`)
+}
+
+/** The store names its figures in camel case. */
+function snakeCase(name: string): string {
+  return name.replace(/[A-Z]/g, letter => `_${letter.toLowerCase()}`)
 }
 
 export const infoCommand = defineCommand({

@@ -96,7 +96,7 @@ export class Connection {
     return node && new Connection(node, false, this.#prefix)
   }
 
-  /** As `send`, for a command that begins with its keys and that ioredis may not know, and so neither prefix nor route. */
+  /** As `send`, for a command that begins with its keys. ioredis would neither prefix nor route an unknown one. */
   sendWithKeys<Reply = unknown>(name: CommandName, keys: readonly string[], ...args: Arguments): Promise<Reply> {
     const command = new Command(name, [keys.map(key => this.keyPrefix + key), ...args] as Argument[])
     command.getSlot = () => this.#command('EXISTS', [keys[0]]).getSlot()

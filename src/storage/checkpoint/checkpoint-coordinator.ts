@@ -159,7 +159,8 @@ export class CheckpointCoordinator {
     const { bytes } = this.#parts.sink.journal
     // After a failed checkpoint, what was journaled before its snapshot point is still to be written.
     const journaled = checkpoints.lastOk ? bytes - this.#snapshotBytes : bytes
-    this.backlog.look(checkpoints.bytesHeld + this.#changes.bytes + journaled, bytes)
+    const changed = this.#changes.bytes + journaled - this.#parts.dirty.discardedBytes
+    this.backlog.look(checkpoints.bytesHeld + changed, bytes)
     const { disk } = this.#parts
     disk.journalCommitted(bytes)
     if (disk.writing) this.backlog.lookAtDisk(this.#diskCost(bytes), disk.checkpointBytes)
@@ -217,13 +218,17 @@ export class CheckpointCoordinator {
 
   /** What dirty rows may have grown by. Packed records are counted exactly, and may be most of what is journaled. */
   #rowGrowth(journaledBytes: number): number {
-    return this.#parts.packed.dirtyBytes === 0 ? journaledBytes : Math.min(journaledBytes, this.#loadedRowBytes)
+    const { dirty, packed } = this.#parts
+    const keptBytes = Math.max(journaledBytes - dirty.discardedBytes, 0)
+    return packed.dirtyBytes === 0 ? keptBytes : Math.min(keptBytes, this.#loadedRowBytes)
   }
 
   get #changes(): DirtySizes {
     const { dirty, packed, pageBytes } = this.#parts
     const count = dirty.count + Math.ceil(packed.dirtyBytes / pageBytes)
-    return { count, bytes: dirty.bytes + packed.dirtyBytes, rows: dirty.count, packed: packed.dirtyCount }
+    const { removedBytes, discardedBytes } = dirty
+    const bytes = dirty.bytes + packed.dirtyBytes
+    return { count, bytes, rows: dirty.count, packed: packed.dirtyCount, removedBytes, discardedBytes }
   }
 
   /** After a failure replay goes on without checkpoints: a full disk must not prevent startup. */

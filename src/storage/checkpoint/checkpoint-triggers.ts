@@ -17,6 +17,14 @@ export interface DirtySizes {
   /** Rows and packed records, each counted for itself. */
   readonly rows: number
   readonly packed: number
+  /** As DirtyRows has them. */
+  readonly removedBytes?: number
+  readonly discardedBytes?: number
+}
+
+interface CacheSizes {
+  readonly bytesUsed: number
+  readonly bytesMax: number
 }
 
 /** Writing a page into LMDB takes about as long as replaying ten records: then it costs a third of what it saves. */
@@ -39,6 +47,8 @@ const CACHE_TRIGGER_ROW_BYTES = 2 * 1024
  */
 const PACKED_REPLAY_LENGTHS = 8
 const RECORDS_PER_PACKED = 4
+/** Streams that lose this share of what they gain are capped or drained: entries that wait may never need a write. */
+const ROLLING_SHARE = 1 / 2
 /** Between two checkpoints that only shorten the replay. */
 const REPLAY_PAUSE_MS = 1000
 
@@ -49,22 +59,29 @@ export function isTriggered(
   records: number,
   recordBytes: number,
   last: { readonly ageMs: number },
-  cache: { readonly bytesUsed: number; readonly bytesMax: number },
+  cache: CacheSizes,
 ): boolean {
   if (journalBytes > 0 && recordBytes >= journalBytes) return true
+  const { removedBytes = 0, discardedBytes = 0 } = dirty
   // Rows are counted when they are first touched; what they grow by is about as much as was recorded.
-  if (dirtyBytes > 0 && dirty.bytes + recordBytes >= dirtyBytes) return true
+  if (dirtyBytes > 0 && dirty.bytes + recordBytes - discardedBytes >= dirtyBytes) return true
+  const isRolling = removedBytes >= recordBytes * ROLLING_SHARE
+  if (dirtyBytes > 0 && !isRolling && paysEarly(dirtyBytes, dirty, recordBytes, cache)) return true
+  if (replayRecords === 0 || records < replayRecords || last.ageMs < REPLAY_PAUSE_MS) return false
+  if (records >= dirty.count * RECORDS_PER_ROW) return true
+  const worthRecords = dirty.rows * RECORDS_PER_ROW + dirty.packed * RECORDS_PER_PACKED
+  return records >= Math.max(replayRecords * PACKED_REPLAY_LENGTHS, worthRecords)
+}
+
+/** Whether to write changes that will stay, before memory or replay time requires it. */
+function paysEarly(dirtyBytes: number, dirty: DirtySizes, recordBytes: number, cache: CacheSizes): boolean {
   // A row that so much was recorded for is full, or new: what is written now will not have to be written again.
   const areLarge = recordBytes >= LARGE_ROW_BYTES * dirty.count
-  if (areLarge && dirtyBytes > 0 && recordBytes >= dirtyBytes * LARGE_ROWS_SHARE) return true
+  if (areLarge && recordBytes >= dirtyBytes * LARGE_ROWS_SHARE) return true
   const dueBytes = Math.max(
     cache.bytesMax * CACHE_SHARE,
     CACHE_TRIGGER_BYTES_MIN,
     CACHE_TRIGGER_ROW_BYTES * dirty.count,
   )
-  if (dirtyBytes > 0 && recordBytes >= dueBytes && cache.bytesUsed >= cache.bytesMax * CACHE_FULL_SHARE) return true
-  if (replayRecords === 0 || records < replayRecords || last.ageMs < REPLAY_PAUSE_MS) return false
-  if (records >= dirty.count * RECORDS_PER_ROW) return true
-  const worthRecords = dirty.rows * RECORDS_PER_ROW + dirty.packed * RECORDS_PER_PACKED
-  return records >= Math.max(replayRecords * PACKED_REPLAY_LENGTHS, worthRecords)
+  return recordBytes >= dueBytes && cache.bytesUsed >= cache.bytesMax * CACHE_FULL_SHARE
 }

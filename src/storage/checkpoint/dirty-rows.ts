@@ -28,6 +28,10 @@ export class DirtyRows {
   epoch = 1
   /** Bytes of the rows touched in this epoch, roughly. */
   bytes = 0
+  /** Bytes of the pages that were removed whole in this epoch. */
+  removedBytes = 0
+  /** Those of them that had changed in this epoch: they are out of memory, and will never be written. */
+  discardedBytes = 0
   readonly writeBuffers = new WriteBuffers()
   #list = new LongList<Row>()
   /** The cut whose rows are not all encoded yet. */
@@ -65,6 +69,12 @@ export class DirtyRows {
     this.touch(row)
   }
 
+  /** As Rows.notePageRemoval. */
+  notePageRemoval(page: Row, bytes: number): void {
+    this.removedBytes += bytes
+    if (page.dirtyEpoch === this.epoch) this.discardedBytes += bytes
+  }
+
   /** As Rows.withdraw. */
   withdraw(row: Row): boolean {
     if (row.capturedEpoch !== NEVER_STORED || row.dirtyEpoch !== this.epoch) return false
@@ -86,7 +96,7 @@ export class DirtyRows {
     const cut = new Cut(this.epoch, this.#list, this.bytes)
     this.epoch++
     this.#list = new LongList()
-    this.bytes = 0
+    this.bytes = this.removedBytes = this.discardedBytes = 0
     this.#encoding = cut
     return cut
   }

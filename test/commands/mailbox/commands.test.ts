@@ -248,7 +248,7 @@ t.test('an archive restores a mailbox to a moment', async t => {
 inBothForms('cold mailboxes are fetched off the main thread, a batch at once', async (t, node) => {
   const users = Array.from({ length: 20 }, (_, n) => `s${n} b${n}`)
   const batch = (offset: number) =>
-    `MBAPPEND 40 ${users.join(' ')} 1 ${WEEK_S} GROUPS ${users.map(() => `${offset} 1 0 ${TODAY} e${offset}`).join(' ')}`
+    `MBAPPEND 40 ${users.join(' ')} 1 ${WEEK_S} GROUPS${` ${offset} 1 0 ${TODAY} e${offset}`.repeat(20)}`
   await node.say(batch(1))
   const device = emptyKernelCache(t)
   for (const [command, expected, inFlight] of [

@@ -1,4 +1,4 @@
-// One contract for the memory backend and for every layout on each server that has it. The cases do not know what they run on.
+// One contract for the memory backend and each layout on each server. The cases do not know what they run on.
 
 import t from 'tap'
 import type { Test } from 'tap'

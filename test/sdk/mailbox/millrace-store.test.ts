@@ -1,4 +1,4 @@
-// The store on the server's commands: equal to the memory store on random calls, beside the earlier layouts, and waiting.
+// The store on the server's commands: against the memory store, beside the earlier layouts, and waiting for events.
 
 import { Redis } from 'ioredis'
 import t from 'tap'

@@ -50,3 +50,14 @@ t.test('a quarter of a cache that is half full starts one, unless that is little
   t.same([isDue(15, 1, 1, 1), isDue(16, 1, 1, 1)], [false, true], 'of a tiny cache')
   t.notOk(isDue(32, 5000, 64, 128, 0), 'switched off with the bytes of rows')
 })
+
+t.test('entries that are trimmed as fast as they come wait for memory or the length of the journal', async t => {
+  const triggers = { ...OFF, dirtyBytes: 100 * MIB, journalBytes: 1000 * MIB }
+  const isDue = (recordMib: number, removedMib: number, discardedMib: number) => {
+    const dirty = { ...rows(10), removedBytes: removedMib * MIB, discardedBytes: discardedMib * MIB }
+    return isTriggered(triggers, dirty, 1, recordMib * MIB, OLD, { bytesUsed: 64 * MIB, bytesMax: 64 * MIB })
+  }
+  t.same([isDue(50, 0, 0), isDue(50, 24, 0), isDue(50, 25, 0)], [true, true, false], 'no early checkpoint')
+  t.same([isDue(100, 100, 0), isDue(900, 900, 800), isDue(900, 900, 801)], [true, true, false], 'what stays counts')
+  t.ok(isDue(1000, 1000, 1000), 'the journal is still bounded')
+})
