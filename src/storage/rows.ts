@@ -34,8 +34,8 @@ export interface Rows {
    * behind. False when a checkpoint may know of it, or it was too long ago: the caller removes it as ever.
    */
   withdraw(row: Row): boolean
-  /** Call before touch(), for a page that is removed with `bytes` of items. It affects when checkpoints start. */
-  notePageRemoval?(page: Row, bytes: number): void
+  /** Stream entries were removed, `discardedBytes` of them from dirty pages. It affects when checkpoints start. */
+  noteRemoval?(bytes: number, discardedBytes: number): void
   /**
    * Reads a row as of the last committed checkpoint. Only right for rows that are not dirty in memory: the caller keeps
    * dirty rows resident. The bytes are the caller's own. Undefined when there is none.

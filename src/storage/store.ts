@@ -310,8 +310,9 @@ export class Store implements Rows {
     this.#dirty.capture(row)
   }
 
-  notePageRemoval(page: Row, bytes: number): void {
-    this.#dirty.notePageRemoval(page, bytes)
+  noteRemoval(bytes: number, discardedBytes: number): void {
+    this.#dirty.removedBytes += bytes
+    this.#dirty.discardedBytes += discardedBytes
   }
 
   withdraw(row: Row): boolean {

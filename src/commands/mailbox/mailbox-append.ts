@@ -146,7 +146,8 @@ function preload(db: Database, { groups }: Append): void {
 
 function runAppend(ctx: CommandContext, append: Append): void {
   const { retentionS, aheadS, groups } = append
-  preload(ctx.db, append)
+  // The keys that a script declares are in memory before it runs.
+  if (!ctx.session.isScript) preload(ctx.db, append)
   ctx.reserveEffects(groups.length * EFFECT_FRAMING_BYTES)
   const ahead = aheadS === 0 ? NO_ARGUMENTS : ['AHEAD', aheadS]
   const outcomes: (Outcome | ReplyError)[] = []

@@ -22,7 +22,9 @@ export const DAYS = { ENTRIES: 0, DAYS: 6 } as const
 export const DAY = { NUMBER: 0, EXPIRES_AT: 6, FIRST: 12, LAST: 18, BYTES: 24 } as const
 const NUMBER_BYTES = 6
 const DAYS_BYTES_MAX = DAYS.DAYS + (SPAN_DAYS_MAX + 1) * DAY.BYTES
-const SEQ = /^[0-9a-f]{16}$/
+const SEQ_DIGITS = 16
+const EPOCH_DIGITS = 4
+const HEX = Buffer.from('0123456789abcdef')
 
 export interface Day {
   /** Days since 1970. */
@@ -82,22 +84,30 @@ export class MailboxState {
   /** @param hash empty, or the one that this was read from */
   writeTo(hash: HashValue, limits: ListpackLimits): void {
     if (hash.count === 0) hash.set(FIELD.format, FORMAT, limits)
-    if (this.highest !== NO_OFFSET) hash.set(FIELD.highest, this.seqText(this.highest), limits)
+    if (this.highest !== NO_OFFSET) hash.set(FIELD.highest, this.#seqBytes(this.highest), limits)
     hash.set(FIELD.days, this.#encodeDays(), limits)
-    if (this.gap !== this.#storedGap) hash.set(FIELD.gap, this.seqText(this.gap), limits)
-    if (this.trim !== this.#storedTrim) hash.set(FIELD.trim, this.seqText(this.trim), limits)
+    if (this.gap !== this.#storedGap) hash.set(FIELD.gap, this.#seqBytes(this.gap), limits)
+    if (this.trim !== this.#storedTrim) hash.set(FIELD.trim, this.#seqBytes(this.trim), limits)
   }
 
   /** The `mailbox_seq` in 16 hex digits. */
   seqText(offset: number): string {
-    return hex(this.epoch, 4) + hex(Math.floor(offset / 2 ** 24), 6) + hex(offset % 2 ** 24, 6)
+    return this.#seqBytes(offset).latin1Slice()
+  }
+
+  #seqBytes(offset: number): Buffer {
+    const bytes = Buffer.allocUnsafe(SEQ_DIGITS)
+    const halves = [this.epoch * 2 ** 16 + Math.floor(offset / 2 ** 32), offset >>> 0]
+    for (let i = 0; i < SEQ_DIGITS; i++) bytes[i] = HEX[(halves[i >> 3] >>> (28 - 4 * (i & 7))) & 15]
+    return bytes
   }
 
   #readOffset(hash: ReadableHash, field: string): number {
     const seq = textOf(hash, field)
     if (seq === undefined) return NO_OFFSET
-    if (!SEQ.test(seq) || hexAt(seq, 0, 4) !== this.epoch) throw corrupt(`${field} is no sequence of this epoch`)
-    return hexAt(seq, 4, 16)
+    const offset = hexAt(seq, EPOCH_DIGITS, SEQ_DIGITS)
+    if (seq.length === SEQ_DIGITS && hexAt(seq, 0, EPOCH_DIGITS) === this.epoch && offset >= 0) return offset
+    throw corrupt(`${field} is no sequence of this epoch`)
   }
 
   #readDays(bytes: string): void {
@@ -147,15 +157,12 @@ export function numberAt(bytes: string, at: number): number {
   return value
 }
 
-function hex(value: number, digits: number): string {
-  return value.toString(16).padStart(digits, '0')
-}
-
+/** NaN unless they are lower-case hex digits. */
 function hexAt(text: string, from: number, to: number): number {
   let value = 0
   for (let i = from; i < to; i++) {
     const code = text.charCodeAt(i)
-    value = value * 16 + (code > 57 ? code - 87 : code - 48)
+    value = value * 16 + (code >= 48 && code <= 57 ? code - 48 : code >= 97 && code <= 102 ? code - 87 : NaN)
   }
   return value
 }

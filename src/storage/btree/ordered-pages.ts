@@ -196,7 +196,6 @@ export class OrderedPages<K, P extends Page<K>> extends PageTree<K, P> {
   removeNode(node: PageNode<K, P>): void {
     const body = this.homeOf(node)
     this.bodyOf(body.block)
-    this.rows.notePageRemoval?.(node, node.bodyBytes)
     this.#touch(body)
     this.#touchPage(node)
     this.#remove(node)

@@ -28,9 +28,9 @@ export class DirtyRows {
   epoch = 1
   /** Bytes of the rows touched in this epoch, roughly. */
   bytes = 0
-  /** Bytes of the pages that were removed whole in this epoch. */
+  /** Bytes of the stream entries that were removed in this epoch. */
   removedBytes = 0
-  /** Those of them that had changed in this epoch: they are out of memory, and will never be written. */
+  /** Those of them that were on dirty pages, and that the next checkpoint no longer has to write. */
   discardedBytes = 0
   readonly writeBuffers = new WriteBuffers()
   #list = new LongList<Row>()
@@ -67,12 +67,6 @@ export class DirtyRows {
   touchNew(row: Row): void {
     row.capturedEpoch = NEVER_STORED
     this.touch(row)
-  }
-
-  /** As Rows.notePageRemoval. */
-  notePageRemoval(page: Row, bytes: number): void {
-    this.removedBytes += bytes
-    if (page.dirtyEpoch === this.epoch) this.discardedBytes += bytes
   }
 
   /** As Rows.withdraw. */

@@ -386,8 +386,12 @@ export class Entries {
   deleteRun({ firstId, index, entries }: EntryRun): void {
     const position = this.#tree.find(firstId)
     assert(position !== undefined && position.index === index, 'the entries to remove are there')
+    const { rows } = this.#head
+    const isDirty = position.node.dirtyEpoch === rows.epoch
+    const before = this.bodyBytes
     this.#tree.willChange(position.node).removeRange(index, index + entries)
     this.#tree.changed(position.node)
+    rows.noteRemoval?.(before - this.bodyBytes, isDirty ? before - this.bodyBytes : 0)
   }
 
   /** Reads what dropFirst() will need: the index blocks up to the cut, and the one page that is cut. */
@@ -405,7 +409,10 @@ export class Entries {
 
   /** Removes the first `count` entries, after prepareDropFirst(). */
   dropFirst(count: number): void {
-    dropFirstItems(this.#tree, count, (node, entries) => this.#trimByDelta(node, entries))
+    const before = this.bodyBytes
+    const { rows } = this.#head
+    const discarded = dropFirstItems(this.#tree, count, (node, entries) => this.#trimByDelta(node, entries), rows.epoch)
+    rows.noteRemoval?.(before - this.bodyBytes, discarded)
   }
 
   #trimByDelta(node: Node, entries: number): boolean {

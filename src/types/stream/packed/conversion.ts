@@ -16,7 +16,7 @@ import type { OpenNode } from '../stream-head.js'
 import type { StreamValue } from '../stream-value.js'
 import type { Stream } from '../stream.js'
 import { CONSUMER, GROUP, HEADER, INDEX, NODE, PACKED_PRODUCER, WINDOW } from './layout.js'
-import { appendEntry } from './packed-entries.js'
+import { appendEntry, entryOffset, idAtRank } from './packed-entries.js'
 import type { PackedGroup } from './packed-group.js'
 import { addNode, closeNode, isOpen, nodesOf } from './packed-nodes.js'
 import { PackedPolicies } from './packed-policies.js'
@@ -32,19 +32,34 @@ type VisitEntry = (id: StreamId, pairs: number, bytes: Buffer, from: number, to:
 function eachEntry(stream: StreamValue, visit: VisitEntry): void {
   const ids = stream.idsIn(ID_MIN, ID_MAX, stream.length).values()
   for (const slice of stream.range(ID_MIN, ID_MAX, stream.length)) {
-    for (const { bytes, from, to } of slice.singly()) {
-      // The entry is '*2', '$<bytes>', the ID, '*<strings>', fields and values.
-      let at = from
-      for (let lines = 0; lines < 3; lines++) at = bytes.indexOf(LINE_FEED, at) + 1
-      const fieldsAt = bytes.indexOf(LINE_FEED, at) + 1
-      visit(ids.next().value!, Number(bytes.latin1Slice(at + 1, fieldsAt - 2)) / 2, bytes, fieldsAt, to)
-    }
+    for (const { bytes, from, to } of slice.singly()) visitEntry(ids.next().value!, bytes, from, to, visit)
+  }
+}
+
+function visitEntry(id: StreamId, bytes: Buffer, from: number, to: number, visit: VisitEntry): void {
+  // The entry is '*2', '$<bytes>', the ID, '*<strings>', fields and values.
+  let at = from
+  for (let lines = 0; lines < 3; lines++) at = bytes.indexOf(LINE_FEED, at) + 1
+  const fieldsAt = bytes.indexOf(LINE_FEED, at) + 1
+  visit(id, Number(bytes.latin1Slice(at + 1, fieldsAt - 2)) / 2, bytes, fieldsAt, to)
+}
+
+/** An entry opens a page if necessary, and those that fit after it are copied together. */
+function copyEntries({ record, length }: PackedStream, target: Stream): void {
+  const { bytes } = record
+  const startOf = (rank: number): number => record.at + entryOffset(record, rank)
+  for (let rank = 0; rank < length; rank++) {
+    const [first, from] = [rank, startOf(rank + 1)]
+    visitEntry(idAtRank(record, rank), bytes, startOf(rank), from, (...entry) => target.adoptEntry(...entry))
+    const limit = from + target.encodedRoom
+    while (rank + 1 < length && startOf(rank + 2) <= limit) rank++
+    if (rank > first) target.adoptEncoded(bytes, from, startOf(rank + 1), rank - first, idAtRank(record, rank))
   }
 }
 
 /** @param target new and empty */
 export function copyToPages(source: PackedStream, target: Stream): Stream {
-  eachEntry(source, (id, pairs, bytes, from, to) => target.adoptEntry(id, pairs, bytes, from, to))
+  copyEntries(source, target)
   for (const node of nodesOf(source.record)) target.adoptNode(node)
   if (!isOpen(source.record)) target.closeNode()
   target.setId(source.lastId, source.entriesAdded, source.maxDeletedId)
