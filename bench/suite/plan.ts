@@ -24,6 +24,8 @@ export interface PlanOptions {
 const WORKLOAD_SECONDS: Record<WorkloadName, number> = {
   queue: 20,
   durable: 20,
+  retries: 20,
+  policy: 20,
   drain: 33,
   inboxes: 38,
   pool: 45,
@@ -92,7 +94,7 @@ function allSteps(servers: readonly Server[]): Step[] {
     )
   return [
     ...cross('workloads', WORKLOAD_SECONDS, servers).filter(
-      ({ name, server }) => name === 'durable' || resp.includes(server),
+      ({ name, server }) => name === 'durable' || name === 'retries' || resp.includes(server),
     ),
     ...cross('latency', { latency: 36 }, [millrace, ...peers]),
     ...cross('restart', { restart: 62 }, [millrace, ...inMemory]),

@@ -1,34 +1,68 @@
-// The durable workload on a RabbitMQ quorum queue, with publisher confirms and consumer acknowledgements.
+// The durable and retries workloads on a RabbitMQ quorum queue, with publisher confirms and acknowledgements.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ChannelModel, ConsumeMessage } from 'amqplib'
 import { percentiles } from '../figures.js'
 import { atRate } from '../open-loop.js'
+import type { Peer } from '../peer.js'
 import { connectAmqp } from '../rabbitmq.js'
 import { metered, payload } from './load-generator.js'
 import type { Context } from './load-generator.js'
 import type { Figures } from './results.js'
+import { ATTEMPTS_MAX, PREFETCH, WORKERS } from './retries.js'
+import type { Handler, JobQueue } from './retries.js'
 
 const QUEUE = 'q'
-const WORKERS = 4
-const PREFETCH = 100
 const POLL_MS = 10
 
-/** One acknowledgement covers the messages that arrived together, as one XACK does. */
-async function startWorker(connection: ChannelModel, onMessage: (message: ConsumeMessage) => void): Promise<void> {
+/**
+ * One acknowledgement covers the messages that arrived together, as one XACK does.
+ * @param succeeds false returns the message to the queue
+ */
+async function startWorker(
+  connection: ChannelModel,
+  succeeds: (message: ConsumeMessage) => boolean,
+  onAcknowledged?: (count: number) => void,
+): Promise<void> {
   const channel = await connection.createChannel()
   await channel.prefetch(PREFETCH)
-  let latest: ConsumeMessage | undefined
+  const done: ConsumeMessage[] = []
   const acknowledge = (): void => {
-    channel.ack(latest!, true)
-    latest = undefined
+    channel.ack(done.at(-1)!, true)
+    onAcknowledged?.(done.length)
+    done.length = 0
   }
   await channel.consume(QUEUE, message => {
     if (message === null) throw new Error('the broker cancelled a consumer')
-    if (latest === undefined) setImmediate(acknowledge)
-    latest = message
-    onMessage(message)
+    if (!succeeds(message)) channel.reject(message, true)
+    else if (done.push(message) === 1) setImmediate(acknowledge)
   })
+}
+
+export async function openQuorumQueue(peer: Peer, handler: Handler): Promise<JobQueue> {
+  const connections = await Promise.all(Array.from({ length: 1 + WORKERS }, () => connectAmqp(peer)))
+  for (const connection of connections) connection.on('error', handler.onError)
+  const producer = await connections[0].createConfirmChannel()
+  const type = { 'x-queue-type': 'quorum' }
+  const deadLetters = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'dead' }
+  await producer.assertQueue('dead', { durable: true, arguments: type })
+  await producer.assertQueue(QUEUE, {
+    durable: true,
+    arguments: { ...type, ...deadLetters, 'x-delivery-limit': ATTEMPTS_MAX - 1 },
+  })
+  const succeeds = ({ content }: ConsumeMessage): boolean => handler.attempt(content.readUInt32LE())
+  await Promise.all(connections.slice(1).map(connection => startWorker(connection, succeeds, handler.onAcknowledged)))
+  return {
+    add(jobs) {
+      for (const { number, body } of jobs) {
+        const content = Buffer.allocUnsafe(4 + body.length)
+        content.write(body, content.writeUInt32LE(number), 'latin1')
+        producer.sendToQueue(QUEUE, content, { persistent: true })
+      }
+      return producer.waitForConfirms()
+    },
+    close: () => Promise.all(connections.map(connection => connection.close())),
+  }
 }
 
 /** Latency excludes the first quarter. A message counts when it is both confirmed and delivered. */
@@ -40,11 +74,12 @@ export async function quorumQueue({ peer, phaseSeconds }: Context, rate: number,
   const latenciesMs: number[] = []
   let [startMs, lastDeliveryMs, delivered, confirmed] = [0, 0, 0, 0]
   let failure: unknown
-  const onMessage = ({ content }: ConsumeMessage): void => {
+  const onMessage = ({ content }: ConsumeMessage): boolean => {
     delivered++
     lastDeliveryMs = performance.now()
     const sentMs = content.readDoubleLE()
     if (sentMs >= startMs + (seconds * 1000) / 4) latenciesMs.push(lastDeliveryMs - sentMs)
+    return true
   }
   const onConfirm = (error: unknown): void => void (error ? (failure ??= error) : confirmed++)
   const publish = (i: number): void => {
@@ -53,11 +88,11 @@ export async function quorumQueue({ peer, phaseSeconds }: Context, rate: number,
     producer.sendToQueue(QUEUE, content, { persistent: true }, onConfirm)
   }
   await Promise.all(connections.slice(1).map(connection => startWorker(connection, onMessage)))
-  const figures = await metered(peer, count, async () => {
+  const figures = await metered(peer, count, async progress => {
     startMs = performance.now()
-    await atRate(rate, count, publish)
-    const deadlineMs = performance.now() + phaseSeconds * 1000
     const completed = (): number => Math.min(delivered, confirmed)
+    await atRate(rate, count, i => (publish(i), progress(completed())))
+    const deadlineMs = performance.now() + phaseSeconds * 1000
     while (completed() < count && performance.now() < deadlineMs) {
       if (failure !== undefined) throw failure
       await sleep(POLL_MS)

@@ -38,15 +38,21 @@ function tabulate(steps: readonly StepResult[], columns: readonly Column[]): str
 }
 
 function workloads(steps: readonly StepResult[]): string[] {
-  const cpuRatio = ({ cpuUs }: Figures, { name, kind }: StepResult): string => {
-    if (kind !== 'millrace') return ''
-    const peers = steps.filter(step => step.name === name && step.kind !== 'millrace')
-    return peers.length === 0 ? '-' : `**${ratio(Math.min(...peers.map(({ points }) => points[0].cpuUs)) / cpuUs)}**`
-  }
+  const cpuRatio = (heading: string, cost: string): Column => [
+    heading,
+    (point, { name, kind }) => {
+      if (kind !== 'millrace') return ''
+      const peers = steps.filter(step => step.name === name && step.kind !== 'millrace')
+      const value = Math.min(...peers.map(({ points }) => points[0][cost])) / point[cost]
+      return Number.isFinite(value) ? `**${ratio(value)}**` : '-'
+    },
+  ]
+  const hasSteady = steps.some(({ points }) => 'steadyCpuUs' in points[0])
   const names = [...new Set(steps.map(({ name }) => name))]
   const deviceBytes = steps.map(({ points }) => points[0].deviceBytes).filter(bytes => bytes !== undefined)
   const blocks = [
-    "*CPU ratio* is the best peer's CPU time divided by Millrace's: below 1, Millrace loses.",
+    "*CPU ratio* is the best peer's CPU time divided by Millrace's: below 1, Millrace loses." +
+      (hasSteady ? ' *CPU* counts from a cold start, and *Steady* over the second half of the operations.' : ''),
     tabulate(
       names.flatMap(name => steps.filter(step => step.name === name)),
       [
@@ -54,7 +60,8 @@ function workloads(steps: readonly StepResult[]): string[] {
         SERVER_AND_SHARE,
         figure('Operations/s', 'perS'),
         figure('CPU, µs', 'cpuUs'),
-        ['CPU ratio', cpuRatio],
+        cpuRatio('CPU ratio', 'cpuUs'),
+        ...(hasSteady ? [figure('Steady, µs', 'steadyCpuUs'), cpuRatio('Steady ratio', 'steadyCpuUs')] : []),
         ...LATENCY,
         figure('Memory, MiB', 'peakBytes', MIB),
         figure('Written, MiB', 'writtenBytes', MIB),

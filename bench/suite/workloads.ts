@@ -10,6 +10,7 @@ import { check, connectAll, metered, ordered, payload, saturate, scaled, STRIDE,
 import type { Context } from './load-generator.js'
 import { pool } from './prefix-pool.js'
 import type { Figures } from './results.js'
+import { retries } from './retries.js'
 
 type Entry = [id: string, fields: string[]]
 
@@ -28,6 +29,7 @@ async function requireApproximateTrim(client: Client): Promise<void> {
 /** Reads and acknowledges until the stream is drained; resolves with the number acknowledged. */
 async function consume(
   workers: Client[],
+  progress: (acknowledged: number) => void,
   live?: { isComplete(): boolean; onEntry(entry: Entry): void },
 ): Promise<number> {
   const options = ['COUNT', 100, ...(live === undefined ? [] : ['BLOCK', 100]), 'STREAMS', 'q', '>']
@@ -40,7 +42,7 @@ async function consume(
       if (entries.length > 0) {
         for (const entry of entries) live?.onEntry(entry)
         check('XACK', await client.call('XACK', 'q', 'g', ...entries.map(([id]) => id)), entries.length)
-        acknowledged += entries.length
+        progress((acknowledged += entries.length))
       } else if (wasComplete) return
     }
   }
@@ -78,8 +80,9 @@ async function queueAt(peer: Peer, rate: number, seconds: number, origin: 'sent'
     const stampMs = Number(fields[1])
     if (stampMs >= startMs + (seconds * 1000) / 4) latenciesMs.push(lastDeliveryMs - stampMs)
   }
-  const figures = await metered(peer, count, async () => {
-    const [acknowledged] = await Promise.all([consume(workers, { isComplete: () => isComplete, onEntry }), produce()])
+  const figures = await metered(peer, count, async progress => {
+    const live = { isComplete: () => isComplete, onEntry }
+    const [acknowledged] = await Promise.all([consume(workers, progress, live), produce()])
     return acknowledged
   })
   // The workers' last reads time out, which is no part of the delivery time.
@@ -110,7 +113,7 @@ async function drain(context: Context): Promise<Figures> {
   peer.dropFileCache()
   const restartMs = await peer.start()
   const workers = await connectAll(peer, 2)
-  const figures = await withProbe(context, () => metered(peer, count, () => consume(workers)))
+  const figures = await withProbe(context, () => metered(peer, count, progress => consume(workers, progress)))
   check('the number of entries after the restart', figures.operations, fill.operations)
   return { ...figures, fillPerS: fill.perS, restartMs }
 }
@@ -128,6 +131,31 @@ function inboxes(context: Context): Promise<Figures> {
     check('XACK', (await Promise.all(calls)).at(-1), 1)
   }
   return withProbe(context, () => saturate(context, 3 * users, ordered([users], deliver)))
+}
+
+/** A server without policies gets an XDEL in place of the retention. */
+async function policy(context: Context): Promise<Figures> {
+  const queues = scaled(20_000, context)
+  const hasPolicies = context.peer.name === 'millrace'
+  const create = async (client: Client, i: number): Promise<void> => {
+    const key = `queue:${i}`
+    await client.call('XGROUP', 'CREATE', key, 'g', 0, 'MKSTREAM')
+    if (!hasPolicies) return
+    await client.call('XCFGSET', key, 'GROUP', 'g', 'ACKWAIT', 30_000, 'MAXDELIVER', 5, 'DEADLETTER', 'dead')
+    await client.call('XCFGSET', key, 'MAXLEN', 0)
+  }
+  const deliver = async (client: Client, i: number): Promise<void> => {
+    const [key, id] = [`queue:${(i * STRIDE) % queues}`, `${i + 1}-0`]
+    const [, , acknowledged] = await Promise.all([
+      client.call('XADD', key, id, 'b', payload(i, 300)),
+      client.call('XREADGROUP', 'GROUP', 'g', 'w', 'COUNT', 10, 'STREAMS', key, '>'),
+      client.call('XACK', key, 'g', id),
+      hasPolicies || client.call('XDEL', key, id),
+    ])
+    check('XACK', acknowledged, 1)
+  }
+  await saturate(context, queues, create)
+  return withProbe(context, () => saturate(context, 20 * queues, ordered([queues], deliver)))
 }
 
 async function jobs(context: Context): Promise<Figures> {
@@ -206,7 +234,21 @@ function lifecycle(context: Context): Promise<Figures> {
   return withProbe(context, () => saturate(context, scaled(1_000_000, context), ordered([waiting, active], advance)))
 }
 
-export const WORKLOADS = { queue, durable, drain, inboxes, pool, rooms, jobs, lifecycle, bullmq, capped, scattered }
+export const WORKLOADS = {
+  queue,
+  durable,
+  retries,
+  policy,
+  drain,
+  inboxes,
+  pool,
+  rooms,
+  jobs,
+  lifecycle,
+  bullmq,
+  capped,
+  scattered,
+}
 export type WorkloadName = keyof typeof WORKLOADS
 
 export async function measureWorkload(name: WorkloadName, context: Context): Promise<Figures> {

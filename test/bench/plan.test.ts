@@ -17,19 +17,22 @@ t.test('a run fits its budget, and all servers get the same sizes', async t => {
     t.ok(estimateSeconds(steps) <= 600)
     t.equal(workloadScales(steps).length, 1)
   }
-  t.same(workloadScales(plan([millrace, redis], { minutes: 22 })), [1])
+  t.same(workloadScales(plan([millrace, redis], { minutes: 24 })), [1])
   t.same(workloadScales(plan(all, { minutes: 0.001 })), [0.01])
   t.same(workloadScales(plan(all, { minutes: 10, scale: 2 })), [2])
 })
 
 t.test('the second Node.js runs the workloads only', async t => {
   const names = plan(all, { minutes: 10 }).flatMap(step => (step.server === secondNode ? step.name : []))
-  t.equal(names.join(' '), 'queue durable drain inboxes pool rooms jobs lifecycle bullmq capped scattered')
+  t.equal(
+    names.join(' '),
+    'queue durable retries policy drain inboxes pool rooms jobs lifecycle bullmq capped scattered',
+  )
 })
 
-t.test('RabbitMQ runs durable only', async t => {
+t.test('RabbitMQ runs durable and retries only', async t => {
   const names = plan([millrace, rabbitmq], { minutes: 10 }).flatMap(step => (step.server === rabbitmq ? step.name : []))
-  t.same(names, ['durable'])
+  t.same(names, ['durable', 'retries'])
 })
 
 t.test('comparisons name existing cases, and fall back on Valkey', async t => {

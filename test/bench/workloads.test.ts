@@ -28,10 +28,21 @@ await new Peer('millrace', 'everysec').use(async peer => {
     t.equal((await client.call<unknown[]>('XPENDING', 'room:0', 'archive'))[0], 0)
   })
 
+  await t.test('policy leaves its queues empty, and has a steady state', async t => {
+    t.match(await WORKLOADS.policy(context), { operations: 400, steadyCpuUs: Number })
+    t.equal(await client.call('XLEN', 'queue:0'), 0)
+  })
+
   await t.test('scattered, bullmq and durable do all their work', async t => {
     t.equal((await WORKLOADS.scattered(context)).operations, 2000)
     t.equal((await WORKLOADS.bullmq(context)).operations, 200)
     t.equal((await WORKLOADS.durable(context)).operations, 200)
     t.same(await client.call('CONFIG', 'GET', 'appendfsync'), ['appendfsync', 'always'])
+  })
+
+  await t.test('retries completes every job, and none is dead', async t => {
+    await client.call('FLUSHALL')
+    t.equal((await WORKLOADS.retries(context)).operations, 100)
+    t.equal(await client.call('EXISTS', 'dead'), 0)
   })
 })
