@@ -6,7 +6,6 @@ import type { PageMisses, RowRef } from './cache/page-misses.js'
 import type { StoredRun } from './deltas/run-list.js'
 import type { PackedStore } from './packed/packed-store.js'
 import type { Row, StoreObject, Table } from './row.js'
-import type { WriteBuffers } from './checkpoint/write-buffers.js'
 
 export interface Rows {
   /** Nothing may be changed: touch() and its like are not to be called. */
@@ -19,8 +18,6 @@ export interface Rows {
   readonly takesDeltas?: boolean
   /** Call before a dirty row changes without touch(): a running checkpoint takes it as it is now. */
   capture?(row: Row): void
-  /** Without it, every change goes straight to its record. */
-  readonly writeBuffers?: WriteBuffers
   /** Without it, every value has rows of its own. */
   readonly packed?: PackedStore | undefined
   /** A new id for an object or a tree; never given out twice in a data folder. */

@@ -95,7 +95,6 @@ export class Store implements Rows {
   readonly #folder: DataFolder
   readonly #environment: Environment
   readonly #dirty = new DirtyRows()
-  readonly writeBuffers = this.#dirty.writeBuffers
   readonly #ids: ObjectIds
   readonly #coordinator: CheckpointCoordinator
   readonly #checkpoints: Checkpoints

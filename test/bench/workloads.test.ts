@@ -28,9 +28,9 @@ await new Peer('millrace', 'everysec').use(async peer => {
     t.equal((await client.call<unknown[]>('XPENDING', 'room:0', 'archive'))[0], 0)
   })
 
-  await t.test('policy leaves its queues empty, and has a steady state', async t => {
+  await t.test('policy acknowledges every message, and has a steady state', async t => {
     t.match(await WORKLOADS.policy(context), { operations: 400, steadyCpuUs: Number })
-    t.equal(await client.call('XLEN', 'queue:0'), 0)
+    t.equal((await client.call<unknown[]>('XPENDING', 'queue:0', 'g'))[0], 0)
   })
 
   await t.test('scattered, bullmq and durable do all their work', async t => {

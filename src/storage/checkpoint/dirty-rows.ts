@@ -10,7 +10,6 @@ import { LongList } from '../../base/long-list.js'
 import { isDropped, LentImage, markClean, markDirty, NEVER_STORED } from '../row.js'
 import type { Row, RowImage } from '../row.js'
 import { SnapshotVerifier, verifiesCheckpoints } from './snapshot-verifier.js'
-import { WriteBuffers } from './write-buffers.js'
 
 /** Rows that are looked through for one that is withdrawn: what a command makes, it soon unmakes or keeps. */
 const WITHDRAWN_LOOK_MAX = 16
@@ -32,7 +31,6 @@ export class DirtyRows {
   removedBytes = 0
   /** Those of them that were on dirty pages, and that the next checkpoint no longer has to write. */
   discardedBytes = 0
-  readonly writeBuffers = new WriteBuffers()
   #list = new LongList<Row>()
   /** The cut whose rows are not all encoded yet. */
   #encoding: Cut | undefined
@@ -86,7 +84,6 @@ export class DirtyRows {
 
   /** Ends the epoch. The cut before must have been finished or given back. */
   cut(): Cut {
-    this.writeBuffers.closeAll()
     const cut = new Cut(this.epoch, this.#list, this.bytes)
     this.epoch++
     this.#list = new LongList()

@@ -48,7 +48,7 @@ export function preloadDelivery(
   // The group's read counters depend on these two.
   void stream.firstId
   if (compareIds(stream.maxDeletedId, start) >= 0) stream.countRange(start, stream.maxDeletedId)
-  const lastPendingId = noAck || !group.hasPendingPages ? undefined : group.lastPendingId()
+  const lastPendingId = noAck || group.pendingCount === 0 ? undefined : group.lastPendingId()
   if (lastPendingId === undefined) return
   if (compareIds(lastPendingId, start) < 0) return preloadOwned(consumer, start)
   const runs = stream.runsFrom(start, preloadLimit(stream, count))
@@ -97,7 +97,7 @@ function preloadOwned(consumer: GroupConsumer | undefined, id: StreamId): void {
 
 /** Before ConsumerGroup.ackAll(). Entries that were delivered together cost one lookup. */
 export function preloadAcks(group: StreamGroup, ids: StreamIdList): void {
-  if (!(group instanceof ConsumerGroup) || !group.hasPendingPages) return
+  if (!(group instanceof ConsumerGroup) || group.pendingCount === 0) return
   group.rows.misses.readFirst(ids.count, at => {
     const found = group.locatePending(ids.at(at))
     const owned = found && (found.row.owner as Consumer | undefined)?.owned().find(found.row.id)
@@ -160,7 +160,7 @@ export function preloadLikely(stream: Stream): void {
   misses.gather(groups.length, i => {
     const group = groups[i]
     preloadDelivery(stream, group, undefined, { count: GUESSED_ENTRIES, noAck: false })
-    const ends = group.hasPendingPages ? [group.firstPendingId()!, group.lastPendingId()!] : []
+    const ends = group.pendingCount > 0 ? [group.firstPendingId()!, group.lastPendingId()!] : []
     if (group.consumerCount > GUESSED_PARTS_MAX) return
     const consumers = group.consumers()
     for (const id of ends) misses.gather(consumers.length, k => preloadOwned(consumers[k], id))

@@ -253,10 +253,6 @@ export class GroupDelivery implements PelObserver {
     return this.scheduler.hasRoutes || this.scheduler.hasPayloads
   }
 
-  get allowsBuffering(): boolean {
-    return this.policy.orderBy === undefined && !this.limitsTenants && !this.tracksOwned
-  }
-
   onDelivered(deliveredMs: number): void {
     const { ackWait } = this.policy
     if (ackWait === undefined) return

@@ -36,16 +36,12 @@ export interface ConsumerHome {
   readonly rows: Rows
   /** The group's own object: it dies with the group. */
   readonly object: StoreObject
-  /** Moves buffered deliveries into the trees. */
-  flushDeliveries?(): void
 }
 
 /** What a consumer takes in memory beside its tree, as measured. */
 export const CONSUMER_BYTES = 340
 
 export class Consumer extends Row implements GroupConsumer {
-  /** Its pending entries in the group's DeliveryBuffer. */
-  bufferedCount = 0
   #seenMs: number
   #activeMs: number | undefined
   #owned: OrderedPages<StreamId, RecordPage> | undefined
@@ -126,7 +122,7 @@ export class Consumer extends Row implements GroupConsumer {
   }
 
   get pendingCount(): number {
-    return (this.#owned?.count ?? this.#pendingStored) + this.bufferedCount
+    return this.#owned?.count ?? this.#pendingStored
   }
 
   /** Last attempt to interact, Unix ms. */
@@ -157,7 +153,6 @@ export class Consumer extends Row implements GroupConsumer {
    */
   owned(): OrderedPages<StreamId, RecordPage> {
     assert(!isUnloaded(this), 'an unloaded consumer is not read')
-    if (this.bufferedCount > 0) this.home.flushDeliveries?.()
     return (this.#owned ??= this.#open())
   }
 
@@ -167,12 +162,6 @@ export class Consumer extends Row implements GroupConsumer {
       const page = tree.page(node)
       for (let i = 0; i < page.count; i++) yield page.keyAt(i)
     }
-  }
-
-  /** Opens a stored tree, but creates none. @throws CorruptionError */
-  hasEmptyTree(): boolean {
-    if (this.#root !== undefined) this.owned()
-    return this.pendingCount === this.bufferedCount
   }
 
   /** The id of the tree of IDs; undefined while there is none. */

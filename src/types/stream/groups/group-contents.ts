@@ -7,22 +7,15 @@ import { treeIdOfRoot } from '../../../storage/btree/tree-root.js'
 import { StoreObject } from '../../../storage/row.js'
 import type { Rows } from '../../../storage/rows.js'
 import { CONSUMER_BYTES } from './consumer.js'
-import type { Consumer, ConsumerHome } from './consumer.js'
+import type { ConsumerHome } from './consumer.js'
 import { Consumers } from './consumers.js'
 import { consumerAt, deliveredMsAt, deliveriesAt, PEL_RECORD_BYTES, RELEASED } from '../pel/pel-record.js'
 import { Pel } from '../pel/pel.js'
 import type { PelObserver, Releases } from '../pel/pending.js'
-import { BUFFERED_DELIVERIES_MAX, DeliveryBuffer } from '../pel/delivery-buffer.js'
-import type { EntryRun } from '../entries/entry-run.js'
-import { assert } from '../../../base/assert.js'
 import { getId, STREAM_ID_BYTES } from '../../../base/stream-id.js'
-import type { StreamId } from '../../../base/stream-id.js'
-import type { StreamIdList } from '../../../base/stream-id-list.js'
 
 const OWNED_BYTES = 16
 const RECORD_BYTES = 36
-/** Deliveries that bypass the buffer after a command needed the trees, as the next ones probably will. */
-const BYPASSED_DELIVERIES = 16
 const ignore = (): void => undefined
 
 /** What the group's row says of it. */
@@ -54,8 +47,6 @@ export class GroupContents implements ConsumerHome {
   #observer: PelObserver | undefined
   #pelRoot: Buffer | undefined
   #pendingStored: number
-  #buffer: DeliveryBuffer | undefined
-  #bypassesLeft = 0
 
   constructor(
     readonly rows: Rows,
@@ -71,7 +62,6 @@ export class GroupContents implements ConsumerHome {
 
   /** For the group's row. */
   stored(): StoredContents {
-    assert(this.bufferedCount === 0, 'deliveries are flushed before their group is encoded')
     return {
       consumers: this.consumerCount,
       nextConsumer: this.#nextConsumer,
@@ -88,12 +78,7 @@ export class GroupContents implements ConsumerHome {
   }
 
   get pendingCount(): number {
-    return (this.#pel?.count ?? this.#pendingStored) + this.bufferedCount
-  }
-
-  /** Either all pending entries are buffered, or none. */
-  get bufferedCount(): number {
-    return this.#buffer?.count ?? 0
+    return this.#pel?.count ?? this.#pendingStored
   }
 
   get consumerCount(): number {
@@ -136,81 +121,17 @@ export class GroupContents implements ConsumerHome {
   }
 
   pel(): Pel {
-    this.flushDeliveries()
     return this.#pel ?? this.#openPel()
   }
 
   /** The PEL, if it was opened. */
   get pelIfOpen(): Pel | undefined {
-    this.flushDeliveries()
     return this.#pel
   }
 
   observePel(observer: PelObserver | undefined): void {
-    this.flushDeliveries()
     this.#observer = observer
     if (this.#pel !== undefined) this.#pel.observer = observer
-  }
-
-  /** Whether bufferDelivery() may take `count` entries from `firstId` on. @throws CorruptionError */
-  mayBuffer(firstId: StreamId, count: number, consumer: Consumer): boolean {
-    const buffered = this.bufferedCount
-    if (this.pendingCount > buffered || buffered + count > BUFFERED_DELIVERIES_MAX) return false
-    if (this.#observer?.allowsBuffering === false || this.rows.writeBuffers === undefined) return false
-    if (this.#bypassesLeft > 0) {
-      this.#bypassesLeft--
-      return false
-    }
-    // A damaged root must fail this command, not the flush.
-    if (this.#pelRoot !== undefined) this.#openPel()
-    return this.#buffer?.endsBefore(firstId) !== false && consumer.hasEmptyTree()
-  }
-
-  /** As Pel.deliver(); the caller has called onChange(). */
-  bufferDelivery(runs: readonly EntryRun[], consumer: Consumer, nowMs: number): void {
-    this.rows.touch(consumer)
-    const buffer = this.#buffer ?? this.#openBuffer()
-    buffer.add(runs, consumer, nowMs)
-    this.#observer?.onDelivered(nowMs)
-  }
-
-  #openBuffer(): DeliveryBuffer {
-    const buffer = new DeliveryBuffer(() => {
-      if (buffer.count > 0) this.#flush(buffer)
-      this.#buffer = undefined
-    })
-    this.rows.writeBuffers!.add(buffer)
-    return (this.#buffer = buffer)
-  }
-
-  /** Returns how many of `ids` were pending. */
-  acknowledge(ids: StreamIdList): number {
-    if (this.#observer?.allowsBuffering === false) this.flushDeliveries()
-    if (this.bufferedCount === 0) return this.pendingCount === 0 ? 0 : this.pel().removeAll(ids)
-    const removed = this.#buffer!.removeAll(ids)
-    // The record is dirty already, so this may follow the change.
-    if (removed > 0) this.onChange()
-    return removed
-  }
-
-  flushDeliveries(): void {
-    if (this.bufferedCount === 0) return
-    this.#bypassesLeft = BYPASSED_DELIVERIES
-    this.#flush(this.#buffer!)
-  }
-
-  /** Clients see no change, so it counts as a write neither by the running command nor to the stream. */
-  #flush(buffer: DeliveryBuffer): void {
-    const { onChange } = this
-    this.onChange = ignore
-    this.rows.misses.suspended(() => {
-      const pel = this.#pel ?? this.#openPel()
-      // It knows of these deliveries already.
-      pel.observer = undefined
-      buffer.moveTo(pel)
-      pel.observer = this.#observer
-    })
-    this.onChange = onChange
   }
 
   #openPel(): Pel {
@@ -245,7 +166,6 @@ export class GroupContents implements ConsumerHome {
 
   /** Drops the object with all of it. */
   drop(): void {
-    this.flushDeliveries()
     // Only a PEL that was stored empty and never opened proves that no tree has a page: without any PEL, dropSome()
     // may have left consumers that still own some.
     const treeIds = this.#pelRoot !== undefined && this.pendingCount === 0 ? [] : this.#releaseTrees()
@@ -269,7 +189,6 @@ export class GroupContents implements ConsumerHome {
   }
 
   #dropRecords(): void {
-    this.flushDeliveries()
     const { rows } = this
     this.#pel?.clear()
     const root = this.#pelRoot

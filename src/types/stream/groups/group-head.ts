@@ -176,11 +176,6 @@ export abstract class GroupHead extends Row {
     return this.held.pendingCount
   }
 
-  /** False when nothing about its pending entries can need a read. */
-  get hasPendingPages(): boolean {
-    return this.pendingCount > this.contents.bufferedCount
-  }
-
   get releasedCount(): number {
     return this.held.releases.count
   }

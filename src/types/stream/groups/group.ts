@@ -67,7 +67,6 @@ export class ConsumerGroup extends PendingGroup implements StreamGroup {
   }
 
   #leave(): void {
-    this.contents.flushDeliveries()
     this.removePolicy()
     this.isDropped = true
     this.forget()

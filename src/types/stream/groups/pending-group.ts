@@ -76,14 +76,12 @@ export abstract class PendingGroup extends GroupHead {
     let entries = 0
     for (const run of runs) entries += run.entries
     const delivery = deliveryOf(stream, firstId, lastId, entries)
-    const buffers = !noAck && this.held.mayBuffer(firstId, entries, consumer)
-    const pel = noAck || buffers ? undefined : this.held.pel()
+    const pel = noAck ? undefined : this.held.pel()
     this.touch()
     this.readCount = entriesReadAfter(stream, this.readCount, delivery)
     this.readPosition = positionAfter(stream, this.readPosition, this.deliveredId, delivery)
     this.deliveredId = lastId
-    if (buffers) this.contents.bufferDelivery(runs, consumer, nowMs)
-    else pel?.deliver(runs, consumer, nowMs)
+    pel?.deliver(runs, consumer, nowMs)
     return runs
   }
 
@@ -177,7 +175,7 @@ export abstract class PendingGroup extends GroupHead {
   }
 
   ackAll(ids: StreamIdList): number {
-    return this.held.acknowledge(ids)
+    return this.pendingCount === 0 ? 0 : this.held.pel().removeAll(ids)
   }
 
   setPending(id: StreamId, owner: Consumer, deliveredMs: number, deliveries: Count): void {

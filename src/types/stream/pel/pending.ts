@@ -56,8 +56,6 @@ export interface Releases {
 export interface PelObserver {
   /** Whether onRemoved() is also needed for entries that have an owner. */
   readonly tracksOwned: boolean
-  /** Whether deliveries may wait in a DeliveryBuffer, which reports no removal. */
-  readonly allowsBuffering: boolean
   onDelivered(deliveredMs: number): void
   /** An entry without an owner was claimed, or released again. */
   onUnheld(id: StreamId): void
