@@ -1,6 +1,6 @@
 // The regression guard: the ratios of a quick run, kept in the repository, and what has become worse since. Compared
 // are CPU ratios: on a shared machine throughput says as much about the neighbours. Processes of one
-// build differ more than the rounds of one process say, so the noise is taken from several runs. Used by: run.
+// build differ more than the rounds of one process say, so the noise is taken from several runs.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'

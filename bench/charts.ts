@@ -1,4 +1,4 @@
-// Plots as SVG: ratios of all rows as bars, growth as curves. Used by: run.
+// Plots as SVG: ratios of all rows as bars, growth as curves.
 
 import * as echarts from 'echarts'
 import { compare } from './figures.js'

@@ -1,4 +1,4 @@
-// What samples say: medians, ratios, spreads. Used by: report, baseline, charts.
+// What samples say: medians, ratios, spreads.
 
 import type { Histogram } from 'hdr-histogram-js'
 import type { Sample } from './sample.js'

@@ -1,4 +1,4 @@
-// What a row is, and the two ways to make load: redis-benchmark, and one client of ours. Used by: rows, type-rows.
+// What a row is, and the two ways to make load: redis-benchmark, and one client of ours.
 
 import { spawn } from 'node:child_process'
 import { build } from 'hdr-histogram-js'

@@ -1,4 +1,4 @@
-// The tables of a run in Markdown. Used by: run, floor.
+// The tables of a run in Markdown.
 
 import { execFileSync } from 'node:child_process'
 import { cpus, release, totalmem } from 'node:os'

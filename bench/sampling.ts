@@ -1,4 +1,4 @@
-// Runs a row, or the points of a curve, in a process of its own (sample.ts). Used by: run, floor.
+// Runs a row, or the points of a curve, in a process of its own (sample.ts).
 
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'

@@ -1,6 +1,5 @@
 // Turns the #private members of compiled classes into plain ones with names of their own. The compiler has checked who
 // uses them; V8 would check again at each call, and box every number in a field that began as undefined.
-// Used by: build.mjs.
 
 import ts from 'typescript'
 

@@ -1,4 +1,4 @@
-// Renders docs/reference/commands.md from the table of commands. Used by: scripts/docs.mjs, test/tidy.test.ts.
+// Renders docs/reference/commands.md from the table of commands.
 
 import { commandTable } from '../../src/commands/all-commands.js'
 import { Flag } from '../../src/commands/table/spec.js'

@@ -1,4 +1,4 @@
-// Renders docs/reference/configuration.md from the tables of options. Used by: scripts/docs.mjs, test/tidy.test.ts.
+// Renders docs/reference/configuration.md from the tables of options.
 
 import { INERT_PARTS } from '../../src/config/config-inert.js'
 import { OPTION_PARTS } from '../../src/config/config-options.js'

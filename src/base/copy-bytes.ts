@@ -1,4 +1,4 @@
-// Copies and comparisons that are fast for the lengths of names, values and entries. Used by: resp and all above.
+// Copies and comparisons that are fast for the lengths of names, values and entries.
 //
 // A call into the runtime costs 55 ns and more whatever the length, a loop over bytes 1 ns for each. Words of eight
 // bytes take a fraction of either for the lengths of most entries, but need a DataView, which costs as much as a call:

@@ -1,4 +1,4 @@
-// An ID as a RESP bulk string: '$<length>', '<ms>-<seq>'. Used by: stream pages, replies, the journal's effects.
+// An ID as a RESP bulk string: '$<length>', '<ms>-<seq>'.
 // XADD writes its ID to all three, and the next one is mostly of the same millisecond: the last text is kept.
 
 import { copyWords, viewOf } from './copy-bytes.js'

@@ -1,6 +1,6 @@
 // A list that may become very long and is never moved: an array of millions that outgrows its room is copied into a new
 // one in one go, while clients wait (20 ms and more for some hundred thousand rows, most of it in fresh memory). Here
-// the items lie in segments of bounded size. Used by: store/dirty-rows, store/page-cache, types/keyspace.
+// the items lie in segments of bounded size.
 //
 // Invariants: (1) every segment but the last is full, and none is empty; (2) segment i holds the items
 // [i * SEGMENT_ITEMS, (i + 1) * SEGMENT_ITEMS).

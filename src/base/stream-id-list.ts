@@ -1,5 +1,4 @@
-// Stream IDs side by side, without an object for each: XACK is sent thousands at a time. Used by: commands,
-// types/stream.
+// Stream IDs side by side, without an object for each: XACK is sent thousands at a time.
 
 import { equalIdAt, parseIdInto, type StreamId } from './stream-id.js'
 

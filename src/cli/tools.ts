@@ -1,5 +1,5 @@
 // The subcommands of the command line (`millrace check DIR`): one row each, loaded only when asked for, so that a
-// server starts without them. A tool lives in admin/ or in its layer and exports a ToolRun. Used by: main.
+// server starts without them. A tool lives in admin/ or in its layer and exports a ToolRun.
 
 import type { ToolRun } from '../base/tool.js'
 

@@ -1,4 +1,4 @@
-// redis-server's command line: [file] [-] [--name value …]. Used by: config.
+// redis-server's command line: [file] [-] [--name value …].
 // A hand-written reader, because the values of an option are all words up to the next '--', several options take many
 // words, and a value may itself begin with '--': no option parser has that grammar.
 

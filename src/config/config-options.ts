@@ -1,5 +1,5 @@
 // The table of directives that do something here, by Redis' names and with ours behind them. Each row: kind of value,
-// default, what it does. Those that are accepted without effect stand in config-inert. Used by: config, docs.
+// default, what it does. Those that are accepted without effect stand in config-inert.
 //
 // Names of Config.values follow from the row: 'slowlog-max-len' is slowlogMaxLen.
 

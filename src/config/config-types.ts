@@ -1,5 +1,5 @@
 // The kinds of configuration values: how each is read from words, printed by CONFIG GET and described in the
-// documentation. Used by: config-options (the table), config. Knows nothing of a particular option.
+// documentation. Knows nothing of a particular option.
 //
 // Invariant: parse([format(value)]) gives the value back, so that everything CONFIG GET says can be SET.
 

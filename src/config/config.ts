@@ -1,5 +1,4 @@
 // The configuration of a running server: values by directive, CONFIG GET, SET and REWRITE, and who hears of changes.
-// Used by: everything that is configured (values), commands/config, main. Uses: the tables of options, config-file.
 //
 // Invariants: (1) `values` mirrors the texts that CONFIG GET shows; (2) a set of several directives happens as a whole
 // or not at all, listeners included; (3) only this file writes to `values`.

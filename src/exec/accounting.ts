@@ -1,4 +1,4 @@
-// What the running of a command leaves in the counters of INFO, in LATENCY and in SLOWLOG. Used by: executor.
+// What the running of a command leaves in the counters of INFO, in LATENCY and in SLOWLOG.
 
 import { Flag } from '../commands/table/spec.js'
 import type { TableRow } from '../commands/table/table.js'

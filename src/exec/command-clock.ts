@@ -1,6 +1,6 @@
 // The time of commands. The clock is read once at the start of a tick and once after each command; the reading after a
 // command is the start of the next. The Unix time of a command is the tick's plus what has passed since, and stands
-// still inside it. Used by: executor.
+// still inside it.
 
 import type { Clock } from '../base/clock.js'
 

@@ -1,5 +1,5 @@
 // What becomes of an error that a command threw: its reply, in place of what the command had written, or the end of the
-// server, when its state can no longer be trusted. Used by: executor, later-replies.
+// server, when its state can no longer be trusted.
 
 import { isAllocationFailure } from '../base/allocation.js'
 import { CorruptionError, ReplyError, replyErrors, StoreError } from '../base/errors.js'

@@ -1,5 +1,4 @@
-// The keys that a command names, each with its database, and which of them it may change. Used by: quarantine,
-// admin/lost-effects.
+// The keys that a command names, each with its database, and which of them it may change.
 
 import { keysOf } from '../commands/table/table.js'
 import type { TableRow } from '../commands/table/table.js'

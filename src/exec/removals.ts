@@ -1,5 +1,5 @@
 // Keys and fields that go without a command that names them: their time has come, or memory is short. Each becomes an
-// effect of its own in the journal, and is told to whoever watches. Used by: executor, eviction.
+// effect of its own in the journal, and is told to whoever watches.
 
 import { bulkBytesMax } from '../base/bulk.js'
 import type { Database } from '../keyspace/keyspace.js'

@@ -1,4 +1,4 @@
-// Puts long arguments together again whose bytes the journal has in parts, see commands/staged. Used by: replay.
+// Puts long arguments together again whose bytes the journal has in parts, see commands/staged.
 // Neighbour: large-requests, which writes them.
 
 import { PIECE_BYTES } from '../base/allocation.js'

@@ -1,6 +1,6 @@
 // How recently or how often a key was used, for OBJECT IDLETIME, OBJECT FREQ and eviction. Kept in one small integer of
 // each key, its stamp: seconds of the last access, or, under the LFU policies, a counter that grows with the logarithm
-// of the accesses and the minute in which it was last decayed. Used by: key-entry, keyspace, eviction.
+// of the accesses and the minute in which it was last decayed.
 //
 // The two are told apart by the sign, so a change of the policy makes no key look older or busier than it was: a
 // stamp of the other kind is read as what it says about the time.

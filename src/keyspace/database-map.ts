@@ -1,5 +1,5 @@
 // Which slot each database has, and which slots are dead: the meta row behind SWAPDB and FLUSHDB.
-// Bytes: docs/format/directory.md. Used by: keyspace. Invariant: a slot number is given out once.
+// Bytes: docs/format/directory.md. Invariant: a slot number is given out once.
 
 import { assert } from '../base/assert.js'
 import { CorruptionError } from '../base/errors.js'

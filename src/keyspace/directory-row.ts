@@ -1,4 +1,4 @@
-// Bytes of a row of Table.Directory; docs/format/directory.md draws them. Used by: key-entry, keyspace (load).
+// Bytes of a row of Table.Directory; docs/format/directory.md draws them.
 // Frozen: add a version, never change one.
 
 import { createHash } from 'node:crypto'

@@ -1,6 +1,6 @@
 // What all streams take together: what they keep for replay and what for deliveries. A walk through the key directory
 // in slices, begun when somebody asks, whose last result is told: a sum kept at every append would cost each of them,
-// and the figures of streams that nobody uses stand on the disk only. Used by: memory-control, for INFO capacity.
+// and the figures of streams that nobody uses stand on the disk only.
 //
 // Invariant: streams that are not loaded are read by rows of the walk's own, so that a look at all of them leaves
 // nothing in memory.

@@ -1,4 +1,4 @@
-// Which key goes when memory is short, by maxmemory-policy. Used by: memory-guard, which says when.
+// Which key goes when memory is short, by maxmemory-policy.
 //
 // Like Redis it does not order all keys but draws maxmemory-samples of each database and keeps the best of what it drew
 // in a small pool from one round to the next. By TTL no drawing is needed: expiries are kept in order.

@@ -1,6 +1,5 @@
 // Memory that was needed once and is free now goes back to the system: while clients ask, what is much of it and in
-// large pieces, in slices that nobody notices; when nobody asks for anything, all of it. Used by: memory-control,
-// MEMORY PURGE.
+// large pieces, in slices that nobody notices; when nobody asks for anything, all of it.
 //
 // Looked at once a second: it is worth it when what is resident and unused has grown by a step since it was last given
 // back. Under load the step is larger, and half of it stays: garbage comes and goes, and what is needed again at once

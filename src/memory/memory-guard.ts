@@ -1,7 +1,6 @@
 // maxmemory: what is used, and what is done about it before a command runs. First clean pages and values are unloaded,
 // which loses nothing; then keys are evicted, if maxmemory-policy allows any; if neither helps, commands that need more
 // are refused.
-// Used by: admission (each command), server.ts (configuration), INFO.
 //
 // Used memory is counted, not measured: what the cache holds, what it cannot hold (directory, changed values), clients
 // and Lua. Every part is a running sum, so the question costs a few additions; the heap of the engine would answer only

@@ -1,4 +1,4 @@
-// Tells LATENCY of the pauses that V8's garbage collector makes, as event `gc`. Used by: memory-control.
+// Tells LATENCY of the pauses that V8's garbage collector makes, as event `gc`.
 
 import { PerformanceObserver } from 'node:perf_hooks'
 

@@ -1,5 +1,4 @@
 // LATENCY: samples of events that took longer than latency-monitor-threshold, and the histograms of all commands.
-// Used by the executor and by whoever does slow work beside it (expire cycle, journal).
 
 import type { LatencyMonitor } from '../commands/table/server.js'
 import type { ServerStats } from './stats.js'

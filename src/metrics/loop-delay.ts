@@ -1,5 +1,5 @@
 // How long the event loop keeps others waiting: everything that a command, a checkpoint's slice or the garbage
-// collector takes in one go is a delay for whoever is ready. For INFO. Used by: server.ts.
+// collector takes in one go is a delay for whoever is ready. For INFO.
 //
 // Measured twice: what a timer sees, whoever is to blame, and what the turns of the loop take of the processor, which
 // other processes of a busy machine do not disturb.

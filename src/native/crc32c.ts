@@ -1,4 +1,4 @@
-// CRC-32C (Castagnoli) of bytes: the checksum of journal records and of every row in LMDB. Used by: store/.
+// CRC-32C (Castagnoli) of bytes: the checksum of journal records and of every row in LMDB.
 
 import { addon } from './addon.js'
 

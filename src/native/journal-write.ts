@@ -1,4 +1,4 @@
-// Seals and writes journal records: the checksum of each, then all of them with one write. Used by: store/journal.
+// Seals and writes journal records: the checksum of each, then all of them with one write.
 // The layout is drawn in docs/format/journal.md; store/journal-record.ts reads and builds the rest of a record.
 
 import { closeSync, openSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// The Lua interpreter of native/src/lua_*.cc. Used by: exec/script-host.
+// The Lua interpreter of native/src/lua_*.cc.
 //
 // Everything crosses as RESP in two shared buffers: `wire` carries what a script asks for, and its result at the end;
 // `reply` what it was answered. The interpreter never calls: the door returns when it wants something or has finished,

@@ -1,5 +1,5 @@
 // The bytes of a file without a copy: fresh memory for one costs 2 ms a MiB in faults, a mapping of what the kernel has
-// a tenth of that. Used by: store/recovery.
+// a tenth of that.
 
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
 import { addon } from './addon.js'

@@ -1,6 +1,5 @@
 // Whether the system still gives memory. Who takes it in small pieces is refused only when there is none left at all,
 // and then V8 ends the process at its next breath: so long values, which are made of pieces, look ahead.
-// Used by: resp, types.
 
 import { addon } from './addon.js'
 

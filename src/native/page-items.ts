@@ -1,5 +1,4 @@
-// The items of a page, many in one call: where they lie, and copied in the order of their places. Used by:
-// pages/item-page and wire-index, which go from item to item themselves where the addon refuses.
+// The items of a page, many in one call: where they lie, and copied in the order of their places.
 
 import { addon } from './addon.js'
 

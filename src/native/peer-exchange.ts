@@ -1,4 +1,4 @@
-// One conversation with another server while everything else stands still. Used by: server.ts, for MIGRATE.
+// One conversation with another server while everything else stands still.
 // Node cannot wait for a socket.
 
 import { addon } from './addon.js'

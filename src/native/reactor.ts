@@ -1,6 +1,6 @@
 // Sockets without Node's streams: everything that arrived at all of them in one turn of the event loop is told in one
 // go. A read through Node's streams runs through four layers and a callback of its own, which costs more than most of
-// the commands that it brings. Used by: net/.
+// the commands that it brings.
 //
 // Invariants: (1) users hear of their sockets in the order in which things happened; (2) after close() a user hears
 // nothing more; (3) the bytes handed over are valid until the call returns.

@@ -1,5 +1,4 @@
 // New connections and what arrived at sockets, without waiting and without the event loop or Node's streams.
-// Used by: net/.
 
 import { addon } from './addon.js'
 

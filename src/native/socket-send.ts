@@ -1,4 +1,4 @@
-// Sends bytes to a socket at once. Used by: net/. A write through Node's streams makes a request object and
+// Sends bytes to a socket at once. A write through Node's streams makes a request object and
 // runs through four layers, which costs more than the system call.
 
 import { addon } from './addon.js'

@@ -1,5 +1,5 @@
 // What the turns of the event loop take of the processor: how long they would keep others waiting if no other process
-// wanted it. Used by: exec/loop-delay.
+// wanted it.
 
 import { addon } from './addon.js'
 

@@ -1,5 +1,5 @@
 // The short replies of a tick, gathered to leave in one call of the addon. A call for each costs several times the
-// copy, and between two of them the kernel drives our code out of the processor's cache. Used by: connection.
+// copy, and between two of them the kernel drives our code out of the processor's cache.
 //
 // One for the process, so that V8 knows where it lies. Invariant: whoever posts flushes before it sends anything else
 // or closes a socket.

@@ -1,4 +1,4 @@
-// What one client is to receive and the kernel has not taken yet. Holds the pieces by reference. Used by: connection.
+// What one client is to receive and the kernel has not taken yet. Holds the pieces by reference.
 //
 // Invariant: bytes leave in the order in which they were handed over, each once.
 

@@ -1,4 +1,4 @@
-// Reads the primitives of Redis' RDB format from bytes that a client made. Used by: the codecs of this folder.
+// Reads the primitives of Redis' RDB format from bytes that a client made.
 // Every number is checked against what is left before anything is sized by it, and what a payload may unpack to is
 // bounded: a few bytes can stand for very many, compressed or by reference.
 

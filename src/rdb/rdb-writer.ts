@@ -1,4 +1,4 @@
-// Writes the primitives of Redis' RDB format, up to a bound. Used by: the codecs of this folder.
+// Writes the primitives of Redis' RDB format, up to a bound.
 
 import { ReplyError } from '../base/errors.js'
 import { readInt64 } from '../base/numbers.js'

@@ -1,4 +1,4 @@
-// What a stream's dump tells of idempotence, from type 26 on (Redis 8.6). Used by: stream-rdb.
+// What a stream's dump tells of idempotence, from type 26 on (Redis 8.6).
 //
 // duration (seconds), entries per producer
 // producers: number, then each: name, entries: number, then each: idempotent ID (a string), ID of the entry

@@ -1,5 +1,5 @@
 // Brings the data back at a start while clients are answered already: in slices between the turns of the event loop, so
-// that -LOADING, INFO and SHUTDOWN do not wait. Knows how far it is: for INFO and the log. Used by: server.ts.
+// that -LOADING, INFO and SHUTDOWN do not wait. Knows how far it is: for INFO and the log.
 //
 // Invariant: the steps are given up between two of them only, never in the middle of a record.
 

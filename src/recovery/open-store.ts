@@ -1,4 +1,4 @@
-// Opens the store as the configuration says. Used by: server.ts, at a start and for a reload.
+// Opens the store as the configuration says.
 
 import { getHeapStatistics } from 'node:v8'
 import { UsageError } from '../base/errors.js'

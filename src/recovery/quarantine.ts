@@ -1,5 +1,5 @@
 // What a replay does with an effect that needs damaged data: the effect is set aside in a file, the keys that it would
-// have changed are quarantined, and the rest is served. Used by: replay. Why: docs/internals/recovery.md.
+// have changed are quarantined, and the rest is served. Why: docs/internals/recovery.md.
 //
 // Invariant: clients and the replay are kept from such a key by one rule, meetsQuarantine(), so that what is
 // acknowledged after a start is done alike by the next replay.

@@ -1,5 +1,4 @@
-// Bringing the data back, a little in each step: the key directory, then the journal's effects run again. Used by:
-// server.ts, at a start (loading.ts drives it between the turns of the event loop) and for DEBUG RELOAD (at once).
+// Bringing the data back, a little in each step: the key directory, then the journal's effects run again.
 
 import type { Clock } from '../base/clock.js'
 import type { Log } from '../base/log.js'

@@ -1,5 +1,5 @@
 // The file of effects that could not be done again, as commands that `redis-cli --pipe` takes
-// (docs/format/journal.md). Used by: quarantine, admin/repair.
+// (docs/format/journal.md).
 //
 // It is named after the checkpoint that the journal follows: a second replay of that journal writes it anew, and once
 // the journal is gone nobody writes it again.

@@ -1,6 +1,6 @@
 // Arguments that come again and again, by the numbers that whoever wrote the request gave them: the interpreter of
 // scripts does (native/src/lua_atoms.h). What was found out about one is kept with it, so that a name is not hashed and
-// compared byte by byte in each call. Used by: request.
+// compared byte by byte in each call.
 
 import { latin1Of } from '../base/copy-bytes.js'
 

@@ -1,6 +1,5 @@
 // A long argument as it arrives: in pieces of one size, so that no copy of the whole is ever made while it comes, and
-// so that a value can have the pieces as they are. Used by: request-parser (fills), large-request, exec/large-requests
-// (journals), commands that take pieces.
+// so that a value can have the pieces as they are.
 
 import { allocate, allocationFailure, PIECE_BYTES } from '../base/allocation.js'
 import { hasRoomFor } from '../native/memory-room.js'

@@ -1,5 +1,5 @@
 // Gives memory that the allocator keeps free back to the system. glibc keeps what lies between pieces that are in use:
-// after a large load that is most of what was ever used. Used by: main, exec/idle-memory, store/checkpoint-writer.
+// after a large load that is most of what was ever used.
 // With another allocator nothing happens.
 
 import { addon } from '../native/addon.js'

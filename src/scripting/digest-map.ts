@@ -1,5 +1,5 @@
 // Scripts by the hex digits of their SHA-1, in any case. A digest is a hash already: its first digits say where to
-// look, so that EVALSHA needs no string. Used by: script-host.
+// look, so that EVALSHA needs no string.
 
 import { sameBytes } from '../base/copy-bytes.js'
 

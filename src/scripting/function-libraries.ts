@@ -1,5 +1,5 @@
 // The loaded function libraries: compiled code beside the code that is kept in the store (types/libraries). A change is
-// made to a copy of the names first and takes effect as a whole, or not at all. Used by: script-host.
+// made to a copy of the names first and takes effect as a whole, or not at all.
 
 import { CorruptionError, ReplyError } from '../base/errors.js'
 import type { Library } from '../commands/table/scripts.js'

@@ -1,5 +1,5 @@
 // The client that stands for a running script: its commands run in this session, with a reply that is written into the
-// memory it is read from. Used by: script-calls.
+// memory it is read from.
 
 import { NO_TRANSPORT } from '../exec/clients/no-transport.js'
 import { ClientSession } from '../exec/clients/session.js'

@@ -1,5 +1,4 @@
-// The first line of a script ('#!lua flags=no-writes') and of a library ('#!lua name=mylib'). Used by: script-host,
-// function-libraries.
+// The first line of a script ('#!lua flags=no-writes') and of a library ('#!lua name=mylib').
 
 import { ReplyError } from '../base/errors.js'
 import { SCRIPT_FLAG_NAMES } from '../commands/table/scripts.js'

@@ -1,5 +1,5 @@
 // What a changed option means to whom: passes configuration on to the parts, at the start and whenever CONFIG SET
-// changes it. Used by: server.ts, which builds the parts.
+// changes it.
 
 import type { Config } from '../config/config.js'
 import type { Log } from '../base/log.js'

@@ -1,5 +1,5 @@
 // Joins what is done about memory - the guard, the clients' sums, the choice of keys - with the configuration and the
-// parts of the server they look at. Used by: server.ts.
+// parts of the server they look at.
 
 import type { Clock } from '../base/clock.js'
 import type { Config } from '../config/config.js'

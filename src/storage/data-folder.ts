@@ -1,4 +1,4 @@
-// The data folder: makes a new one, recognises ours, refuses any other. Used by: store.ts.
+// The data folder: makes a new one, recognises ours, refuses any other.
 //
 //   FORMAT      one line: what this is, and its version
 //   LOCK        held by the running server

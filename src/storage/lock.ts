@@ -1,5 +1,5 @@
 // One server per data folder. The lock is the kernel's, on an open file, so it ends with the process however that ends;
-// the process id in the file serves the message. Used by: store.ts.
+// the process id in the file serves the message.
 
 import { closeSync, existsSync, ftruncateSync, openSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
 // The rows of a store for those who only read, with a cache of their own: the types' own code runs on it as in a
-// server. Used by: the tools of admin/, exec/capacity-survey.
+// server.
 
 import { assert } from '../base/assert.js'
 import { PageArena } from './cache/page-arena.js'

@@ -1,6 +1,5 @@
 // The store: everything durable goes through here. Joins the data folder, the LMDB environment, the journal, the
-// checkpoints and the page cache. Used by: the composition root; pages and types see it as Rows, the executor writes
-// to its `sink`.
+// checkpoints and the page cache.
 //
 // Life: Store.open() -> rows may be read (the directory is loaded) -> replay() -> commands -> close().
 

@@ -1,4 +1,4 @@
-// Words for a system error's number, for messages to the operator. Used by: store/.
+// Words for a system error's number, for messages to the operator.
 
 import { getSystemErrorMap } from 'node:util'
 import { volumeOf } from './disk/volume.js'

@@ -1,6 +1,6 @@
 // A read of many items of a collection that goes on after its command, a page at a time: the items are those of the
 // moment it was begun. Made by the values (`longRead`); what a page's items are to a reader is said by a visitor of the
-// type. Used by: commands/long-reply.
+// type.
 
 import type { Page } from '../storage/pages/page.js'
 import type { TreeSnapshot } from '../storage/btree/tree-snapshot.js'

@@ -1,4 +1,4 @@
-// The types a key can have, by name and by the code in directory rows. Used by: key-entry, keyspace.
+// The types a key can have, by name and by the code in directory rows.
 
 import { assert } from '../base/assert.js'
 import type { KeyValue, TypeName, TypeSpec } from './key-value.js'

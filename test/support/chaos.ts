@@ -1,4 +1,4 @@
-// A server and processes that are killed at random and started again. Used by the chaos tests of the layers.
+// A server and processes that are killed at random and started again.
 
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,5 +1,4 @@
-// Streams whose replies are long: entries of three kilobytes, and what a reader of them gets. Used by: long-replies,
-// long-replies-forms.
+// Streams whose replies are long: entries of three kilobytes, and what a reader of them gets.
 
 import type { RespClient } from './resp-client.js'
 

@@ -1,5 +1,5 @@
 // A mount namespace of its own for one test: what is mounted there needs no cleaning up, it goes with the process that
-// holds it. Used by: small-disk, failing-disk.
+// holds it.
 
 import { spawn, spawnSync } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,4 +1,4 @@
-// Stream IDs spread in ways that lead a search astray that guesses where an ID should be. Used by: tests of pages.
+// Stream IDs spread in ways that lead a search astray that guesses where an ID should be.
 
 import type { StreamId } from '../../src/base/stream-id.js'
 import { compareIds, ID_MAX, ID_MIN, idOf, nextId, previousId } from '../../src/base/stream-id.js'

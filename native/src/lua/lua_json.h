@@ -1,4 +1,4 @@
-// The two halves of cjson, and the settings they share. Used by: lua_cjson.
+// The two halves of cjson, and the settings they share.
 #pragma once
 
 #include <lua.hpp>

@@ -1,4 +1,4 @@
-// A data folder as a whole: store and journal, read beside a running server or alone. Used by: check, backup, repair.
+// A data folder as a whole: store and journal, read beside a running server or alone.
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
 // Which effects of the journal a repair must set aside: those that name a damaged key, or a key that one of those would
-// have changed. They can only be done again on the values that they were done on. Used by: repair.
+// have changed. They can only be done again on the values that they were done on.
 //
 // A name stands for its keys in all databases: MOVE and SWAPDB are not followed.
 

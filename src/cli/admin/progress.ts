@@ -1,4 +1,4 @@
-// How far a long tool has come, on standard error: a line now and then, none for what is quick. Used by: the tools.
+// How far a long tool has come, on standard error: a line now and then, none for what is quick.
 
 import type { Clock } from '../../base/clock.js'
 import type { ToolOutput } from '../../base/tool.js'

@@ -1,5 +1,5 @@
 // The rows of a store that is being repaired: read from the damaged data, written by transactions of its own. What is
-// dropped is retired, as in a server, and reclaimed by the next one. Used by: repair.
+// dropped is retired, as in a server, and reclaimed by the next one.
 // Rows that a scan meets and cannot read are passed over: what can be read is what is saved.
 
 import { assert } from '../../base/assert.js'

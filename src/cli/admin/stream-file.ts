@@ -1,5 +1,5 @@
 // The file of one stream with its groups: sections with checksums, written and read one at a time, so that a stream of
-// any size passes through little memory. docs/format/stream-file.md draws it. Used by: stream-dump, stream-load.
+// any size passes through little memory. docs/format/stream-file.md draws it.
 
 import { closeSync, fstatSync, fsyncSync, openSync, readSync, writeSync } from 'node:fs'
 import { CorruptionError, UsageError } from '../../base/errors.js'

@@ -1,4 +1,4 @@
-// The words after a tool's name, read by commander; what is wrong with them becomes one sentence. Used by: every tool.
+// The words after a tool's name, read by commander; what is wrong with them becomes one sentence.
 
 import { Command, CommanderError } from 'commander'
 import { UsageError } from '../../base/errors.js'

@@ -1,5 +1,5 @@
 // One set of rules of a user: which commands, which keys, which channels. A user has one at least, and a command may
-// run when one of them allows all of it. Used by: acl-user. Uses: acl-catalog, key-access.
+// run when one of them allows all of it.
 //
 // Invariants: (1) `allCommands` says that every bit is set and that nothing was taken away since; (2) the rules told by
 // describe(), applied to a new selector, give the same selector.

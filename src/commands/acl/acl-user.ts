@@ -1,5 +1,5 @@
 // A user: whether and with which passwords clients may become it, and what it may do then. Passwords are kept as the
-// SHA-256 of their bytes, in hexadecimal. Used by: acl-users, sessions.
+// SHA-256 of their bytes, in hexadecimal.
 
 import { createHash, timingSafeEqual } from 'node:crypto'
 import { splitWords } from '../../config/config-file.js'

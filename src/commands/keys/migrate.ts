@@ -1,5 +1,5 @@
 // MIGRATE: moves keys to another server, as DUMP here, RESTORE there, DEL here. Atomic because the whole process waits
-// for the other server, as in Redis: nobody sees a key on both sides or on none. Used by: key-commands.
+// for the other server, as in Redis: nobody sees a key on both sides or on none.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { WorkingMemory } from '../../base/working-memory.js'

@@ -1,5 +1,5 @@
 // MEMORY DOCTOR: what an operator should know about memory and disk, and what would help. Looks at the figures that
-// INFO and MEMORY STATS tell. Used by: memory.ts.
+// INFO and MEMORY STATS tell.
 
 import { humanBytes } from './memory-figures.js'
 

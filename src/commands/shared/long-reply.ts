@@ -1,6 +1,6 @@
 // Replies that are sent while they are written: collections larger than LONG_REPLY_BYTES go out page by page as the
 // client takes them, as they were at the time of the command. What the command wrote before (the head of an array)
-// leaves first. Used by: the commands that read whole ranges. Run by: exec/reply-streams.
+// leaves first. Run by: exec/reply-streams.
 
 import type { Reply } from '../../resp/reply.js'
 import type { LongRead } from '../../types/long-read.js'

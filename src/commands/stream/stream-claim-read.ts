@@ -1,5 +1,4 @@
 // The option CLAIM of XREADGROUP: entries that others left pending are taken over before new ones are delivered.
-// Used by: stream-readgroup. Uses: stream-read-budget, types/stream.
 // Entries that were deleted from the stream are passed over (once: see types/stream/pel) and stay pending; XAUTOCLAIM
 // is there to clear them away, and to tell of them.
 

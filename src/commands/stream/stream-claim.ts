@@ -1,4 +1,4 @@
-// XCLAIM and XAUTOCLAIM: pending entries change owner. Used by: stream-commands. Uses: stream-arguments.
+// XCLAIM and XAUTOCLAIM: pending entries change owner.
 // Both are journaled as outcomes.
 
 import { ReplyError } from '../../base/errors.js'

@@ -1,4 +1,4 @@
-// The rows of all stream commands. Used by: the command table.
+// The rows of all stream commands.
 
 import type { CommandSpec } from '../table/spec.js'
 import { xredrive } from './delivery/redrive.js'

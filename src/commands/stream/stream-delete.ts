@@ -1,5 +1,4 @@
-// XDELEX and XACKDEL: entries are deleted by ID, with or without what refers to them. Used by: stream-commands.
-// Uses: stream-reference-policy, stream-arguments. Both are journaled as they came.
+// XDELEX and XACKDEL: entries are deleted by ID, with or without what refers to them. Both are journaled as they came.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'

@@ -1,4 +1,4 @@
-// XGROUP and its subcommands. Used by: stream-commands. Uses: stream-arguments.
+// XGROUP and its subcommands.
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'

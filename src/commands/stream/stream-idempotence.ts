@@ -1,5 +1,4 @@
 // Entries that a producer may send twice: the options IDMP and IDMPAUTO of XADD, XCFGSET and XIDMPRECORD.
-// Used by: stream-write, stream-commands. Uses: stream-arguments.
 // XADD is journaled with its options and the ID that it answered, also when it found a duplicate: replay finds the
 // same.
 

@@ -1,4 +1,4 @@
-// How far a group has read, as XINFO GROUPS and XINFO STREAM FULL tell it. Used by: stream-info, stream-info-full.
+// How far a group has read, as XINFO GROUPS and XINFO STREAM FULL tell it.
 
 import type { Reply } from '../../resp/reply.js'
 import { subtractCounts } from '../../types/stream/count.js'

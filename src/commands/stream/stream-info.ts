@@ -1,4 +1,4 @@
-// XINFO and its subcommands. Used by: stream-commands. Uses: stream-info-full (entries, groups), stream-info-progress.
+// XINFO and its subcommands.
 // Field names and their order are Redis' own; consumers have the times of Redis 7.2.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'

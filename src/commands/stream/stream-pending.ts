@@ -1,4 +1,4 @@
-// XPENDING: what of a group is delivered and not acknowledged. Used by: stream-commands. Uses: stream-arguments.
+// XPENDING: what of a group is delivered and not acknowledged.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { ID_MAX, ID_MIN } from '../../base/stream-id.js'

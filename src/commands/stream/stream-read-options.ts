@@ -1,4 +1,4 @@
-// Arguments of XREAD and XREADGROUP. Used by: stream-read, stream-readgroup.
+// Arguments of XREAD and XREADGROUP.
 // Redis looks at the keys before it complains about an ID, so a malformed one is kept as ID_MALFORMED until then.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'

@@ -1,5 +1,4 @@
 // XLEN, XRANGE, XREVRANGE, XREAD. Entries are stored as the RESP that a reader receives: replies are slices of pages.
-// Uses: stream-read-options, stream-arguments.
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'

@@ -1,4 +1,4 @@
-// XREADGROUP and XACK. Uses: stream-read-options, stream-read (shape of the reply), stream-arguments.
+// XREADGROUP and XACK.
 // Deliveries and claims are journaled as outcomes, per stream.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'

@@ -1,5 +1,4 @@
 // The words KEEPREF, DELREF and ACKED, and the block IDS of the commands that take lists of IDs between other options.
-// Used by: stream-delete, stream-nack, stream-trim-clause. Uses: stream-arguments.
 
 import { ReplyError } from '../../base/errors.js'
 import type { StreamId } from '../../base/stream-id.js'

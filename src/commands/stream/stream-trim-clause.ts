@@ -1,6 +1,6 @@
 // The clause of XADD and XTRIM that says what goes: MAXLEN or MINID, '=' or '~', a threshold, LIMIT, and what becomes
 // of references to it: KEEPREF, DELREF or ACKED. Its options may stand in any order and between others, so the clause
-// takes them one by one. Used by: stream-write.
+// takes them one by one.
 
 import { ReplyError } from '../../base/errors.js'
 import { streamErrors } from '../../base/stream-errors.js'

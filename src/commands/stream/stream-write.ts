@@ -1,4 +1,4 @@
-// XADD, XDEL, XTRIM, XSETID. Uses: stream-trim-clause, stream-idempotence, stream-arguments.
+// XADD, XDEL, XTRIM, XSETID.
 // XADD is the hottest command of all: its fields are never looked at; their bytes go from the request to the tail page.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'

@@ -1,5 +1,4 @@
-// Bits of string values, whole or in pieces: what the bitmap commands ask of a value. Uses: types/string/bits, which
-// knows one Buffer. Used by: bitmap.
+// Bits of string values, whole or in pieces: what the bitmap commands ask of a value.
 // What goes through a long string throws PageMiss between its parts (string-parts).
 
 import { combineBits, countBits, findBit } from '../../types/string/bits.js'

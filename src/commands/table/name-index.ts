@@ -1,4 +1,4 @@
-// Values by ASCII names in any case, found from the bytes of a request. Used by: table.
+// Values by ASCII names in any case, found from the bytes of a request.
 //
 // Open addressing. The first eight bytes, in lower case, are two numbers, which are both hashed and compared: most
 // names are no longer, and are gone through once.

@@ -1,5 +1,4 @@
 // The table of all commands: finds the row of a request from its bytes, without making a string of the name.
-// Used by exec/ (every request), COMMAND, ACL and the journal's replay. Uses: spec.
 //
 // Invariants, checked once at construction: names are unique and lower case; a subcommand is named 'container|sub'; the
 // first key lies inside the minimum arity; a row is not both for reading and for writing.

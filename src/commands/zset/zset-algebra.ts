@@ -1,5 +1,4 @@
 // ZUNION, ZINTER, ZDIFF, what stores their results, and ZINTERCARD. Sets take part with scores of 1.
-// Uses: zset-operations (what is computed).
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { WorkingMemory } from '../../base/working-memory.js'

@@ -1,5 +1,5 @@
 // Which members a range means: by rank, by score or by name. Each kind is read from two arguments and turned into a
-// window of ranks. Used by: zset-range, zset-remove.
+// window of ranks.
 
 import { ReplyError } from '../../base/errors.js'
 import { readDouble } from '../../base/numbers.js'

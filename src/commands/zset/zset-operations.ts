@@ -1,5 +1,5 @@
 // Unions, intersections and differences of sorted sets and sets. Where scores meet, the order of additions is that of
-// Redis, smallest input first, because sums of doubles depend on it. Used by: zset-algebra.
+// Redis, smallest input first, because sums of doubles depend on it.
 
 import { SetValue } from '../../types/set/set-value.js'
 import { LargeMap } from '../../base/large-map.js'

@@ -1,5 +1,5 @@
 // ZPOPMIN, ZPOPMAX, ZMPOP, and their blocking kin. What a blocked client takes is journaled as the ZPOPMIN or ZPOPMAX
-// that takes the same. Uses: zset-remove (removal), blocking-timeout.
+// that takes the same.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { replyBeforeChange } from '../../resp/reply.js'

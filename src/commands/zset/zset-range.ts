@@ -1,4 +1,4 @@
-// ZRANGE and what came before it, ZRANGESTORE, ZCOUNT, ZLEXCOUNT. Uses: zset-bounds.
+// ZRANGE and what came before it, ZRANGESTORE, ZCOUNT, ZLEXCOUNT.
 
 import { ReplyError, replyErrors } from '../../base/errors.js'
 import { WorkingMemory, SCORED_BYTES } from '../../base/working-memory.js'

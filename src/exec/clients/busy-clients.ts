@@ -1,6 +1,6 @@
 // Clients that are heard in the middle of a script that runs for longer than busy-reply-threshold. Only commands that
 // are allowed then (SCRIPT KILL, FUNCTION KILL, SHUTDOWN NOSAVE, those of connection and transaction state) run, inside
-// the script's own command; all others are answered -BUSY. Used by: executor, script-host.
+// the script's own command; all others are answered -BUSY.
 //
 // Invariants: (1) what runs here touches no key and records nothing; (2) the running command finds its context as it
 // left it; (3) a reply leaves at once only if nothing of its client waits to leave before it.

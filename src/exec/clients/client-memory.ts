@@ -1,6 +1,6 @@
 // What all clients hold together: buffers, queued commands, watched keys, subscriptions. Kept as a running sum,
 // corrected for a client whenever it did something, so that a look costs nothing. maxmemory-clients: above it the
-// largest clients are closed. Used by: memory-guard (part of used memory), executor, INFO.
+// largest clients are closed.
 //
 // Invariants: (1) the sums are those of the figures noted in the sessions; (2) clients are closed between commands
 // only.

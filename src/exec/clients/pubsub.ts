@@ -1,5 +1,5 @@
 // Who subscribed to what, and the delivery of messages. Three separate worlds: channels, patterns over channels, and
-// shard channels. Nothing of it is durable. Used by: executor, keyspace-events, commands (as commands/server's PubSub).
+// shard channels. Nothing of it is durable.
 //
 // Invariants: (1) a session stands under a name exactly when the name stands in the session's own set; (2) no name is
 // kept without a subscriber; (3) a name's subscribers get a message in the order in which they subscribed.

@@ -1,6 +1,5 @@
 // Client-side caching: who read which key, and the messages that tell of a change. A client either has the keys of its
 // reading commands remembered and hears once of each, or it hears of every key with one of its prefixes (broadcast).
-// Used by: executor, context (what changes), commands (as commands/server's Tracking).
 //
 // Invariants: (1) `active` is false only while nobody tracks and nothing is remembered: the one question of hot paths;
 // (2) a key in the table has at least one reader; numbers of clients that are gone stay there until their key changes

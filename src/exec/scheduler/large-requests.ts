@@ -1,6 +1,6 @@
 // Requests with very long arguments: their bytes go to the journal in parts, a part in each turn of the event loop, and
 // then the command runs, journaled as one that refers to them (commands/staged). So others wait for a part at most, and
-// nothing is copied whole. The client executes nothing else meanwhile. Used by: executor.
+// nothing is copied whole. The client executes nothing else meanwhile.
 //
 // Invariants: (1) no cut is made between the first part and the command, because the segments before a cut go; where
 // one came all the same (the command had to wait), the context journals the command whole; (2) a client that ends

@@ -1,4 +1,4 @@
-// Answers that come later: a client waits for work that ends by itself (a checkpoint, a sync). Used by: executor.
+// Answers that come later: a client waits for work that ends by itself (a checkpoint, a sync).
 
 import { ReplyError } from '../../base/errors.js'
 import type { Reply } from '../../resp/reply.js'

@@ -1,5 +1,4 @@
-// Long replies under way: each is written a piece at a time, as its client takes it, while others are served. Used by:
-// executor (begins), session (the client's side). Uses: commands/long-reply (what is written).
+// Long replies under way: each is written a piece at a time, as its client takes it, while others are served.
 //
 // A reply runs from the moment in which what its command wrote has left (so that nothing leaves before it is as durable
 // as the policy says) to its last piece. Meanwhile its client executes no command, and messages to it wait.

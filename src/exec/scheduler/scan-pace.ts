@@ -1,6 +1,6 @@
 // Scans stand back: while other clients are being served, reading ranges from the disk and writing long replies get a
 // set share of the main thread's time. Short pieces alone do not do that: beside a thread that is never idle, every
-// command meets a piece under way or the collection of its garbage. Used by: turn-shares.
+// command meets a piece under way or the collection of its garbage.
 
 import type { Clock } from '../../base/clock.js'
 

@@ -1,4 +1,4 @@
-// Typed events of a layer. Used by: queue, worker. A listener that throws is the listener's defect: it is told to the
+// Typed events of a layer. A listener that throws is the listener's defect: it is told to the
 // 'error' listeners of the same object, never to the loop that emitted, which must go on.
 
 export type Listener<Event> = (event: Event) => void

@@ -1,5 +1,5 @@
 // One request in flight, the others gather for the next: callers that come one by one share round trips without waiting
-// for a timer. Used by: queue (publish, settle), worker (acknowledge).
+// for a timer.
 //
 // Invariants: (1) batches run one after another, in the order of the calls; (2) each call is settled by its own batch.
 

@@ -1,5 +1,5 @@
 // Counters and gauges of a layer as plain data, in Prometheus' model: a name, what it means, and a value for each set
-// of labels. Used by: queue, worker. Whoever wants the text format renders it with metricsText.
+// of labels. Whoever wants the text format renders it with metricsText.
 
 export type Labels = Readonly<Record<string, string>>
 

@@ -1,4 +1,4 @@
-// Waits that end: by time, by a signal, or because somebody woke the sleeper. Used by: queue, worker.
+// Waits that end: by time, by a signal, or because somebody woke the sleeper.
 
 /** Node fires a timer with a longer delay at once. */
 export const TIMER_MAX_MS = 2 ** 31 - 1

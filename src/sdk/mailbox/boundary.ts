@@ -1,4 +1,4 @@
-// What the registry remembers of each raise of an epoch, and of each split. Used by: registries, resolve-cursor.
+// What the registry remembers of each raise of an epoch, and of each split.
 
 import { CorruptEntry } from './mailbox-error.js'
 import { formatSeq, parseSeq } from './mailbox-seq.js'

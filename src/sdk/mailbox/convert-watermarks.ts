@@ -1,6 +1,4 @@
 // Offline conversion of a shard's watermarks: 192 fields to packed-v1, v1 to v2, and v2 back to v1 for a downgrade.
-// Used by: mailbox-tool. Uses: convert_watermarks.lua, which refuses a shard that is not fenced and does all in one
-// step.
 
 import type { RedisClient } from '../client/redis-client.js'
 import type { LaneWatermark } from './lane.js'

@@ -1,4 +1,4 @@
-// A client's place in its mailbox, handed out as a signed token. Used by: resolve-cursor, mailbox-reader.
+// A client's place in its mailbox, handed out as a signed token.
 //
 // offset  size  field
 //      0     1  version, 1

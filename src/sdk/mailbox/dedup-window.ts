@@ -1,4 +1,4 @@
-// Which offsets are old enough that their dispatches need not be known any more. Used by: materializer.
+// Which offsets are old enough that their dispatches need not be known any more.
 // After a restart it is restored from the epoch boundaries, each of which dates an offset.
 
 import type { EpochBoundary } from './boundary.js'

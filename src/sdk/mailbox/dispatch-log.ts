@@ -1,4 +1,4 @@
-// The dispatch log: what a materializer consumes. Used by: memory-dispatch-log, stream-dispatch-log, materializer.
+// The dispatch log: what a materializer consumes.
 // One partition is one shard, for ever. Offsets of a partition only grow.
 
 import type { Dispatch, DispatchRecord } from './dispatch-record.js'

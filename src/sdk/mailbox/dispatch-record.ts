@@ -1,5 +1,4 @@
-// One entry of a dispatch log: what was committed, and the events it gives each recipient. Used by: dispatch logs,
-// materializer.
+// One entry of a dispatch log: what was committed, and the events it gives each recipient.
 //
 // Body, all numbers big-endian: u32 recipients; each u16 bytes of the user, the user, u16 events; each event u32
 // ordinal, u8 bytes of the message id, the id, u32 bytes of the payload, the payload.

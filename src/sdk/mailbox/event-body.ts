@@ -1,4 +1,4 @@
-// Bytes of one event, the same in a day bucket and in a stream. Used by: redis-store, streams-store.
+// Bytes of one event, the same in a day bucket and in a stream.
 //
 // offset  size  field
 //      0     6  created_at in ms, big-endian

@@ -1,4 +1,4 @@
-// The events of one record for one user, and what every backend demands of them. Used by: the stores, materializer.
+// The events of one record for one user, and what every backend demands of them.
 //
 // One group has one UTC day: created_at of its events is the committed_at of one record. The day decides how long it
 // lives, its mailbox_seq where it stands.

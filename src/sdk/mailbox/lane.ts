@@ -1,5 +1,4 @@
-// Lanes of a shard: which one a user belongs to, and the record of 19 bytes that is a lane's watermark.
-// Used by: watermark-blob, watermarks, materializer, mailbox-reader. The scripts have the same in
+// Lanes of a shard: which one a user belongs to, and the record of 19 bytes that is a lane's watermark. The scripts have the same in
 // lua/mailbox/_watermark.lua.
 //
 // offset  size  field

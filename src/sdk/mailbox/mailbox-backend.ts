@@ -1,4 +1,4 @@
-// A mailbox service's three parts on one backend. Used by: index, materializer, mailbox-reader.
+// A mailbox service's three parts on one backend.
 
 import type { Clock } from '../../base/clock.js'
 import type { RedisClient } from '../client/redis-client.js'

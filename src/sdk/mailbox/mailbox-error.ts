@@ -1,4 +1,4 @@
-// Everything that can go wrong in a mailbox, by kind, each with what to do next. Used by: everything of this layer.
+// Everything that can go wrong in a mailbox, by kind, each with what to do next.
 //
 // The scripts answer `MBX<KIND> <detail>`; errorFromReply() turns that into the class. Nothing was written when one of
 // these is thrown by a call of a store, of the watermarks or of the registry.

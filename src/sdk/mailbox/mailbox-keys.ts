@@ -1,4 +1,4 @@
-// The names of all keys of a shard. Used by: the stores and registries on a server, convert-watermarks.
+// The names of all keys of a shard.
 // All carry the hash tag {shard}, so that a script finds them on one node of a cluster; the user comes last and may be
 // any text. Drawn in docs/format/mailbox.md.
 

@@ -1,4 +1,4 @@
-// What a service gives its clients: events behind a token, and the next token. Used by: services. Uses: resolve-cursor.
+// What a service gives its clients: events behind a token, and the next token.
 //
 // Invariants: nothing above the watermark of the user's lane is given out; a token never steps backwards.
 

@@ -1,4 +1,4 @@
-// The scripts of lua/mailbox, called with typed errors. Used by: whatever of this layer lives on a server.
+// The scripts of lua/mailbox, called with typed errors.
 
 import { LuaScripts } from '../client/lua-scripts.js'
 import type { ScriptCall } from '../client/lua-scripts.js'

@@ -1,4 +1,4 @@
-// mailbox_seq: where an event stands in the history of a logical shard. Used by: everything of this layer.
+// mailbox_seq: where an event stands in the history of a logical shard.
 //
 // bits 63..48 shard_epoch, bits 47..0 log_offset; compared as one unsigned number, so a later epoch is always greater
 // although its offsets may begin anew. As text 16 lower-case hex digits: byte order is numeric order.

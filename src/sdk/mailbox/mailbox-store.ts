@@ -1,5 +1,4 @@
-// The mailboxes themselves: what every backend offers. Used by: memory-store, redis-store, streams-store, materializer,
-// mailbox-reader. The contract is test/sdk/mailbox/contract.
+// The mailboxes themselves: what every backend offers. The contract is test/sdk/mailbox/contract.
 
 import type { RedisClient } from '../client/redis-client.js'
 import type { EventGroup, MailboxEvent } from './event-group.js'

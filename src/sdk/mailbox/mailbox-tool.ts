@@ -1,4 +1,4 @@
-// `millrace mailbox …`: what an operator does to a shard that is out of service. Used by: tools (a row), main.
+// `millrace mailbox …`: what an operator does to a shard that is out of service.
 
 import { parseArgs } from 'node:util'
 import { systemClock } from '../../base/clock.js'

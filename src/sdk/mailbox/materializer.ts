@@ -1,4 +1,4 @@
-// Turns one partition of a dispatch log into mailboxes: the owner's loop. Used by: services.
+// Turns one partition of a dispatch log into mailboxes: the owner's loop.
 //
 // Records are taken in the order of the log. One with a single recipient goes the fast path: one script appends it and
 // moves the watermark of all lanes; many are sent in one pipeline, each expecting its predecessor's offset, so that a

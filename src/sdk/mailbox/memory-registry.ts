@@ -1,4 +1,4 @@
-// The registry of shards in memory. Used by: backends. As durable as the process: for tests and programs without a
+// The registry of shards in memory. As durable as the process: for tests and programs without a
 // server.
 
 import type { Clock } from '../../base/clock.js'

@@ -1,5 +1,4 @@
-// The shards of the memory backend: watermarks, fence and dispatches, shared by its registry, watermarks and store.
-// Used by: memory-registry, memory-watermarks, memory-store. For tests and programs that want no server.
+// The shards of the memory backend: watermarks, fence and dispatches, shared by its registry, watermarks and store. For tests and programs that want no server.
 
 import type { EpochBoundary, ShardSplitBoundary } from './boundary.js'
 import type { LaneWatermark } from './lane.js'

@@ -1,4 +1,4 @@
-// Mailboxes in memory. Used by: backends. The rules of retention and replay identity in their plainest form: the other
+// Mailboxes in memory. The rules of retention and replay identity in their plainest form: the other
 // two stores answer the same (test/sdk/mailbox/contract).
 
 import type { Clock } from '../../base/clock.js'

@@ -1,4 +1,4 @@
-// Watermarks in memory. Used by: backends. The same rules as the scripts, said once more in the plainest way.
+// Watermarks in memory. The same rules as the scripts, said once more in the plainest way.
 
 import { ShardNotOpen, WatermarkGap } from './mailbox-error.js'
 import type { MemoryShards } from './memory-shards.js'

@@ -1,4 +1,4 @@
-// Mends a damaged mailbox from the dispatch log. Used by: services, after CorruptEntry or UnknownFormat.
+// Mends a damaged mailbox from the dispatch log.
 // Readers are held off from the moment the mailbox is emptied until it is complete again, across crashes too.
 
 import { areConsecutive, checkRetained, readPastCorruption } from './dispatch-log.js'

@@ -1,4 +1,4 @@
-// The registry of shards on a server. Used by: backends. Uses: raise_epoch.lua, which does everything in one step.
+// The registry of shards on a server.
 //
 // An epoch counts when it is on the disk: WAITAOF confirms it where the server has it, else the server must write its
 // log with `appendfsync always`.

@@ -1,4 +1,4 @@
-// Mailboxes in day buckets: sorted sets that expire at fixed times. Used by: backends.
+// Mailboxes in day buckets: sorted sets that expire at fixed times.
 // A member's score is its log offset, so that a group is removed by its score.
 
 import type { ScriptArgument } from '../client/lua-scripts.js'

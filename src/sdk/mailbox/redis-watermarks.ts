@@ -1,4 +1,4 @@
-// Watermarks on a server, by the five scripts. Used by: backends. Uses: mailbox-scripts.
+// Watermarks on a server, by the five scripts.
 
 import type { RedisClient } from '../client/redis-client.js'
 import { LANE_BYTES, LANES } from './lane.js'

@@ -1,6 +1,5 @@
 // mailbox_seq_regression_count: how often a visible sequence was seen to step backwards. It must stay 0; anything else
-// means that an epoch was not raised when it had to be, or that data came back from an old copy. Used by:
-// mailbox-reader.
+// means that an epoch was not raised when it had to be, or that data came back from an old copy.
 
 import type { MailboxSeq } from './mailbox-seq.js'
 

@@ -1,4 +1,4 @@
-// What a client's cursor means today. Used by: mailbox-reader, and services that speak to clients themselves.
+// What a client's cursor means today.
 //
 // In this order: (1) events behind it may be gone: expired; (2) a split moved the user: rebased to the new shard, after
 // what lies before the split has been read in the old one; (3) an older epoch: rebased, a few repeats, never a loss;

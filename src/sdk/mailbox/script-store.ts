@@ -1,4 +1,4 @@
-// What redis-store and streams-store share: everything but where the events lie. Used by: these two.
+// What redis-store and streams-store share: everything but where the events lie.
 // Identity, days and boundaries are the same keys and scripts in both (lua/mailbox/_retention.lua).
 
 import type { ScriptArgument } from '../client/lua-scripts.js'

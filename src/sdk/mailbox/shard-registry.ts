@@ -1,5 +1,4 @@
-// Who owns a shard and in which epoch: what every backend offers. Used by: memory-registry, redis-registry,
-// materializer, resolve-cursor.
+// Who owns a shard and in which epoch: what every backend offers.
 //
 // Invariants: an epoch is given to one owner at most; it is raised, durably, before any write under it; a write under
 // an older one is refused. A raise by an event (E2 to E4) or by fence() leaves the epoch waiting for the next

@@ -1,5 +1,5 @@
 // A dispatch log on a server: one partition is one stream, an offset is the first half of an entry's ID (`<offset>-0`),
-// from 1 on without holes. Used by: services. Uses: append_dispatch.lua.
+// from 1 on without holes.
 
 import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'

@@ -1,4 +1,4 @@
-// Mailboxes as streams: one per user and epoch, an entry's ID is <mailbox_seq>-<event_ordinal>. Used by: backends.
+// Mailboxes as streams: one per user and epoch, an entry's ID is <mailbox_seq>-<event_ordinal>.
 // A scan is XRANGE, a truncation XTRIM MINID, and each device of the user may be a consumer group.
 
 import type { ScriptArgument } from '../client/lua-scripts.js'

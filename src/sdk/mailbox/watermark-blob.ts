@@ -1,4 +1,4 @@
-// wm_blob: the watermarks of all 64 lanes of a shard in one value. Used by: redis-watermarks, convert-watermarks.
+// wm_blob: the watermarks of all 64 lanes of a shard in one value.
 //
 // packed-v1: always 1,216 bytes, lane by lane. packed-v2: 19 bytes when all lanes are equal, else 1,216. Any other
 // length is corruption; that all lanes are equal is said by the length alone.

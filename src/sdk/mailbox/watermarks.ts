@@ -1,5 +1,4 @@
-// Watermarks of a shard and the bookkeeping of its dispatches: what every backend offers. Used by: memory-watermarks,
-// redis-watermarks, materializer, mailbox-reader.
+// Watermarks of a shard and the bookkeeping of its dispatches: what every backend offers.
 //
 // W of a lane is the greatest offset up to which everything is durably materialized. It moves only from where the
 // caller thinks it is (compare and set), never over a record that is not whole, never back.

@@ -1,4 +1,4 @@
-// Tells those who wait at a queue that messages came. Used by: queue.
+// Tells those who wait at a queue that messages came.
 //
 // One subscription serves all waits of a handle and outlives the last of them for a while: a consumer that is faster
 // than its producers waits for every message, and would pay for a subscription each time.

@@ -1,4 +1,4 @@
-// A fetched message in the hands of its consumer. Used by: queue.
+// A fetched message in the hands of its consumer.
 
 import { checkDelay } from './option-checks.js'
 import type { DeliveredMessage, Receipt, SettleOutcome, SettleStep } from './queue-backend.js'

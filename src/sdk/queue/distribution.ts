@@ -1,4 +1,4 @@
-// Distribution: offers stored messages to each queue's filter and enqueues what it accepts. Used by: storage.
+// Distribution: offers stored messages to each queue's filter and enqueues what it accepts.
 //
 // It goes in rounds. A round takes one bounded slice for every queue and sends all of them in one round trip, so a
 // queue far behind costs the others nothing but its slice. Messages that this process published itself come from

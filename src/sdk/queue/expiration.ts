@@ -1,4 +1,4 @@
-// Expiration policies of a storage and their JSON in the metadata. Used by: storage, both backends.
+// Expiration policies of a storage and their JSON in the metadata.
 
 import { UsageError } from '../../base/errors.js'
 

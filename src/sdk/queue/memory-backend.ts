@@ -1,4 +1,4 @@
-// Storages in this process: for tests, and for programs that need no second process. Used by: whoever opens a storage.
+// Storages in this process: for tests, and for programs that need no second process.
 // Several backends over one MemoryHub are like several connections to one server. Everything is done between two turns
 // of the event loop, so each method is atomic as it stands.
 

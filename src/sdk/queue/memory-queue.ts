@@ -1,4 +1,4 @@
-// One queue of the memory backend. Used by: memory-backend, whose clock it is handed as numbers.
+// One queue of the memory backend.
 // Invariants: (1) a message stands in exactly one state; (2) idle messages are fetched by their time of enqueuing,
 // which a return to idle does not change unless it is delayed.
 

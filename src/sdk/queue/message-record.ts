@@ -1,5 +1,5 @@
 // The stored form of a message: a line of decimal numbers, then the body's bytes as they came. Scripts write and read
-// the line, so it is text; docs/format/queue.md draws it. Used by: redis-backend.
+// the line, so it is text; docs/format/queue.md draws it.
 //
 //   storage  `<published>\n<body>`                              queue  `<published> <storage uid> <enqueued>\n<body>`
 //   times in microseconds of Unix time

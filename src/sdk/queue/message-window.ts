@@ -1,5 +1,5 @@
 // Stored messages that this process has at hand, so that distributing them asks the server for nothing. Bounded: what
-// does not fit is read again from the storage. Used by: distribution.
+// does not fit is read again from the storage.
 
 import type { StoredMessage } from './queue-backend.js'
 

@@ -1,4 +1,4 @@
-// Publishing: calls that come one by one share a `store` script, one of which is under way at a time. Used by: storage.
+// Publishing: calls that come one by one share a `store` script, one of which is under way at a time.
 //
 // Invariant: a batch keeps its sequence number until it has been answered or given up, so that asking again after a
 // lost reply stores nothing twice. Only one batch is under way, hence only the last sequence can be in doubt.

@@ -1,5 +1,5 @@
 // What a storage needs of the place where it keeps things. Each method is one atomic step; both backends pass one
-// suite. Used by: storage, queue, distribution. Implemented by: memory-backend, redis-backend.
+// suite. Implemented by: memory-backend, redis-backend.
 //
 // Uids count from 1 without gaps: of a storage in the order of publishing, of a queue in the order of enqueuing.
 // Times are microseconds of Unix time by the backend's clock, and never repeat nor step back within one storage.

@@ -1,4 +1,4 @@
-// What can go wrong in the queue layer, as types a caller can tell apart. Used by everything in queue/.
+// What can go wrong in the queue layer, as types a caller can tell apart.
 
 /** Why the storage could not do it. `gone`: the storage was destroyed; `other`: see the cause. */
 export type StorageFailureCode =

@@ -1,5 +1,5 @@
 // The keys of a storage, drawn in docs/format/queue.md. The hash tag keeps one storage in one slot of a cluster, so
-// that each script is atomic. Used by: redis-backend.
+// that each script is atomic.
 
 import { UsageError } from '../../base/errors.js'
 

@@ -1,4 +1,4 @@
-// The counters of a storage: names and meanings. Used by: storage.
+// The counters of a storage: names and meanings.
 
 export const QUEUE_METRICS = {
   millrace_queue_published_total: { type: 'counter', help: 'Messages stored by this process.' },

@@ -1,4 +1,4 @@
-// A queue of a storage as its consumers see it: fetch and settle by hand, or a loop. Used by: storage. Uses: a backend.
+// A queue of a storage as its consumers see it: fetch and settle by hand, or a loop.
 //
 // Invariant of the loops: a message that was fetched is confirmed, dropped or released by us, or its lease passes.
 // Ending a loop, by `break` or by its signal, releases what was fetched ahead and not handed out.

@@ -1,4 +1,4 @@
-// Storages on a server that speaks Redis' protocol. Used by: whoever opens a storage.
+// Storages on a server that speaks Redis' protocol.
 // Every step is one script of lua/queue; this file only knows which keys and arguments it takes and how its answer
 // reads.
 //

@@ -1,5 +1,4 @@
-// A storage: publishes messages, makes queues, distributes, expires. The entrance of millrace/queue.
-// Uses: a backend, publisher, distribution, queue. Invariant: dispose gives back connections and deletes nothing.
+// A storage: publishes messages, makes queues, distributes, expires. The entrance of millrace/queue. Invariant: dispose gives back connections and deletes nothing.
 
 import { randomUUID } from 'node:crypto'
 import type { Clock } from '../../base/clock.js'

@@ -1,5 +1,5 @@
 // Who knows which jobs are done: the caller's own record, which outlives deliveries, entries and groups. Implemented
-// by: memory-authority, redis-authority, or whatever database the caller trusts. Used by: worker, reconcile.
+// by: memory-authority, redis-authority, or whatever database the caller trusts.
 //
 // An acknowledgement says only that a delivery is settled. That the work is done is said here, before it.
 

@@ -1,4 +1,4 @@
-// Dead letters: what a worker gave up, with where it came from and why, and the way back. Used by: callers.
+// Dead letters: what a worker gave up, with where it came from and why, and the way back.
 //
 // A dead letter is an entry with the fields dead.stream, dead.id, dead.group, dead.consumer, dead.deliveries,
 // dead.reason, dead.job, and then the fields of the entry it was.

@@ -1,4 +1,4 @@
-// What XINFO and XPENDING tell of a consumer group, read in one round trip. Used by: worker (gauges), worker-command.
+// What XINFO and XPENDING tell of a consumer group, read in one round trip.
 
 import { Connection } from '../client/connection.js'
 import type { RedisClient } from '../client/redis-client.js'

@@ -1,4 +1,4 @@
-// The figures of consumer groups as a table for people, and rates between two looks. Used by: worker-command. Pure.
+// The figures of consumer groups as a table for people, and rates between two looks. Pure.
 
 import { printable } from '../../base/printable.js'
 import type { GroupFigures, StreamFigures } from './group-figures.js'

@@ -1,5 +1,5 @@
 // The jobs a worker holds: being looked up at the authority, waiting for a handler, running, or waiting to be tried
-// again. Used by: job-runner. Invariant: an entry is held once, in one state; what is held is kept alive by heartbeats.
+// again. Invariant: an entry is held once, in one state; what is held is kept alive by heartbeats.
 
 import type { Job } from './job.js'
 

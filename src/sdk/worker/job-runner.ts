@@ -1,5 +1,5 @@
 // What becomes of entries once they were delivered: looked up at the authority, run, recorded, acknowledged, tried
-// again later, or moved to the dead letters. Used by: worker. Uses: stream-group, held-jobs, an authority.
+// again later, or moved to the dead letters.
 //
 // Invariants: (1) no entry is acknowledged whose job is neither recorded as done nor a dead letter; (2) an entry whose
 // fate could not be told to the server stays pending, and is claimed by somebody later.

@@ -1,4 +1,4 @@
-// A job as its handler sees it, and the failure that a handler throws on purpose. Used by: worker.
+// A job as its handler sees it, and the failure that a handler throws on purpose.
 
 import { pairsOf } from '../client/replies.js'
 import type { JobFields } from './authority.js'

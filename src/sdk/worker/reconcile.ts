@@ -1,6 +1,6 @@
 // The third story: a worker died before it was done, and the payload was trimmed meanwhile. The authority knows which
 // jobs are unfinished; those whose entry cannot be read any more are dispatched anew from their description, or
-// reported. Used by: worker.
+// reported.
 //
 // Only jobs without a readable entry are touched: all others are still delivered, pending or claimable.
 

@@ -1,4 +1,4 @@
-// A completion record in hashes of a server that speaks Redis' protocol. Used by: whoever starts a worker.
+// A completion record in hashes of a server that speaks Redis' protocol.
 //
 //   {<name>}:jobs  hash  job id -> `<entry id> <description as JSON>` of unfinished jobs
 //   {<name>}:done  hash  job id -> {"atMs", "result"} as JSON                {<name>}:dead  hash  job id -> reason

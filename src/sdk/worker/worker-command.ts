@@ -1,5 +1,4 @@
-// millrace worker: a live table of consumer groups, their consumers, lag, pending entries, ages and rates. Used by:
-// tools. It only reads, so it may run beside anything, on Millrace and on Redis.
+// millrace worker: a live table of consumer groups, their consumers, lag, pending entries, ages and rates. It only reads, so it may run beside anything, on Millrace and on Redis.
 
 import { Command, CommanderError } from 'commander'
 import { systemClock } from '../../base/clock.js'

@@ -1,4 +1,4 @@
-// What a worker tells. Used by: worker, job-runner.
+// What a worker tells.
 
 import type { UnfinishedJob } from './authority.js'
 import type { Job } from './job.js'

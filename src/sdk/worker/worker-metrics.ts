@@ -1,4 +1,4 @@
-// The counters and gauges of a worker: names and meanings. Used by: worker.
+// The counters and gauges of a worker: names and meanings.
 
 export const WORKER_METRICS = {
   millrace_worker_processed_total: { type: 'counter', help: 'Jobs done, recorded and acknowledged.' },

@@ -1,4 +1,4 @@
-// What a worker is told, with its defaults and their relations. Used by: worker.
+// What a worker is told, with its defaults and their relations.
 
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'

@@ -1,4 +1,4 @@
-// The scripts of lua/worker. Used by: stream-group, redis-authority.
+// The scripts of lua/worker.
 
 import { LuaScripts } from '../client/lua-scripts.js'
 

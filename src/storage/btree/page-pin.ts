@@ -1,5 +1,5 @@
 // A page held as it is for a reply that runs on: whoever is about to change the page copies it first. One pin serves
-// all replies that hold the same state of a page. Used by: tree-snapshot (holds), ordered-pages (copies).
+// all replies that hold the same state of a page.
 //
 // Invariant: `page` has the state that it had when the pin was made, as long as anybody holds the pin.
 

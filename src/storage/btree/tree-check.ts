@@ -1,6 +1,6 @@
 // Verifies a tree of pages against its own descriptors: every block and every page is read, and counts, lengths, order
 // and summaries must agree, from the items up to the root. A damaged page or block is noted with what is lost with it,
-// and the walk goes on behind it. Used by: types/, each value for its own trees (KeyValue.check).
+// and the walk goes on behind it.
 
 import type { DescriptorBlock } from './descriptor-block.js'
 import type { Inspection } from './inspection.js'

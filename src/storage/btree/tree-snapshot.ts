@@ -2,7 +2,6 @@
 // O(blocks + changed pages) and holding no more than that: pages that are clean are read again when their turn comes,
 // from the view of the store opened with it; changed pages are in memory anyway and are pinned. Nothing is admitted to
 // the page cache: a reply over everything does not drive out what others use.
-// Used by: page-tree (makes), types/ (long reads). Uses: page-pin, RowsView.
 //
 // Invariants: (1) a page is given out for the time until the next call only; (2) what is in memory stands for a stored
 // row only while the view says that it has not changed; (3) after close() nothing is read.

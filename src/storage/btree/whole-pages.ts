@@ -1,5 +1,5 @@
 // The pages of a tree that can be read, in order; those that cannot, and what a damaged block describes, are passed
-// over. For repair: store-check has told what is lost. Used by: types/, each value for its own trees (salvaged()).
+// over. For repair: store-check has told what is lost.
 
 import { unlessDamaged } from '../../base/errors.js'
 import type { Page } from '../pages/page.js'

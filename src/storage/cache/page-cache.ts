@@ -1,5 +1,5 @@
 // The page cache's books: what is resident, in how many bytes, and who goes first when the budget is passed. It owns no
-// memory itself; each item frees its own in evict(). Used by: store.ts, memory-rows.ts; told by pages/.
+// memory itself; each item frees its own in evict().
 //
 // Eviction is a clock with a second chance: one hand walks the items, roughly in the order of their admission (the last
 // one takes the place of one that goes); what was used since the hand passed it last is skipped once.

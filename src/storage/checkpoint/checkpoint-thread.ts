@@ -1,5 +1,4 @@
 // The main thread's end of the checkpoint writer: starts its thread, sends packs, and hands back what became of a run.
-// Used by: checkpoint.ts.
 
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'

@@ -1,4 +1,4 @@
-// When so much has changed that a checkpoint should start before its time. Used by: store.ts. Why:
+// When so much has changed that a checkpoint should start before its time. Why:
 // docs/internals/durability.md.
 
 /** What starts a checkpoint; may be changed at any time. 0 switches a trigger off. */

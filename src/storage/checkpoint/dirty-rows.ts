@@ -1,4 +1,4 @@
-// Epochs: which rows changed since which cut. Used by: store.ts (touch), checkpoint.ts (cuts).
+// Epochs: which rows changed since which cut.
 //
 // A cut ends the epoch in O(1): the epoch's list becomes the cut's. While a cut is being encoded, a row that is touched
 // again is encoded at that moment as it was at the cut (copy on write; stream pages, which are most, hand out bytes

@@ -1,5 +1,5 @@
 // A pack: rows on their way from the main thread to the checkpoint's writer, in memory that both threads see. In memory
-// only, never on the disk. Used by: checkpoint.ts (builds), checkpoint-writer.ts (reads).
+// only, never on the disk.
 //
 // Handing an ArrayBuffer over to another thread detaches it, and from the first one on V8 looks, at each access to any
 // typed array, whether that one is: a cache miss more for each page that a search comes to. So packs are shared, and

@@ -1,6 +1,6 @@
 // Rows of a table read one after another without a copy of any: for those who read millions of them, once. LMDB's
 // package has key and value of each row in buffers of its own and makes two new ones of them, which is most of what a
-// row costs; here they are looked at where they lie. Used by: environment.ts.
+// row costs; here they are looked at where they lie.
 //
 // Invariant: a row is good until the next one is asked for, or anything else is read.
 

@@ -1,6 +1,5 @@
 // Reclaims what dropped objects left in the store. A row of Table.Retired names an id; all rows under that id are
-// deleted, a bounded number at a time, and then the Retired row itself, so the work survives a restart. Used by:
-// store.ts (writes the rows), checkpoint-writer.ts (deletes, inside its transaction).
+// deleted, a bounded number at a time, and then the Retired row itself, so the work survives a restart.
 
 import { RunIndex } from '../deltas/run-index.js'
 import { firstAfter } from './environment.js'

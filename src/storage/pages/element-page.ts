@@ -2,7 +2,7 @@
 // Elements lie in one buffer in the order they were written; slots, in the order of the list, say where. So pushing and
 // popping at either end moves neither bytes nor slots, and bytes handed out never change: replacing or removing an
 // element leaves its bytes behind as waste until the page moves to a new buffer.
-// Element: varint bytes, bytes. On disk they lie in order without waste. Used by: types/list.
+// Element: varint bytes, bytes. On disk they lie in order without waste.
 
 import { assert } from '../../base/assert.js'
 import { copyBytes } from '../../base/copy-bytes.js'

@@ -1,5 +1,4 @@
 // The bytes of one item: varint key bytes, varint value bytes, key, value. Comparing and copying them where they lie.
-// Used by: item-page, which says where items are.
 
 import { putLatin1 } from '../../base/copy-bytes.js'
 import { LENGTH_BYTES_MAX, lengthAt, putLength, skipLength } from './length-prefix.js'

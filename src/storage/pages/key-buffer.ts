@@ -1,5 +1,5 @@
 // Buffers for keys that are looked up and not kept: one of each short length, used again and again, because a Buffer of
-// its own costs more than the look-up's first steps. Used by: types/hashed, types/zset.
+// its own costs more than the look-up's first steps.
 
 const LENGTH_MAX = 512
 

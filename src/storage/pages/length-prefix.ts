@@ -1,5 +1,4 @@
 // Lengths in front of what they count: seven bits a byte, low bits first, the top bit set on all bytes but the last.
-// Used by: item-page, element-page.
 
 /** Bytes of a length of up to 2^32. */
 export const LENGTH_BYTES_MAX = 5

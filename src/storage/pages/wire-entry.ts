@@ -1,6 +1,6 @@
 // One stream entry as the RESP bytes a reader receives, written and read back:
 //   *2\r\n  $<len>\r\n<ms>-<seq>\r\n  *<2 * pairs>\r\n  then $<len>\r\n<bytes>\r\n for each field and value.
-// Numbers are plain decimal without leading zeros. Used by: wire-page, wire-index.
+// Numbers are plain decimal without leading zeros.
 
 import { putHeader } from '../../base/decimal.js'
 import { CorruptionError } from '../../base/errors.js'

@@ -5,7 +5,6 @@
 // buffer; removal from the end gives up the room behind.
 // A page that was only appended to, trimmed and checkpointed lies in a reusable block of the arena. Whatever else is
 // asked of it moves it to a buffer of its own first.
-// Used by: types/stream. Uses: wire-entry (bytes of an entry), wire-index (offsets and IDs, derived when needed).
 
 import { assert } from '../../base/assert.js'
 import { copyBytes, copyIntoView } from '../../base/copy-bytes.js'

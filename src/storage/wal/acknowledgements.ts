@@ -1,5 +1,4 @@
 // Who waits for the journal's syncs: the ticks, whose replies leave when they are durable, and callers of synced().
-// Used by: journal.ts.
 //
 // Invariant: ticks are released in their order. They queue behind ticks only, never behind callers of synced(): in
 // `everysec` a caller that waits must not make everybody's replies wait.

@@ -1,5 +1,5 @@
 // One file of the journal: its name, its header, and the file operations the journal needs of the system. Handed in, so
-// that tests can let writes and syncs fail. Used by: journal.ts, recovery.ts. Layout: docs/format/journal.md.
+// that tests can let writes and syncs fail. Layout: docs/format/journal.md.
 
 import { close, constants, fdatasync, fdatasyncSync, fsync, open, openSync, readdirSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'

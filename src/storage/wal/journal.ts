@@ -1,5 +1,5 @@
 // The journal: what was executed, in order, on the disk before its replies leave. Takes effects during a tick, writes
-// them with one call at its end, and tells when they are as durable as the policy asks. Used by: store.ts.
+// them with one call at its end, and tells when they are as durable as the policy asks.
 // Neighbours: journal-record.ts builds the bytes, segment-chain.ts keeps the files, acknowledgements.ts those who wait,
 // recovery.ts reads it all back.
 //

@@ -1,4 +1,4 @@
-// Reads the journal back at the start: every record from the checkpoint's position on, in order. Used by: store.ts.
+// Reads the journal back at the start: every record from the checkpoint's position on, in order.
 //
 // What a crash can leave is mended: a tail that was not written completely is cut with a warning, and segments that a
 // checkpoint made superfluous are deleted. Everything else (a damaged record with good ones behind it, a segment or a

@@ -1,5 +1,5 @@
 // The segments of a journal that are on the disk: the one being written, and older ones that wait to be synced, or for
-// a checkpoint to contain them. Used by: journal.ts.
+// a checkpoint to contain them.
 //
 // Invariants: (1) a segment ends where the next one begins; (2) a descriptor is never closed while a sync runs on it.
 

@@ -6,7 +6,6 @@
 // synced.
 // Of a light load there is little to execute meanwhile, and handing the sync to a thread costs more than that gains: it
 // is made by the main thread, and where the device is quick nobody is waited for (docs/internals/durability.md).
-// Used by: journal.ts.
 //
 // Invariant: whoever waits is put off only for as long as others join, each within GATHER_MS of the one before, and not
 // at all when nobody came for GATHER_MS after the last sync.

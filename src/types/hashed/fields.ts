@@ -1,5 +1,5 @@
 // What the forms of a hash or set have in common: field names with values. A set is a hash whose values are empty.
-// Implemented by packed-fields (small), field-tree (large) and set/integer-set. Used by: fields-value.
+// Implemented by packed-fields (small), field-tree (large) and set/integer-set.
 
 import type { Contents } from '../collection-value.js'
 

@@ -1,5 +1,5 @@
 // The large form of a list: ordered pages of elements without keys, found by counting. Pushing and popping at the ends
-// touches the first or last page alone; everything else costs O(log n) and one page. Used by: list-value.
+// touches the first or last page alone; everything else costs O(log n) and one page.
 
 import { assert } from '../../base/assert.js'
 import { elementBytes, elementCodec, ELEMENT_BODY_BYTES_MAX } from '../../storage/pages/element-page.js'

@@ -1,4 +1,4 @@
-// The stream as the parts of its head see it. Implemented by: stream. Used by: entries, macro-nodes.
+// The stream as the parts of its head see it. Implemented by: stream.
 
 import type { StoreObject } from '../../storage/row.js'
 import type { Rows } from '../../storage/rows.js'

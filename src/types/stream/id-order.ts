@@ -1,5 +1,5 @@
 // Work on a list of IDs as a client sent it, in any order and with repetitions, by what wants them ascending, each
-// once. Used by: references, group, trim-search, stream-api.
+// once.
 
 import { compareIds, equalIds } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'

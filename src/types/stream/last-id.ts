@@ -1,6 +1,5 @@
 // An ID that every XADD replaces, kept as four small integers. A new object in its place would survive each time, and
-// with many streams V8 would spend a fifth of the server's time on finding and moving those. Used by: stream,
-// macro-nodes.
+// with many streams V8 would spend a fifth of the server's time on finding and moving those.
 
 import { idOf, nextId } from '../../base/stream-id.js'
 import type { StreamId } from '../../base/stream-id.js'

@@ -1,5 +1,5 @@
 // What a stream remembers of one producer: the idempotent IDs it used lately and the entries they stand for. A Row of
-// its own, so that a window that moved costs the rows of the producers that moved it. Used by: idempotence.
+// its own, so that a window that moved costs the rows of the producers that moved it.
 // Invariants: (1) entries are in the order in which they were added, and so are their times; (2) a producer has a
 // number that no other of the stream ever has, and a row only while it has entries.
 //

@@ -1,5 +1,5 @@
 // Shape shared by the rows of a stream (head, group, consumer): a fixed part, then sections of any length, each behind
-// its length in 4 bytes, big-endian. Used by: stream-head, group-row, consumer.
+// its length in 4 bytes, big-endian.
 
 import { CorruptionError } from '../../base/errors.js'
 

@@ -1,4 +1,4 @@
-// What a stream keeps for replay, and what for deliveries. Used by: stream, exec/capacity-survey.
+// What a stream keeps for replay, and what for deliveries.
 
 import type { Entries } from './entries/entries.js'
 import type { ConsumerGroup } from './groups/group.js'

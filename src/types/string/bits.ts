@@ -1,5 +1,5 @@
 // Bit arithmetic over byte strings: counting, finding, combining. Bits are numbered from the most significant of the
-// first byte. Pure. Used by: commands/bitmap.
+// first byte. Pure.
 
 import { allocate } from '../../base/allocation.js'
 

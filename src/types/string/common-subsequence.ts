@@ -1,4 +1,4 @@
-// Longest common subsequence of two byte strings, with the ranges it matches in. Pure. Used by: commands/lcs.
+// Longest common subsequence of two byte strings, with the ranges it matches in. Pure.
 
 /** Positions are inclusive at both ends. */
 export interface CommonRange {

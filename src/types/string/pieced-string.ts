@@ -1,6 +1,6 @@
 // A long string: its bytes in pieces of one size (the last one may be shorter), each a row of its own, so that a change
 // costs the pieces it concerns, and a checkpoint, a copy or a reply lends pieces instead of copying the whole. The head
-// is a row of Table.Heads (string-head). Used by: commands, types (registry).
+// is a row of Table.Heads (string-head).
 // Neighbours: string-value (short strings), string-piece, pieces-read (replies that go on after their command).
 //
 // Invariants: (1) it never becomes shorter in place; (2) pieces that are not in memory are clean; (3) what a change

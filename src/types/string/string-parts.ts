@@ -1,6 +1,5 @@
 // Work on all bytes of long strings, a part in each turn: the command rests between two parts and comes back. What it
 // gets is of the moment it ends, since parts whose bytes others changed meanwhile are done again then.
-// Used by: pieced-string (copies), commands/bit-values. Uses: store/page-misses.
 
 import type { PageMisses } from '../../storage/cache/page-misses.js'
 

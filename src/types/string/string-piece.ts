@@ -1,5 +1,5 @@
 // A piece of a long string: a row of Table.Pages that holds some of its bytes and nothing else. Resident while dirty,
-// evictable when clean. Used by: pieced-string.
+// evictable when clean.
 // Invariants: (1) bytes that were handed out (to a checkpoint, a reply, a copy) never change: appending writes behind
 // them, everything else copies first; (2) the cache counts the piece either as held or as an item of its own.
 

@@ -1,5 +1,5 @@
 // What the forms of a sorted set have in common: members with scores, in the order of (score, member).
-// Implemented by packed-scores (small) and score-tree (large). Used by: zset-value.
+// Implemented by packed-scores (small) and score-tree (large).
 
 import type { Contents } from '../collection-value.js'
 

@@ -1,4 +1,4 @@
-// What long reads of a stream show: slices of its pages, entries one by one, or those with given IDs. Used by: entries.
+// What long reads of a stream show: slices of its pages, entries one by one, or those with given IDs.
 
 import { compareIds, equalIds } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'

@@ -1,4 +1,4 @@
-// Slices of the pages of a stream that answer reads. Used by: entries, entry-finder. Uses: pages/wire-page.
+// Slices of the pages of a stream that answer reads.
 
 import type { StreamId } from '../../../base/stream-id.js'
 import { EntryCursor } from '../../../storage/pages/wire-entry.js'

@@ -1,8 +1,7 @@
 // References that were dropped from all groups of a stream by one command, where there are very many groups: noted once
 // here, and taken out of a group's pending entries before anything else is done with that group, or when its turn comes
 // in the rounds over all groups that later commands of the kind bring on. So nobody waits for 100,000 groups, and
-// nobody sees what was dropped. Stored in the stream's head while some group may have to catch up. Used by: stream,
-// group.
+// nobody sees what was dropped. Stored in the stream's head while some group may have to catch up.
 //
 // What is noted may be taken out of a group again and again: an entry with such an ID is not there, and none can come
 // while lastId does not go back (XSETID: the stream has all groups catch up first). So a start begins with all groups

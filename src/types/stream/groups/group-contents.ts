@@ -1,5 +1,4 @@
-// What a consumer group holds: its consumers and its PEL, both opened on the first use. Used by: group. Uses:
-// consumers, pel. They belong to the group's own object in the store, so they stay what they are when another group
+// What a consumer group holds: its consumers and its PEL, both opened on the first use. They belong to the group's own object in the store, so they stay what they are when another group
 // takes over.
 
 import { CorruptionError, unlessDamaged } from '../../../base/errors.js'

@@ -1,5 +1,4 @@
-// The row of a consumer group in Table.Parts, key: stream's object id, 'g', group's object id. Pure codec. Used by:
-// group.
+// The row of a consumer group in Table.Parts, key: stream's object id, 'g', group's object id. Pure codec.
 //
 // Group, version 2. On disk, so frozen: add a version, never edit a row. docs/format/stream.md repeats the drawing.
 // offset  size  field                          offset  size  field

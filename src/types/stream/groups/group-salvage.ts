@@ -1,7 +1,6 @@
 // What can be read of a damaged consumer group, brought into a new one. Its two records of what is pending, by ID and
 // by consumer, make good for each other: an entry that only its consumer's tree knows is pending as if it was delivered
 // once, long ago, so that the next XAUTOCLAIM takes it; one of a consumer whose row is lost goes to `lost-<number>`.
-// Used by: stream (salvaged).
 
 import { unlessDamaged } from '../../../base/errors.js'
 import { OrderedPages } from '../../../storage/btree/ordered-pages.js'

@@ -1,5 +1,5 @@
 // Searches over all groups of a stream. Among very many groups the command that asks rests between parts of them, and
-// what it has found waits for it here. Used by: reference-search, trim-search, group, stream.
+// what it has found waits for it here.
 //
 // What a search found is what holds when it ends: it begins anew when a group may have come to refer to more since (see
 // referencesMayCome), and at its end it looks again at what may have gone. After TRIES_MAX of either it is done in one

@@ -1,4 +1,4 @@
-// The stream as its groups see it. Implemented by: stream. Used by: group, groups.
+// The stream as its groups see it. Implemented by: stream.
 
 import type { StreamId } from '../../../base/stream-id.js'
 import type { StoreObject } from '../../../storage/row.js'

@@ -1,5 +1,5 @@
 // Order of group and consumer names: that of their bytes, which latin1 strings share. Of very many the order is kept,
-// and what comes and goes is brought into it when somebody asks. Used by: groups, consumers.
+// and what comes and goes is brought into it when somebody asks.
 
 interface Named {
   readonly name: string

@@ -1,5 +1,4 @@
-// Which of some IDs any group of a stream refers to: has pending, or has yet to come to. Used by: references. Uses:
-// group-search, which carries it out.
+// Which of some IDs any group of a stream refers to: has pending, or has yet to come to.
 
 import { compareIds, formatId, ID_MAX } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'

@@ -1,6 +1,6 @@
 // What refers to an entry beside the stream itself: the groups that have it pending, and those that have yet to read
 // it. The three policies of deleting ask for it: leave references alone (KEEPREF), take them along (DELREF), or delete
-// only what nobody refers to (ACKED). Used by: stream, commands. Uses: group.
+// only what nobody refers to (ACKED).
 
 import { compareIds, equalIds, ID_MAX, ID_MIN, nextId, previousId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'

@@ -1,6 +1,6 @@
 // What XPENDING IDLE finds when it is very much: the records themselves, side by side, which are read out later, a
 // piece at a time. How many there are is known only when all were looked for, so they are gathered by one pass; pages
-// that hold nothing idle are not read. Used by: pel. Uses: pel-read (owners of that time).
+// that hold nothing idle are not read.
 
 import { compareIds, ID_MAX } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'

@@ -1,6 +1,6 @@
 // The pending entries of a group by age, without an index of their own: blocks and pages are opened in the order of the
 // lower bounds that descriptors keep of the delivery times in them, so that what is found costs the pages it lies in,
-// however many entries are younger. Used by: pel.
+// however many entries are younger.
 //
 // Order: the released ones by their place, then the others by delivery time; alike, by ID. What is known of a block or
 // a page is a bound of both kinds of time, and places are small numbers: below `placesEnd` a bound may stand for

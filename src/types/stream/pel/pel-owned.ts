@@ -1,5 +1,5 @@
 // What one consumer has pending that is idle: its IDs, each looked up among the records. Pages of records that hold
-// nothing idle are passed over, and with them all IDs that lie in them. Used by: pel.
+// nothing idle are passed over, and with them all IDs that lie in them.
 
 import { compareIds, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'

@@ -1,5 +1,4 @@
 // Long reads of a PEL: its records as they are now, a page at a time, all of them or those that one consumer owns.
-// Used by: pel. Uses: pages/tree-snapshot.
 
 import { compareIds, nextId } from '../../../base/stream-id.js'
 import type { StreamId } from '../../../base/stream-id.js'

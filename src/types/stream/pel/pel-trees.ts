@@ -1,4 +1,4 @@
-// Changes of one of the two trees of a PEL. Used by: pel, which keeps the trees in step.
+// Changes of one of the two trees of a PEL.
 
 import { CorruptionError } from '../../../base/errors.js'
 import { formatId } from '../../../base/stream-id.js'

@@ -1,6 +1,5 @@
 // Pending entries list (PEL) of a consumer group: one tree of records by ID, and for each consumer a tree of the IDs it
-// owns. Used by: group. Uses: pel-record (bytes), consumers (owners by number), pel-delivery (what is new),
-// pel-oldest (order of delivery), pel-owned (what is idle of one consumer).
+// owns.
 // Invariants: (1) an ID is in the group's tree if and only if it is in exactly its owner's tree, or nobody owns it;
 // (2) the owner is a consumer of the group. Whatever may fail (a page to load) comes before the first change.
 

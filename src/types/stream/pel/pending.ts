@@ -1,4 +1,4 @@
-// A pending entry as it was when it was read, and what goes with it. Used by: pel, group, commands.
+// A pending entry as it was when it was read, and what goes with it.
 
 import type { StreamId } from '../../../base/stream-id.js'
 import type { Position } from '../../../storage/btree/ordered-pages.js'

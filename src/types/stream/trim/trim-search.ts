@@ -1,5 +1,5 @@
 // Which entries a trim may remove that spares what groups refer to: the first ones that all groups have come to and
-// none has pending, as many as it is to remove. Used by: references. Uses: group-search, which carries it out.
+// none has pending, as many as it is to remove.
 //
 // The entries are looked at in chunks, each of which all groups are asked about. While the command rests entries may
 // go, and references: at the end those that were found are looked at again wherever something has changed. Of an entry
