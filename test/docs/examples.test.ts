@@ -31,6 +31,15 @@ t.test('the worker in the README gets past a poison message, also on a second ru
   t.equal(redisCli('XREDRIVE demo workers\n'), '(integer) 1\n')
 })
 
+t.test('the first queue retries its second job, and gets it back from the dead letters', async t => {
+  const blocks = blocksOf('docs/guides/first-queue.md', '').map(block => redisCli(block.replace(/ +#.*/g, '')))
+  const [, , pending, retry, redrive] = blocks
+  t.notMatch(blocks.join(''), '(error)')
+  t.match(pending, /"2-0"\s+2\) "w2"/)
+  t.match(retry, '"bob"')
+  t.match(redrive, /"mails:dead".*"bob".*\(integer\) 1\n.*"2-0".*\(integer\) 1\n$/s)
+})
+
 t.test('the fair delivery example runs', async t => {
   t.notMatch(redisCli(`DEL jobs\n${blocksOf('docs/guides/fair-delivery.md', '')[0]}`), '(error)')
   t.match(redisCli('XREADGROUP GROUP workers ann STREAMS jobs >\n'), '"acme"')

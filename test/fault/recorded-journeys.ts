@@ -1,5 +1,5 @@
 // Journeys on a disk that remembers: how far each was when an operation of the disk was noted, and whether a folder
-// that a fault or a power cut left holds a moment between two of these marks. Used by: power-cut, disk-faults.
+// that a fault or a power cut left holds a moment between two of these marks.
 
 import type { Test } from 'tap'
 import { startInProcess } from '../support/in-process.js'

@@ -1,4 +1,4 @@
-// A plain array checks a form of a list through seeded random changes. Used by: packed-list.test, list-tree.test.
+// A plain array checks a form of a list through seeded random changes.
 
 import type { Test } from 'tap'
 import type { ListContents } from '../../../src/types/list/list-contents.js'
