@@ -62,6 +62,15 @@ t.test('replies larger than memory', async t => {
   t.equal(await (await connect()).text('INCR', 'n'), ':2\r\n')
 })
 
+t.test('a stream that one XREADGROUP names many times counts its new entries once', async t => {
+  const { client, run } = await start(t, { through: ulimit('-d 600000') })
+  await client.text('XADD', 's', '1-0', 'f', 'x'.repeat(1_000_000))
+  await run('XGROUP CREATE s g 0')
+  const read = (id: string) => `XREADGROUP GROUP g c STREAMS ${'s '.repeat(2000)}${`${id} `.repeat(2000).trim()}`
+  t.match((await client.lines(['MULTI', read('>'), 'EXEC']))[2].slice(0, 30), /^\*1\r\n\*1\r\n\*2\r\n\$1\r\ns\r\n/)
+  t.match((await client.lines(['MULTI', read('0'), 'EXEC']))[2], /^\*1\r\n-OOM/, 'the history is sent each time')
+})
+
 t.test('a write whose reply exceeds the free memory changes nothing', async t => {
   const client = await (await startInProcess(t, tempDir(t))).connect()
   const fill = `for i = 1, 120 do local x = i .. ('x'):rep(100000)

@@ -42,8 +42,13 @@ export function requireReadFits(ctx: CommandContext, options: ReadOptions, sourc
   if (Math.min(bytes, sizeMax ?? Infinity) <= UNCHECKED_BYTES) return
   bytes = 0
   let left = countMax ?? Infinity
+  // A group gets each new entry once, however often its stream is named. CLAIM may take it again.
+  const delivered = new Map<StreamGroup, number>()
   for (const source of sources) {
-    const entries = countOf(source, options, ctx.nowMs, Math.min(count, left))
+    const group = 'group' in source && source.id === ID_NEW && claimIdleMs === undefined ? source.group : undefined
+    const before = (group && delivered.get(group)) ?? 0
+    const entries = countOf(source, options, ctx.nowMs, before + Math.min(count, left)) - before
+    if (group !== undefined) delivered.set(group, before + entries)
     bytes += bytesOf(source.stream, entries)
     left -= entries
   }
