@@ -22,6 +22,8 @@ const root = fileURLToPath(new URL('..', import.meta.url))
 const TIMEOUT_MS = Number(process.env.TEST_TIMEOUT_S ?? 300) * 1000
 // Many files mostly wait for servers and timers.
 const JOBS = Number(process.env.TEST_JOBS ?? availableParallelism() + 1)
+// With every core busy, more of V8's helper threads only wait for each other, which costs an eighth of the CPU time.
+const ONE_HELPER_THREAD = '--v8-pool-size=1'
 
 function refuse(message) {
   console.error(`test: ${message}`)
@@ -83,7 +85,7 @@ async function run({ file, name, variables }, total) {
   const env = { MILLRACE_VERIFY_CHECKPOINTS: '1', ...process.env, ...variables, TAP_TIMEOUT: '0' }
   // Reading these takes longer than all the rest of Node's startup, and only the installs leave the machine.
   if (!file.startsWith('test/install/')) delete env.NODE_EXTRA_CA_CERTS
-  const child = spawn(process.execPath, argumentsFor(file), {
+  const child = spawn(process.execPath, [ONE_HELPER_THREAD, ...argumentsFor(file)], {
     cwd: root,
     env,
     stdio: ['ignore', 'pipe', 'pipe'],
