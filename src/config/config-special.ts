@@ -1,5 +1,6 @@
 // Configuration values with a grammar of their own: save, client-output-buffer-limit, notify-keyspace-events,
-// latency-tracking-info-percentiles, oom-score-adj-values, proc-title-template. See config-types for the common kinds and the invariant that all of them share.
+// latency-tracking-info-percentiles, oom-score-adj-values, proc-title-template. See config-types for the common kinds
+// and the invariant that all of them share.
 
 import { OptionError, parseMemory } from './config-types.js'
 import type { OptionType } from './config-types.js'

@@ -1,5 +1,6 @@
 // Bytes to latin1 strings for short arguments. Names of keys, fields and members come again and again, and making a
-// string costs a call out of JavaScript: what was seen twice is kept, and found by a hash of its bytes. A cache of fixed size that forgets by overwriting; it holds no more than TEXT_BYTES_MAX per slot.
+// string costs a call out of JavaScript: what was seen twice is kept, and found by a hash of its bytes. A cache of
+// fixed size that forgets by overwriting; it holds no more than TEXT_BYTES_MAX per slot.
 
 import { latin1Of, sameBytes } from '../base/copy-bytes.js'
 

@@ -1,4 +1,5 @@
-// Expiry times as clients give them: a unit, absolute or relative, a 64-bit number with Redis' limits. Relative times become absolute with the command's frozen clock.
+// Expiry times as clients give them: a unit, absolute or relative, a 64-bit number with Redis' limits. Relative times
+// become absolute with the command's frozen clock.
 
 import { ReplyError } from '../../base/errors.js'
 

@@ -1,6 +1,7 @@
-// XINFO STREAM FULL behind the fields: entries, and groups with their consumers and pending entries. What is long is written as the client takes it: entries as they are now, a group or a consumer at a
-// time, each as it is when its turn comes, with its pending entries of that moment. A group that was dropped meanwhile
-// has its figures, and neither consumers nor pending entries.
+// XINFO STREAM FULL behind the fields: entries, and groups with their consumers and pending entries. What is long is
+// written as the client takes it: entries as they are now, a group or a consumer at a time, each as it is when its turn
+// comes, with its pending entries of that moment. A group that was dropped meanwhile has its figures, and neither
+// consumers nor pending entries.
 
 import { assert } from '../../base/assert.js'
 import { ID_MAX, ID_MIN } from '../../base/stream-id.js'

@@ -1,4 +1,5 @@
-// What MAXCOUNT and MAXSIZE leave of a reply of XREAD or XREADGROUP, over all its streams. The size is a soft bound: it is looked at before each entry but the first, which always fits.
+// What MAXCOUNT and MAXSIZE leave of a reply of XREAD or XREADGROUP, over all its streams. The size is a soft bound: it
+// is looked at before each entry but the first, which always fits.
 
 import type { WireSlice } from '../../types/stream/stream-api.js'
 

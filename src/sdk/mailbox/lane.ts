@@ -1,5 +1,5 @@
-// Lanes of a shard: which one a user belongs to, and the record of 19 bytes that is a lane's watermark. The scripts have the same in
-// lua/mailbox/_watermark.lua.
+// Lanes of a shard: which one a user belongs to, and the record of 19 bytes that is a lane's watermark. The scripts
+// have the same in lua/mailbox/_watermark.lua.
 //
 // offset  size  field
 //      0     1  presence: 0 or 1

@@ -1,4 +1,5 @@
-// The shards of the memory backend: watermarks, fence and dispatches, shared by its registry, watermarks and store. For tests and programs that want no server.
+// The shards of the memory backend: watermarks, fence and dispatches, shared by its registry, watermarks and store. For
+// tests and programs that want no server.
 
 import type { EpochBoundary, ShardSplitBoundary } from './boundary.js'
 import type { LaneWatermark } from './lane.js'

@@ -1,4 +1,5 @@
-// A storage: publishes messages, makes queues, distributes, expires. The entrance of millrace/queue. Invariant: dispose gives back connections and deletes nothing.
+// A storage: publishes messages, makes queues, distributes, expires. The entrance of millrace/queue. Invariant: dispose
+// gives back connections and deletes nothing.
 
 import { randomUUID } from 'node:crypto'
 import type { Clock } from '../../base/clock.js'

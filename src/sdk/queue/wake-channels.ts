@@ -1,4 +1,5 @@
-// The connection on which a Redis backend hears that something happened, made when somebody first listens. A message lost while the connection was away costs its listener one poll interval and nothing else.
+// The connection on which a Redis backend hears that something happened, made when somebody first listens. A message
+// lost while the connection was away costs its listener one poll interval and nothing else.
 
 import type { Cluster, Redis } from 'ioredis'
 import { closeClient } from '../client/open-client.js'

@@ -1,4 +1,5 @@
-// One consumer of one consumer group, as a client of the server: reads, claims, acknowledges, and the scripts between. Knows nothing of jobs.
+// One consumer of one consumer group, as a client of the server: reads, claims, acknowledges, and the scripts between.
+// Knows nothing of jobs.
 //
 // Two connections of its own: `reader` waits in XREADGROUP BLOCK, `redis` does everything else. What was on the way
 // when a connection broke fails at once: a read that was lost is made good by the claim, an acknowledgement is

@@ -1,4 +1,5 @@
-// millrace worker: a live table of consumer groups, their consumers, lag, pending entries, ages and rates. It only reads, so it may run beside anything, on Millrace and on Redis.
+// millrace worker: a live table of consumer groups, their consumers, lag, pending entries, ages and rates. It only
+// reads, so it may run beside anything, on Millrace and on Redis.
 
 import { Command, CommanderError } from 'commander'
 import { systemClock } from '../../base/clock.js'

@@ -1,4 +1,5 @@
-// The store's own row in Table.Meta: what the last checkpoint represents. Written in the checkpoint's transaction. Drawn in docs/format/store.md.
+// The store's own row in Table.Meta: what the last checkpoint represents. Written in the checkpoint's transaction.
+// Drawn in docs/format/store.md.
 
 import { CorruptionError, UsageError } from '../../base/errors.js'
 import { getU48, putU48 } from '../row.js'

@@ -1,5 +1,6 @@
 // A page of fixed-size records sorted by stream ID: 16 bytes of ID, big-endian, then a payload the owner defines. PELs.
-// Records lie side by side in one buffer and are changed in place; no reply ever refers to them. The summary, if the codec has one, is a lower bound of a 64-bit field of the payload.
+// Records lie side by side in one buffer and are changed in place; no reply ever refers to them. The summary, if the
+// codec has one, is a lower bound of a 64-bit field of the payload.
 //
 // A record can be hidden: firstVisible() passes over it until it is written again. Nobody else minds, and the disk does
 // not know: the mark is the top bit of the field summed up, which no value needs, and lives as long as the page does.

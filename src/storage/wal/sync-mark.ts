@@ -1,6 +1,7 @@
 // The file `SYNCED` of a journal: up to where records are known to be on the device. It is written after syncs and
 // hardly ever synced itself, so what it says is true, if late. Recovery needs it to tell damage from what a power cut
-// may do: of records that no sync had covered, later ones may have reached the device and earlier ones not. Layout: docs/format/journal.md.
+// may do: of records that no sync had covered, later ones may have reached the device and earlier ones not. Layout:
+// docs/format/journal.md.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

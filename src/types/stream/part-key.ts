@@ -1,4 +1,5 @@
-// Keys of the rows in Table.Parts: the object they belong to, a letter for their kind, and what tells them apart. Frozen, see docs/format/stream.md.
+// Keys of the rows in Table.Parts: the object they belong to, a letter for their kind, and what tells them apart.
+// Frozen, see docs/format/stream.md.
 
 import { putU48 } from '../../storage/row.js'
 import type { StoreObject } from '../../storage/row.js'

@@ -1,4 +1,5 @@
-// The rows of a string in pieces: its head, drawn in docs/format/string.md, and what is known of the row of a piece. Frozen: add a version, never change one.
+// The rows of a string in pieces: its head, drawn in docs/format/string.md, and what is known of the row of a piece.
+// Frozen: add a version, never change one.
 
 import { CorruptionError } from '../../base/errors.js'
 import { getU48, putU48 } from '../../storage/row.js'

@@ -1,6 +1,7 @@
 // Members that a large removal has left behind in a sorted set's tree by member. They lie all over that tree: to take
 // them out at once would read all of it, hold others meanwhile, and keep all of it in memory until a checkpoint. So
-// the tree by score alone says who is a member among the scores that were removed, and later writes sweep up. Bytes: docs/format/zset.md.
+// the tree by score alone says who is a member among the scores that were removed, and later writes sweep up. Bytes:
+// docs/format/zset.md.
 
 import { CorruptionError } from '../../base/errors.js'
 

@@ -1,5 +1,6 @@
 // Looks up entries whose IDs come in the order of a PEL: what was delivered side by side lies side by side in the
-// stream, so the next one asked for is mostly the next one there, and no tree is searched. The stream must not change while one is in use.
+// stream, so the next one asked for is mostly the next one there, and no tree is searched. The stream must not change
+// while one is in use.
 
 import { assert } from '../../../base/assert.js'
 import { getId } from '../../../base/stream-id.js'

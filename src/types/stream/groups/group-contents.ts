@@ -1,5 +1,5 @@
-// What a consumer group holds: its consumers and its PEL, both opened on the first use. They belong to the group's own object in the store, so they stay what they are when another group
-// takes over.
+// What a consumer group holds: its consumers and its PEL, both opened on the first use. They belong to the group's own
+// object in the store, so they stay what they are when another group takes over.
 
 import { CorruptionError, unlessDamaged } from '../../../base/errors.js'
 import { treeIdOfRoot } from '../../../storage/btree/tree-root.js'
