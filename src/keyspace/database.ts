@@ -1,7 +1,16 @@
-// One numbered database: its keys by name, with types, expiries and values. Keys are latin1 strings. Lazy expiry
-// lives here: what find() and its kin give out is alive. Invariants: (1) a key is marked dirty before its entry
-// changes; (2) an entry has a deadline exactly when its slot's heap holds
-// it; (3) a removed entry is in no table and no heap, and its value was dropped or handed to the caller.
+// One numbered database: its keys by name, with their types, expiries and values. Keys are latin1 strings.
+//
+// Lookups differ in their side effects:
+//
+//                     removes an expired key   counts a hit or miss   updates the access time
+//   find()            yes                      yes                    yes
+//   findUntouched()   yes                      yes                    no
+//   findToWrite()     yes                      no                     yes
+//   peek()            yes                      no                     no
+//   held(), info()    no, and returns it       no                     no
+//
+// Invariants: (1) a key is marked dirty before its entry changes; (2) an entry has a deadline exactly when the expiry
+// heap holds it; (3) a removed entry is in no table and no heap, and its value was dropped or handed to the caller.
 
 import { assert } from '../base/assert.js'
 import { CorruptionError, ReplyError, replyErrors, unlessDamaged } from '../base/errors.js'
@@ -30,10 +39,10 @@ import { Stream } from '../types/stream/stream.js'
 /** Expired keys that RANDOMKEY meets and removes before it gives up, so that one call stays short. */
 const RANDOM_TRIES_MAX = 100
 
-/** Objects of a value that are dropped by the command that removes it. */
+/** A value with more stored objects than this is freed in the background. */
 const PIECES_AT_ONCE = 200
 
-/** A value on its way to another key, with what goes with it. */
+/** A value that is moving to another key, with the expiry and access time that it keeps. */
 export interface Detached {
   readonly value: KeyValue
   readonly expireAtMs: number
@@ -57,7 +66,7 @@ export class Database {
     this.#slot = slot
   }
 
-  /** Keys, those included that have expired and were not met yet. */
+  /** The number of keys, including expired ones that are not removed yet. */
   get size(): number {
     return this.#slot.directory.size
   }
@@ -91,14 +100,14 @@ export class Database {
     return this.#slot.directory.expiries.meanTtlMs(this.#keyspace.nowMs)
   }
 
-  /** The live entry of a key; an expired one is removed first (not at replay). Counts hit or miss, notes the access. */
+  /** The lookup for commands that read. No key expires during replay. */
   find(key: string): KeyEntry | undefined {
     const entry = this.findUntouched(key)
     if (entry !== undefined && this.#keyspace.notesAccess) this.#keyspace.noteAccess(entry)
     return entry
   }
 
-  /** As find(), without noting the access: TTL, EXISTS, TYPE. */
+  /** For TTL, EXISTS and TYPE, which do not count as an access for eviction. */
   findUntouched(key: string): KeyEntry | undefined {
     const entry = this.peek(key)
     if (entry === undefined) {
@@ -110,14 +119,14 @@ export class Database {
     return entry
   }
 
-  /** As find(), without counting: Redis counts the look-ups of reading commands only. */
+  /** For commands that write, because Redis counts only the lookups of commands that read. */
   findToWrite(key: string): KeyEntry | undefined {
     const entry = this.peek(key)
     if (entry !== undefined && this.#keyspace.notesAccess) this.#keyspace.noteAccess(entry)
     return entry
   }
 
-  /** As find() without statistics and access time. */
+  /** For the server's own lookups. */
   peek(key: string): KeyEntry | undefined {
     const entry = this.#slot.keys.find(key)
     if (entry === undefined) return undefined
@@ -148,7 +157,7 @@ export class Database {
     this.#keyspace.releaseCursors()
   }
 
-  /** The entry as it lies there: one whose time has come too. */
+  /** The key's entry, even if it has expired. */
   held(key: string): KeyEntry | undefined {
     return this.#slot.keys.find(key)
   }
@@ -163,7 +172,7 @@ export class Database {
     return valueOf<T>(this.findToWrite(key), type)
   }
 
-  /** Puts a new or replacing value; the old one is dropped, its expiry goes. Not for changes inside a value. */
+  /** Sets the key's value, and drops any old value and expiry. Not for changes inside a value. */
   put(key: string, value: KeyValue): KeyEntry {
     let entry = this.#slot.keys.find(key)
     if (entry === undefined) {
@@ -188,7 +197,7 @@ export class Database {
     return entry
   }
 
-  /** The entry's value with rows of its own. A packed one that was looked up before is void afterwards. */
+  /** Returns the entry's value in the paged form. Earlier references to its packed form become invalid. */
   promote(entry: KeyEntry): KeyValue {
     const { value } = entry
     if (value.record === undefined) return value
@@ -242,7 +251,7 @@ export class Database {
     if (entry !== undefined) this.#slot.setSettled(entry, isSettled)
   }
 
-  /** For those who work on the directory without opening keys. */
+  /** For callers that work on the key directory without opening keys. */
   get slot(): Slot {
     return this.#slot
   }
@@ -278,7 +287,7 @@ export class Database {
     return taken
   }
 
-  /** @param atMs Unix ms, may be past: then the key goes when it is next met; 0 takes the expiry away */
+  /** @param atMs Unix ms, or 0 for no expiry. With a time in the past, the next lookup removes the key. */
   setExpiry(entry: KeyEntry, atMs: number): void {
     assert(this.holds(entry), 'the entry is open and of this database')
     if (entry.type === 'stream' && !entry.isPacked && this.#keyspace.timers.streamCount > 0) noteStreamWrite(entry)
@@ -287,7 +296,7 @@ export class Database {
     if (entry.type === 'stream') noteKeyChange(this, entry)
   }
 
-  /** A field of the hash behind `entry` expires at `atMs`, maybe before all others; 0 is none. */
+  /** Notes that a field of the entry's hash expires at `atMs`, in case it is the earliest. 0 is ignored. */
   noteFieldExpiry(entry: KeyEntry, atMs: number): void {
     const known = entry.fieldDeadline
     if (atMs !== 0 && (known === undefined || atMs < known)) this.#setFieldDeadline(entry, atMs)
@@ -335,10 +344,10 @@ export class Database {
     }
   }
 
-  /** As scan(), but what has expired is left where it is and given as well: a look changes nothing. */
+  /** As scan(), but it changes nothing, and also returns expired keys. */
   look(cursor: bigint, count: number): { cursor: bigint; entries: KeyInfo[] } {
     const refs: RecordRef[] = []
-    // A cursor beyond the hash space is none of ours; Redis too takes any number and goes on somewhere.
+    // Like Redis, this accepts any number as a cursor, even one that it never returned.
     const next = this.#slot.directory.scan(Number(cursor & 0xffffffffn), count, refs)
     return { cursor: BigInt(next), entries: refs.map(ref => new KeyInfo(this.#slot, ref)) }
   }
@@ -389,7 +398,7 @@ export class Database {
     return accepts(heap.at(0)) ? heap.at(0) : search.next(heap, atMs => this.#isDue(atMs), accepts)
   }
 
-  /** A key as eviction draws it, which may have expired: of all, or of those with an expiry. */
+  /** A random key for eviction, possibly an expired one. With `volatile`, only keys with an expiry are drawn. */
   sample(volatile: boolean, pick: () => number): KeyInfo | undefined {
     const { records, expiries } = this.#slot.directory
     const population = volatile ? expiries : records
@@ -452,7 +461,7 @@ export class Database {
     })
   }
 
-  /** Removes up to `max` fields of hashes whose time has come; true when more may be waiting. For the expire cycle. */
+  /** Removes up to `max` expired hash fields, for the expire cycle. True when more may be waiting. */
   expireFieldsSome(max: number, reads?: BackgroundReads): boolean {
     const { fieldExpiries } = this.#slot.directory
     if (!this.#isFieldDue(fieldExpiries.soonestMs)) return false
@@ -466,7 +475,7 @@ export class Database {
       this.#expireFields(entry, max)
       return true
     }, false)
-    // Of a damaged hash nothing expires before the next start; commands on it are refused.
+    // No field of a corrupt hash expires until the next start. Commands on it are refused.
     if (!done) this.#slot.setFieldDeadline(entry, 0)
     return true
   }
@@ -483,12 +492,13 @@ export class Database {
   }
 
   /**
-   * See KeyEntry.quarantined. A key that is not there may have been, and is made: as a stream, the one type that may be
-   * empty. None expires, since the missing changes may have kept it. False when it was in quarantine before.
+   * See KeyEntry.quarantined. The lost changes may have created the key or removed its expiry. So a missing key is
+   * created, as a stream because only that type may be empty, and the key does not expire. False if it was quarantined
+   * already.
    */
   quarantine(key: string): boolean {
     const entry = this.held(key) ?? this.put(key, Stream.create(this.#slot.rows))
-    // A value that is withheld catches up, and may come here itself.
+    // Loading the value runs its deferred replay, which may quarantine the key.
     if (!entry.quarantined) unlessDamaged(() => entry.value, undefined)
     if (entry.quarantined) return false
     this.#quarantine(entry, false)
@@ -567,7 +577,7 @@ export class Database {
     return nowMs >= atMs && !replaying && !expiryHeld
   }
 
-  /** Removes up to `max` due fields of a key; false when the key went with its last one. */
+  /** Removes up to `max` expired fields. False if that emptied the hash, and so removed the key. */
   #expireFields(entry: KeyEntry, max: number): boolean {
     const deadline = entry.fieldDeadline
     if (deadline === undefined || !this.#isFieldDue(deadline) || !this.mayChange(entry.name)) return true
@@ -591,7 +601,7 @@ export class Database {
     return !emptied
   }
 
-  /** Sets when a hash is looked at next for fields that are due; 0 for never. */
+  /** Sets when the hash is next checked for expired fields; 0 for never. */
   #setFieldDeadline(entry: KeyEntry, atMs: number): void {
     if (entry.fieldDeadline === atMs) return
     this.#slot.touch(entry)
@@ -615,7 +625,7 @@ export class Database {
     this.#slot.remove(entry)
   }
 
-  /** Drops the value of an entry that has left, or gets another. What would take long is left to the background. */
+  /** Drops the value of an entry that was removed or overwritten. A large value is freed in the background. */
   #dropValue(entry: KeyEntry): void {
     if (entry.dropPieces > PIECES_AT_ONCE) this.#keyspace.bury(entry.value)
     else entry.dropValue()

@@ -22,6 +22,9 @@ const AT = {
   EVENTS: 11,
 } as const
 
+/** Its keys. The recipient's own keys lie from RECIPIENT up to EARLIER_DISPATCHES. */
+const KEY = { WATERMARKS: 0, DISPATCHES: 1, RECIPIENT: 2, EARLIER_DISPATCHES: 6 } as const
+
 /** The calls must come from one store. Returns what `scripts.runAll(calls, place)` would. */
 export async function runInBatches(
   scripts: MailboxScripts,
@@ -65,12 +68,12 @@ function follows({ keys, args }: MailboxCall, previous: MailboxCall): boolean {
 function combine(batch: readonly MailboxCall[]): MailboxCall {
   const [first] = batch
   if (batch.length === 1) return first
-  const keys = [first.keys[0], first.keys[1], first.keys[6]]
+  const keys = [KEY.WATERMARKS, KEY.DISPATCHES, KEY.EARLIER_DISPATCHES].map(at => first.keys[at])
   const args = [AT.EPOCH, AT.EXPECTED, AT.RETENTION, AT.AHEAD, AT.LAYOUT].map(at => first.args[at])
   const own: number[] = [AT.OFFSET, AT.DISPATCH, AT.DAY]
   if (first.args[AT.LAYOUT] === 'stream') own.push(AT.ID, AT.PREVIOUS_ID)
   for (const call of batch) {
-    for (let i = 2; i < 6; i++) keys.push(call.keys[i])
+    for (let i = KEY.RECIPIENT; i < KEY.EARLIER_DISPATCHES; i++) keys.push(call.keys[i])
     args.push(own.length + call.args.length - AT.EVENTS)
     for (const at of own) args.push(call.args[at])
     for (let i = AT.EVENTS; i < call.args.length; i++) args.push(call.args[i])

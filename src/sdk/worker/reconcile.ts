@@ -1,8 +1,5 @@
-// The third story: a worker died before it was done, and the payload was trimmed meanwhile. The authority knows which
-// jobs are unfinished; those whose entry cannot be read any more are dispatched anew from their description, or
-// reported.
-//
-// Only jobs without a readable entry are touched: all others are still delivered, pending or claimable.
+// Recovers jobs whose worker died and whose entry was then trimmed. The authority knows which jobs are unfinished.
+// Those whose entry is gone are dispatched again from their description, or reported.
 
 import type { CompletionAuthority, UnfinishedJob } from './authority.js'
 import type { Entry } from './stream-group.js'

@@ -1,11 +1,10 @@
-// Checkpoints: a consistent cut of all dirty rows goes to LMDB in one transaction with the journal position it
-// represents, while commands go on. Neighbours: dirty-rows.ts makes the cut, checkpoint-thread.ts
-// writes.
+// Writes a consistent snapshot of all dirty rows to LMDB in one transaction, with the journal position that it
+// represents, while commands go on. dirty-rows.ts takes the snapshot (a Cut), and checkpoint-thread.ts writes it.
 //
-// One run at a time:  idle -> #start (cut, O(1)) -> #encodeSlice … (between ticks) -> committed by the thread
-//                     -> #committed (segments deleted) -> #cleanSlice … (rows may be evicted) -> idle
-//                     or, when the thread fails: rows given back, the journal kept, another try later.
+// One checkpoint runs at a time. A commit leads from Writing to Cleaning. After a failure the rows are dirty again, the
+// journal is kept, and the checkpoint is retried later.
 
+import { assert } from '../../base/assert.js'
 import type { Clock } from '../../base/clock.js'
 import type { Log } from '../../base/log.js'
 import type { CheckpointThread } from './checkpoint-thread.js'
@@ -19,19 +18,19 @@ import { PackBuilder } from './row-pack.js'
 import { LMDB_PAGE_BYTES, Table } from '../row.js'
 import type { Row, RowImage } from '../row.js'
 
-/** What one slice between two ticks may take, well below what a tick may, so that clients keep most of the time, */
+/** The limits of one time slice, small enough that clients keep most of the main thread. */
 const SLICE_US = 400
 const SLICE_BYTES = 250_000
 /**
- * or, where ticks are long, this share of the last one, up to so many times as much: rows that wait to be encoded are
- * kept twice once they change again, so a checkpoint must keep up with those who write.
+ * After a long event-loop iteration, a slice may take this share of it, up to SLICES_AT_ONCE_MAX slices. A row that
+ * changes again before it is encoded is kept twice, so a checkpoint must keep up with the writers.
  */
 const TICK_SHARE = 1 / 4
 const SLICES_AT_ONCE_MAX = 25
-/** Rows between two looks at the clock. */
-const ROWS_PER_LOOK = 4
-const CLEAN_ROWS_PER_LOOK = 250
-const SETTLED_RECORDS_PER_LOOK = 1000
+/** Rows between two readings of the clock. */
+const ROWS_PER_CHECK = 4
+const CLEAN_ROWS_PER_CHECK = 250
+const SETTLED_RECORDS_PER_CHECK = 1000
 /** Rows of dropped objects that one checkpoint deletes. */
 const RECLAIM_ROWS_PER_RUN = 2000
 const RECLAIM_PAUSE_MS = 100
@@ -44,11 +43,11 @@ export interface ExtraRow {
   readonly value: Buffer
 }
 
-/** As LATENCY calls it. */
+/** The names of the events in LATENCY. */
 export type CheckpointWork = 'checkpoint-cut' | 'checkpoint-slice'
 
 export interface CheckpointHost {
-  /** Of the store's file. */
+  /** The page size of the store's file. */
   readonly pageBytes?: number
   readonly packed?: PackedStore
   /** True when a cut may be made now. */
@@ -57,9 +56,9 @@ export interface CheckpointHost {
   hasNews(): boolean
   /** How many ids have rows that are still to be deleted. */
   retiredIds(): number
-  /** Makes the cut of everything else: rows to write with it. Called once per run. */
+  /** Returns the other rows that belong to the snapshot. Called once per checkpoint. */
   onCut(): readonly ExtraRow[]
-  /** Every row of the cut is copied. @param copyBytes what LMDB holds of them in memory until the commit, about */
+  /** Every row of the cut is copied. @param copyBytes an estimate of what LMDB keeps in memory until the commit */
   onEncoded(copyBytes: number): void
   /** The cut is durable. */
   onCommitted(): void
@@ -71,12 +70,22 @@ export interface CheckpointHost {
   onFailed(): void
   /** Follows onFailed() when no retry can succeed before the store is reopened. */
   onFatal?(reason: string): void
-  /** What a piece of work between two ticks took. */
+  /** Reports how long one time slice took. */
   took(what: CheckpointWork, us: number): void
 }
 
 /** Where checkpoints are sent: the writer thread, or a simulated writer that is paused and failed at will. */
 export type CheckpointSink = Pick<CheckpointThread, 'warmUp' | 'begin' | 'isBehind' | 'spareMemory' | 'send' | 'close'>
+
+const enum State {
+  Idle,
+  /** A snapshot was taken, and its transaction has neither committed nor failed. */
+  Writing,
+  /** The rows of a committed snapshot are being marked clean. */
+  Cleaning,
+  /** A transaction without a snapshot is deleting the rows of dropped objects. */
+  Reclaiming,
+}
 
 interface Waiter {
   readonly resolve: () => void
@@ -84,18 +93,17 @@ interface Waiter {
 }
 
 export class Checkpoints {
-  /** Runs that were committed since the start. */
+  /** Checkpoints that were committed since the start. */
   completed = 0
-  /** Of those, the ones whose rows are all clean. */
+  /** How many of those have had all their rows marked clean. */
   cleaned = 0
-  /** Unix ms of the last one committed; of the start before that. */
+  /** Unix ms of the last commit, or of the start if there was none. */
   lastMs: number
-  /** The same moment on the clock that is never set. */
+  /** The same moment on the monotonic clock. */
   #lastUs: number
   /** Why the last one failed; undefined when it did not. */
   failure: string | undefined = undefined
   lastSeconds = 0
-  running = false
 
   readonly #host: CheckpointHost
   readonly #dirty: DirtyRows
@@ -103,20 +111,20 @@ export class Checkpoints {
   readonly #clock: Clock
   readonly #log: Log
   readonly #pack: PackBuilder
+  #state = State.Idle
   #cut: Cut | undefined
   /** Encodes the packed records of the cut; undefined once that is done. */
   #packedSteps: Iterator<void> | undefined
-  /** What onCut() gave and is not sent yet: the rows of a FLUSHALL are many. */
+  /** The rows from onCut() that are not sent yet. A FLUSHALL makes too many for one slice. */
   #extras: ExtraRow[] = []
-  /** Of the running one's keys and values. */
+  /** Bytes of keys and values that the running checkpoint has sent. */
   #sentBytes = 0
-  /** Of those, the rows of shared blocks. */
+  /** The part of those bytes that is in shared blocks. */
   #sharedBytes = 0
   #wanted = false
-  /** A cut was made and its fate is not known yet. */
-  #joinable = false
-  /** Those whom the running one serves, and those who want the next. */
+  /** Callers that wait for the running checkpoint. */
   #waiters: Waiter[] = []
+  /** Callers that need a later snapshot than the running checkpoint has. */
   #nextWaiters: Waiter[] = []
   #startedUs = 0
   /** When the last slice was over, or last could not begin. */
@@ -136,9 +144,13 @@ export class Checkpoints {
     this.#lastUs = clock.monotonicUs()
   }
 
-  /** A cut was made, and its fate is not known yet. */
+  get running(): boolean {
+    return this.#state !== State.Idle
+  }
+
+  /** A snapshot was taken, and its transaction has neither committed nor failed. */
   get writing(): boolean {
-    return this.#joinable
+    return this.#state === State.Writing
   }
 
   get lastOk(): boolean {
@@ -165,16 +177,16 @@ export class Checkpoints {
 
   /** Resolves when a checkpoint is committed: the running one, or a new one. */
   join(): Promise<void> {
-    if (!this.#joinable) return this.request()
+    if (!this.writing) return this.request()
     return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }))
   }
 
-  /** Asks for one of the present state or a later one, without waiting for it; startIfWanted() starts it. */
+  /** Asks for a checkpoint without waiting for it. The next startIfWanted() starts it. */
   want(): void {
     this.#wanted = true
   }
 
-  /** As want(), for those who are inside something that must not see a cut made. */
+  /** As want(), and starts it from an immediate, because the caller may be in the middle of a change. */
   wantSoon(): void {
     this.#wanted = true
     setImmediate(() => this.startIfWanted())
@@ -201,14 +213,18 @@ export class Checkpoints {
     for (const { reject } of this.#nextWaiters.splice(0)) reject(error)
   }
 
+  #transition(from: readonly State[], to: State): void {
+    assert(from.includes(this.#state), 'a checkpoint goes through its states in order')
+    this.#state = to
+  }
+
   #start(): void {
-    this.running = true
-    this.#joinable = true
+    this.#transition([State.Idle], State.Writing)
     this.#startedUs = this.#clock.monotonicUs()
     this.#cut = this.#dirty.cut()
     this.#packedSteps = this.#host.packed?.cut().encoding(this.#putShared)
     this.#sentBytes = this.#sharedBytes = 0
-    void this.#thread.begin().then(reply => this.#over(reply))
+    void this.#thread.begin().then(reply => this.#onWritten(reply))
     this.#extras = [...this.#host.onCut()]
     this.#sliceOverUs = this.#clock.monotonicUs()
     this.#host.took('checkpoint-cut', this.#sliceOverUs - this.#startedUs)
@@ -228,7 +244,7 @@ export class Checkpoints {
     try {
       this.#encodeSome(cut, Math.min(Math.max(slices, 1), SLICES_AT_ONCE_MAX))
     } catch (error) {
-      // One of our invariants, or a damaged page: the thread must not wait for ever with its transaction open.
+      // After a broken invariant or a corrupt page, the thread must not wait for ever with its transaction open.
       this.#thread.send(undefined, 'abort')
       throw error
     }
@@ -258,7 +274,7 @@ export class Checkpoints {
       else if (!cut.allEncoded) cut.encodeNext(put)
       else if (this.#packedSteps === undefined) return
       else bytesLeft -= this.#encodePacked(this.#packedSteps)
-      if (rows % ROWS_PER_LOOK === 0 && this.#clock.monotonicUs() >= untilUs) return
+      if (rows % ROWS_PER_CHECK === 0 && this.#clock.monotonicUs() >= untilUs) return
     }
   }
 
@@ -280,10 +296,10 @@ export class Checkpoints {
     this.#sentBytes += key.length + (value?.length ?? 0)
   }
 
-  #over(reply: WriterReply): void {
+  #onWritten(reply: WriterReply): void {
     this.#pack.take()
-    this.#joinable = false
     if (reply.failure !== undefined) return this.#failed(reply.failure, reply.isFatal)
+    this.#transition([State.Writing], State.Cleaning)
     this.completed++
     this.failure = undefined
     this.lastMs = this.#clock.nowMs()
@@ -302,7 +318,7 @@ export class Checkpoints {
       this.#host.packed?.giveBack()
     }
     this.#cut = this.#packedSteps = undefined
-    this.running = false
+    this.#transition([State.Writing, State.Reclaiming], State.Idle)
     this.failure = reason
     this.#host.onFailed()
     this.#settle(new Error(`The checkpoint failed: ${reason}`))
@@ -325,7 +341,7 @@ export class Checkpoints {
     }
     this.#cut = undefined
     this.cleaned = this.completed
-    this.running = false
+    this.#transition([State.Cleaning, State.Reclaiming], State.Idle)
     if (this.#host.retiredIds() > 0) {
       this.#reclaimTimer ??= setTimeout(() => this.#reclaim(), RECLAIM_PAUSE_MS).unref()
     }
@@ -335,15 +351,14 @@ export class Checkpoints {
 
   /** True while there is more. */
   #cleanSome(): boolean {
-    const hasPacked = this.#host.packed?.settleSome(SETTLED_RECORDS_PER_LOOK) === true
-    return this.#cut?.cleanSome(CLEAN_ROWS_PER_LOOK) === true || hasPacked
+    const hasPacked = this.#host.packed?.settleSome(SETTLED_RECORDS_PER_CHECK) === true
+    return this.#cut?.cleanSome(CLEAN_ROWS_PER_CHECK) === true || hasPacked
   }
 
-  /** A run without a cut: only deletes rows of dropped objects. */
   #reclaim(): void {
     this.#reclaimTimer = undefined
     if (this.running || this.#closed) return
-    this.running = true
+    this.#transition([State.Idle], State.Reclaiming)
     void this.#thread.begin().then(reply => {
       if (reply.failure !== undefined) return this.#failed(reply.failure, reply.isFatal)
       this.#host.onReclaimed(reply.reclaimed)

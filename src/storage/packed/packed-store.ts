@@ -85,7 +85,7 @@ export class PackedStore implements CellKeeper, CutParts {
   /** Records whose epoch is this or less are clean. */
   #cleanEpoch = 0
   #dirty = new IntList()
-  /** Until its fate is known, and then until its deaths are applied. */
+  /** The running checkpoint's snapshot, kept after its commit until the records that it replaced are released. */
   #cut: PackedCut | undefined
   #committedCut: PackedCut | undefined
 

@@ -369,7 +369,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
 
   /**
    * False when there is no such group.
-   * @param bury gets what takes long to drop, as a stream that nobody knows
+   * @param bury frees a large group in the background; it gets the group inside a stream that has no key
    */
   destroyGroup(name: string, bury: (rest: Stream) => void = rest => rest.drop()): boolean {
     const group = this.#groups.get(name)
@@ -380,7 +380,7 @@ export class Stream extends StreamRecord implements StreamValue, GroupStream {
       return true
     }
     const rest = Stream.create(this.rows)
-    // Its row is noted as it is for a checkpoint under way, and only then gives away what it speaks of.
+    // Removing comes first, so that a running checkpoint captures the group's record before its contents move.
     this.#groups.remove(group)
     rest.#groups.takeOver(group)
     bury(rest)
