@@ -16,6 +16,8 @@ const BOUNDED: Record<string, readonly string[]> = {
   'cli/admin/stream-load': ['progress', 'released', 'ids', 'rest'],
   'cluster/failover/election': ['intact'],
   'commands/keys/restore': ['replace'],
+  'commands/mailbox/mailbox': ['state'],
+  'commands/mailbox/mailbox-append': ['numbers'],
   'commands/server/latency-graph': ['shown', 'columns'],
   'commands/shared/help': ['sentences'],
   'commands/stream/group-config': ['pair'],
@@ -30,6 +32,7 @@ const BOUNDED: Record<string, readonly string[]> = {
   'storage/disk/disk-space': ['verdicts'],
   'storage/disk/space-policy': ['allowances'],
   'storage/watched-environment': ['range'],
+  'types/stream/packed/conversion': ['entry'],
   'types/stream/policy/small-tree': ['inserted'],
   'types/stream/prefix/prefix-space': ['chain'],
 }

@@ -44,6 +44,7 @@ export class Mailbox {
 
   /** @throws ReplyError, PageMiss */
   static toRead(ctx: CommandContext, place: Place, aheadS: number): Mailbox {
+    requireTwoKeys(place)
     const state = new MailboxState(hashAt(ctx, place.stateKey), place.epoch)
     return new Mailbox(ctx, place, aheadS, state, streamAt(ctx, place.streamKey))
   }
@@ -51,7 +52,7 @@ export class Mailbox {
   /** @throws ReplyError, PageMiss */
   static toWrite(ctx: CommandContext, place: Place, aheadS: number): Mailbox {
     const { stateKey, streamKey, epoch } = place
-    if (stateKey === streamKey) throw new ReplyError('MBXMALFORMED the state and the stream need different keys')
+    requireTwoKeys(place)
     const hash = hashToWrite(ctx, stateKey)
     const state = new MailboxState(hash, epoch)
     const stream = streamToWrite(ctx, streamKey)
@@ -108,6 +109,10 @@ export class Mailbox {
     const expireAtMs = (lastS - this.aheadS) * 1000
     if (entry.expireAtMs !== expireAtMs) ctx.db.setExpiry(entry, expireAtMs)
   }
+}
+
+function requireTwoKeys({ stateKey, streamKey }: Place): void {
+  if (stateKey === streamKey) throw new ReplyError('MBXMALFORMED the state and the stream need different keys')
 }
 
 /** Fetches both keys at once if they are cold. @throws PageMiss */

@@ -75,7 +75,9 @@ export class MailboxReader {
   }
 
   async #pullWaiting(user: string, token: string, limit: number, { blockMs, client }: PullWait): Promise<Pull> {
-    if (!Number.isSafeInteger(blockMs) || blockMs < 1) throw new Malformed(`blockMs is at least 1, not ${blockMs}`)
+    if (!Number.isSafeInteger(blockMs) || blockMs < 1) {
+      throw new Malformed(`blockMs is a whole number from 1 to 2^53 - 1, not ${blockMs}`)
+    }
     const endUs = systemClock.monotonicUs() + blockMs * 1000
     const leftMs = (): number => Math.ceil((endUs - systemClock.monotonicUs()) / 1000)
     for (let from = token, polls = 0; ;) {

@@ -8,6 +8,7 @@ import { differences, REDIS7, startRedis } from '../../migration/peers.js'
 import { caughtUp, info, startNode, until, words } from '../../replication/harness.js'
 import type { Node } from '../../replication/harness.js'
 import { emptyKernelCache } from '../../support/cold-device.js'
+import { SEED, Seeded } from '../../support/seeded.js'
 import { tempDir } from '../../support/temp-dir.js'
 import { unloadEverything } from '../../support/unload.js'
 
@@ -107,6 +108,35 @@ inBothForms('what other commands do to the keys is reported, never passed over',
   }
 })
 
+inBothForms(`appends, replacements and trims over many stream nodes follow a model (SEED=${SEED})`, async (t, node) => {
+  const random = new Seeded(SEED)
+  const bodies = new Map<number, string>()
+  let [lowest, highest] = [1, 0]
+  await node.say('CONFIG SET stream-node-max-entries 16')
+  for (let round = 0; round < 40; round++) {
+    const commands: string[] = []
+    const write = (offset: number) => commands.push(append(offset, bodies.set(offset, `r${round}`).get(offset)))
+    for (let i = random.below(20); i >= 0; i--) write(++highest)
+    for (let i = random.below(3); i >= 0; i--) write(lowest + random.below(highest - lowest + 1))
+    lowest += random.below(Math.ceil((highest - lowest + 1) / 3))
+    await node.say(...commands, `MBTRIM state box 1 BEFORE ${lowest}`)
+    const events = [...bodies].flatMap(([offset, body]) => (offset < lowest ? [] : event(offset, body)))
+    if (!t.equal(await node.say('XRANGE box - +'), events.join(' '), `round ${round}`)) return
+  }
+  t.equal(
+    await node.say('DEBUG RELOAD', `MBRANGE state box 1 ${highest - 1} ${highest}`),
+    `OK ${highest} ${event(highest, 'r39')}`,
+  )
+})
+
+inBothForms('XTRIM MINID is exact on a stream whose last ID was lowered below deleted entries', async (t, { say }) => {
+  const add = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, i) => `XADD s ${from + i} f v`)
+  await say(...add(1, 100), `XDEL s ${Array.from({ length: 99 }, (_, i) => i + 2).join(' ')}`)
+  t.equal(await say('XSETID s 100 MAXDELETEDID 0-1', 'XSETID s 1'), 'OK OK')
+  await say(...add(2, 5))
+  t.equal(await say('XTRIM s MINID 4', 'XRANGE s - +', 'XTRIM s MAXLEN 1'), '3 4-0 f v 5-0 f v 1')
+})
+
 t.test('bad arguments are refused, and nothing is written', async t => {
   const { say } = await startNode(t)
   const head = `MBAPPEND 2 state box 1 ${WEEK_S} GROUPS`
@@ -123,6 +153,7 @@ t.test('bad arguments are refused, and nothing is written', async t => {
     [`${head} 1 1 0 0${TODAY} a`, /not an integer/],
     [`MBAPPEND 4 state box s2 b2 1 ${WEEK_S} GROUPS 1 1 0 ${TODAY} a 2 1 -1 ${TODAY} b`, /ordinal must be between/],
     [append(1, 'a', TODAY, 'same same'), /different keys/],
+    ['MBRANGE same same 1 -1 9', /different keys/],
     ['MBRANGE state box 1 -2 9', /after must be between/],
     ['MBRANGE state box 1 -1 9 COUNT 10001', /COUNT must be between/],
     ['MBREAD state box wm registry 1 64 -1', /lane must be between/],

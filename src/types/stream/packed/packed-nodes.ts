@@ -127,12 +127,17 @@ export function planTrim(record: PackedRecord, trim: Trim): TrimPlan {
   return plan
 }
 
-/** Removes the nodes of `plan`, then counts `partial` entries as removed from the first of the others. */
+/** As MacroNodes.apply(). */
 export function applyTrim(record: PackedRecord, plan: TrimPlan, partial: number): void {
   record.willChange()
   removeNodes(record, 0, plan.closedNodes)
   if (partial === 0) return
-  countDeleted(cursor.read(record, 0), partial)
+  let left = partial
+  while (cursor.read(record, 0).live < left) {
+    left -= cursor.live
+    removeNodes(record, 0, 1)
+  }
+  countDeleted(cursor, left)
   cursor.write()
 }
 

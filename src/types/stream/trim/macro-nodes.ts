@@ -163,18 +163,26 @@ export class MacroNodes {
     return plan
   }
 
-  /** Removes the nodes of `plan`, then counts `partial` entries as removed from the first of the others. */
+  /**
+   * Removes the nodes of `plan`, then counts `partial` entries as removed from the first of the others. They may span
+   * several nodes: once the stream's last ID was lowered, a node can have a deleted last ID above its successors'.
+   */
   apply(plan: TrimPlan, partial: number): void {
     const { closed } = this
     if (plan.closedNodes > 0) closed?.dropFirst(plan.closedNodes)
     if (plan.openNode) this.open = undefined
-    if (partial === 0) return
-    if (closed !== undefined && closed.count > 0) {
-      closed.changeFirst((page, index) => countDeletedAt(page, index, partial))
-    } else {
-      assert(this.open !== undefined, 'entries to remove without a macro node')
-      countDeleted(this.open, partial)
+    let left = partial
+    while (left > 0 && closed !== undefined && closed.count > 0) {
+      closed.changeFirst((page, index) => {
+        const entries = Math.min(left, page.bytes.readUInt32BE(page.payloadAt(index) + CLOSED_NODE.LIVE))
+        countDeletedAt(page, index, entries)
+        left -= entries
+      })
+      if (left > 0) closed.dropFirst(1)
     }
+    if (left === 0) return
+    assert(this.open !== undefined, 'entries to remove without a macro node')
+    countDeleted(this.open, left)
   }
 
   /** The last ID becomes `id`. Nodes that begin above it are empty, and would come behind the entries to come. */
