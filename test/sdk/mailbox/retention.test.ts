@@ -219,12 +219,14 @@ async function realTime(t: Test, backend: Backend): Promise<void> {
 const [, ...servers] = await allBackends(t)
 for (const backend of servers) {
   t.test(backend.name, async t => {
+    await t.test('events that are gone', async t => lostEvents(t, backend))
+    await t.test('an expiry by the clock of the server', async t => realTime(t, backend))
+    // The other cases name the keys and fields of format 4. Format 5 is tested with its commands.
+    if (backend.name.endsWith('its commands')) return
     await t.test('times to live', async t => times(t, backend))
     await t.test('metadata are bounded', async t => bounded(t, backend))
     await t.test('damage beside expired days', async t => damagedProofs(t, backend))
     await t.test('damage on the short way', async t => damagedWithoutExpiry(t, backend))
-    await t.test('events that are gone', async t => lostEvents(t, backend))
     await t.test('a retention that was changed', async t => changedRetention(t, backend))
-    await t.test('an expiry by the clock of the server', async t => realTime(t, backend))
   })
 }
