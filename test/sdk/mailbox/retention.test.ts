@@ -210,7 +210,7 @@ async function realTime(t: Test, backend: Backend): Promise<void> {
   t.same(await w.scan(user, -1, 9), ['e1'])
   const { index, bucket, stream } = namesOf(w)
   const client = w.client!
-  for (let wait = 0; wait < 100 && (await client.exists(index)) === 1; wait++) await sleep(100)
+  for (let wait = 0; wait < 100 && (await client.exists(index, stream)) > 0; wait++) await sleep(100)
   t.equal(await client.exists(index, bucket(0), stream), 0, 'index and events went by themselves')
   await t.rejects(w.scan(user, -1, 9), { code: 'CURSOR_EXPIRED', trimWatermark: w.seq(1) })
   t.equal(await w.append(user, 1), 'expired')
