@@ -2,7 +2,9 @@
 
 import type { Test } from 'tap'
 import { NativeRowFile, RowFlag, RowStatus } from '../../src/native/row-file.js'
-import type { RowQuery } from '../../src/native/row-file.js'
+import type { RowQuery, Tree } from '../../src/native/row-file.js'
+import { ReadSnapshot } from '../../src/storage/lmdb/read-snapshot.js'
+import type { Table } from '../../src/storage/row.js'
 
 export interface ColdDevice {
   /** Names of the rows that threads have read, and of those for which the main thread has waited. */
@@ -40,11 +42,20 @@ export function emptyKernelCache(t: Test): ColdDevice {
       Object.assign(device, { fetched: [], blocking: [], readAhead: [], inFlightMax: 0 })
     },
   }
+  // A checkpoint moves a table's root, but the rows that it leaves alone stay in the kernel's cache.
+  const tables = new WeakMap<Tree, Table>()
+  const { tree: treeOf } = ReadSnapshot.prototype
+  t.teardown(() => void (ReadSnapshot.prototype.tree = treeOf))
+  ReadSnapshot.prototype.tree = function (table) {
+    const tree = treeOf.call(this, table)
+    if (tree !== null) tables.set(tree, table)
+    return tree
+  }
   const { prototype } = NativeRowFile
   const { read, submit, readAhead } = prototype
   t.teardown(() => void Object.assign(prototype, { read, submit, readAhead }))
   prototype.read = function (query, target, mayWait) {
-    const name = `${query.tree.root}:${nameOf(query)}`
+    const name = `${tables.get(query.tree)}:${nameOf(query)}`
     if (!device.holdsAll && !cached.has(name)) {
       if (!mayWait) return RowStatus.NotCached
       device.blocking.push(name)
@@ -53,7 +64,7 @@ export function emptyKernelCache(t: Test): ColdDevice {
     return device.failure(name) ?? read.call(this, query, target, true)
   }
   prototype.submit = function (query, target, done) {
-    const name = `${query.tree.root}:${nameOf(query)}`
+    const name = `${tables.get(query.tree)}:${nameOf(query)}`
     device.inFlightMax = Math.max(device.inFlightMax, ++inFlight)
     submit.call(this, query, target, async (result, us) => {
       await device.duringFetch()
@@ -66,7 +77,7 @@ export function emptyKernelCache(t: Test): ColdDevice {
   prototype.readAhead = function (tree, key, done) {
     if (key !== undefined) {
       device.readAhead.push(key.toString('hex'))
-      cached.add(`${tree.root}:${key.toString('hex')}`)
+      cached.add(`${tables.get(tree)}:${key.toString('hex')}`)
     }
     readAhead.call(this, tree, key, done)
   }

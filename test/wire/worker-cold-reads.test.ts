@@ -422,6 +422,16 @@ await t.test('readers that contend for a cold backlog take turns, also when the 
   t.same(device.blocking, [])
 })
 
+await t.test('a checkpoint between a fetch and its use causes no blocking read', async t => {
+  await makeCold()
+  device.duringFetch = async () => {
+    await run(other, [`XADD churn * f ${'x'.repeat(40_000)}`])
+    await server.durability.checkpoint()
+  }
+  t.match(await run(client, ['XRANGE fair 2000 + COUNT 5']), /\*5\r/)
+  t.same(device.blocking, [])
+})
+
 await t.test('a script that has caused a keyspace event does not run again', async t => {
   const listener = await connect()
   await run(listener, ['SUBSCRIBE __keyevent@0__:keymiss'])
